@@ -54,7 +54,7 @@ import grpc
 
 from lib.api import METHODS, pb
 from lib.go import RELEASE, go
-from lib.members import PATIENCE, Cluster, wait_for
+from lib.members import PATIENCE, STEADY, Cluster, wait_for
 from lib.servers import CHECKOUT, Server
 
 FULL = bool(os.environ.get("ETCD_BENCH"))
@@ -692,7 +692,7 @@ def part_tools(kinds, table, folder):
 
 
 def part_clusters(kinds, table, folder):
-    clusters = [Cluster([kind] * 3) for kind in kinds]
+    clusters = [Cluster([kind] * 3, flags=STEADY) for kind in kinds]
     put = message_file(folder, "put", pb.PutRequest(key=key16(1), value=b"v" * 256))
     read = message_file(folder, "read", pb.RangeRequest(key=key16(1)))
     figures = [[], []]
@@ -701,7 +701,9 @@ def part_clusters(kinds, table, folder):
             cluster.start()
         for number in range(ROUNDS):
             for side, cluster in enumerate(clusters):
-                figures[side].append(undisturbed(cluster, side, put, read, number))
+                leader = cluster.leader()
+                leader.side = "ab"[side]
+                figures[side].append(loaded_cluster(cluster, leader, put, read, number))
     finally:
         for cluster in clusters:
             cluster.close()
@@ -711,20 +713,6 @@ def part_clusters(kinds, table, folder):
             ("    puts per second", "/s", 2, {"least": 1.5}), ("    99th percentile", "ms", 3, {"most": 1 / 2}),
             (f"    of reads while {WRITERS:,} clients write", "ms", 4, {"most": 1 / 10})):
         table.add(what, unit, first[place], second[place], **limit)
-
-
-def undisturbed(cluster, side, put, read, number):
-    """Measures a cluster. On a busy machine, it may elect a new leader meanwhile. Then the clients get errors, and the measurement
-    is repeated."""
-    for attempt in range(3):
-        leader = cluster.leader()
-        leader.side = "ab"[side]
-        try:
-            return loaded_cluster(cluster, leader, put, read, number)
-        except RuntimeError as error:
-            print(f"    measured again: {error}", flush=True)
-            last = error
-    raise last
 
 
 def loaded_cluster(cluster, leader, put, read, number):

@@ -1,11 +1,12 @@
 """fault_injection.py: members break their own network and disk on request (/debug/faults), and the cluster continues.
 
-    python3 fault_injection.py    all scenarios, one after the other, on one cluster of three
+    python3 fault_injection.py    all scenarios, one after the other, on clusters of three
     ETCD_OURS=PROGRAM             the server to test
 
 Clients and watchers use the cluster all the time. At the end, consistency.py checks that no acknowledged write was lost
 and that all members have the same data.
 """
+import contextlib
 import json
 import math
 import re
@@ -16,12 +17,13 @@ import urllib.request
 from lib import results
 from lib.api import pb
 from lib.load import SOME, cluster_under_load
-from lib.members import PATIENCE, retry, wait_for
+from lib.members import PATIENCE, STEADY, retry, wait_for
 from lib.network import Network
 from lib.results import Wrong, expect
 
 #: The default election timeout in seconds, and the time that a busy machine may need in addition.
 ELECTION, SLACK = 1, PATIENCE / 30
+STEADY_ELECTION = 5
 
 
 def request(member, method, path="", body=None):
@@ -65,16 +67,14 @@ def replaced(cluster, load, fault, **fields):
     return old, duration
 
 
-def without_election(cluster, fault):
-    """Calls `fault` with the leader and the others, which must keep this leader. On a busy machine, an election can have another reason,
-    so there are three attempts."""
-    for _ in range(3):
+@contextlib.contextmanager
+def without_election():
+    """A cluster that must keep its leader. It has a long election timeout, so that a busy machine causes no election."""
+    with cluster_under_load(["ours"] * 3, flags=["--enable-fault-injection", *STEADY]) as (cluster, load):
         leader = cluster.leader()
         term = leader.ask("Status").raftTerm
-        fault(leader, [member for member in cluster.members if member is not leader])
-        if leader.ask("Status").raftTerm == term:
-            return
-    raise Wrong("there was an election")
+        yield leader, cluster.followers(), load
+        expect(leader.ask("Status").raftTerm == term, "there was an election")
 
 
 def requests(cluster, load):
@@ -171,16 +171,15 @@ def separated(_, __):
         load.wait_for_replies(SOME)
 
 
-def hanging_follower(cluster, load):
+def hanging_follower():
     """A follower's disk hangs. The others do not notice it."""
-    def hang(_, followers):
+    with without_election() as (_, followers, load):
         begin(followers[0], "hang-disk")
         start = time.monotonic()
-        while time.monotonic() < start + 1.5 * ELECTION:
+        while time.monotonic() < start + 1.5 * STEADY_ELECTION:
             load.wait_for_replies(SOME // 3)
         heal(followers[0])
         followers[0].wait_until_ready()
-    without_election(cluster, hang)
 
 
 def hanging_leader(cluster, load):
@@ -192,20 +191,20 @@ def hanging_leader(cluster, load):
     return f"{duration:.1f} s"
 
 
-def slow_disks(cluster, load):
+def slow_disks():
     """Each sync takes longer than an election timeout on all members. The leader stays."""
-    def slow_down(leader, followers):
+    with without_election() as (leader, followers, load):
+        members = followers + [leader]
         # The leader last: if only its disk was slow, it would rightly hand over the leadership.
-        for member in followers + [leader]:
-            begin(member, "slow-disk", milliseconds=int(1200 * ELECTION))
-        time.sleep(3.5 * ELECTION)
-        for member in [leader] + followers:
+        for member in members:
+            begin(member, "slow-disk", milliseconds=1200 * STEADY_ELECTION)
+        time.sleep(2.5 * STEADY_ELECTION)
+        for member in reversed(members):
             heal(member)
-    without_election(cluster, slow_down)
-    # The clients may have left the leader.
-    wait_for(lambda: any(re.search("request stats.*syncing the write-ahead log took [1-9]", member.tail(1000)) for member in cluster.members),
-             "a line in a log that names the slow disk")
-    load.wait_for_replies(SOME)
+        # The clients may have left the leader.
+        wait_for(lambda: any(re.search("request stats.*syncing the write-ahead log took [1-9]", member.tail(1000)) for member in members),
+                 "a line in a log that names the slow disk")
+        load.wait_for_replies(SOME)
 
 
 def failing_disk(cluster, load):
@@ -216,8 +215,7 @@ def failing_disk(cluster, load):
     old.spawn().wait_until_ready()
 
 
-SCENARIOS = [
-    requests, cut, cut_one_way, delay, distant, pause, lost_majority, separated, hanging_follower, hanging_leader, slow_disks, failing_disk]
+SCENARIOS = [requests, cut, cut_one_way, delay, distant, pause, lost_majority, separated, hanging_leader, failing_disk]
 
 
 def main():
@@ -227,6 +225,7 @@ def main():
                 for member in cluster.running:
                     heal(member)
         results.run(load.finish, name="consistency")
+    results.run_all([hanging_follower, slow_disks])
     results.finish()
 
 
