@@ -464,9 +464,8 @@ let wholeServer: [Target] = {
         "whole-server", in: "Tests/WholeServer",
         imports: [
             "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "MVCC",
-            "Member", "Membership", "Protobuf", "Raft", "RaftMessages", "ServerSettings", "SimulatedKernel",
-            "Simulation", "TLS",
+            "JSON", "MVCC", "Member", "Membership", "Protobuf", "Raft", "RaftMessages", "ServerSettings",
+            "SimulatedKernel", "Simulation", "TLS", "WriteAheadLog",
         ])
     simulator.linkerSettings?.append(.unsafeFlags(replaced.flatMap { ["-Xlinker", "--wrap=\($0)"] }))
     return [

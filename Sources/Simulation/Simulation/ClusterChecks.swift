@@ -7,15 +7,9 @@
 //
 //     C2  a start finds what was synced              SyncedState.swift, after each restart
 //     C3  equal entries lead to equal states         revision, members, alarms and configuration, after each entry
-//     C4  a committed entry is durable on a quorum   when a leader commits
-//     C5  a leader has durable votes of a quorum     when a member becomes leader
-//     C8  a leader commits entries of its own term   when a leader commits (thesis 3.6.2)
-//     C9  a vote or an acknowledgement is durable    when the message is sent
+//     C4, C5, C8, C9  members rely on durable data   DurabilityRules.swift
 //
-// A member that acknowledges data too early loses it only if it crashes at the wrong moment. By comparing each message
-// with what is really synced, these checks find the mistake without such a crash.
-//
-// READ NEXT  RuleViolation.swift
+// READ NEXT  DurabilityRules.swift
 
 import Backend
 import EtcdAPI
@@ -38,18 +32,14 @@ struct ReplicatedState: Hashable {
 extension Cluster {
     /// What the checks need to know about a member before its turn.
     struct StateBeforeTurn {
-        var role: Raft.Role
-        var committed: LogIndex
-        var voters: Raft.JointMajority
+        var durability: DurabilityRules.Before
         /// A copy of the whole Raft state. Only in every 16th turn, because it is expensive.
         var whole: Raft?
     }
 
     func stateBeforeTurn(of member: SimulatedMember) -> StateBeforeTurn {
         let raft = member.raft!
-        return StateBeforeTurn(
-            role: raft.role, committed: raft.log.committed, voters: raft.configuration.voters,
-            whole: counts[.turns] % 16 == 0 ? raft : nil)
+        return StateBeforeTurn(durability: DurabilityRules.Before(raft), whole: counts[.turns] % 16 == 0 ? raft : nil)
     }
 
     /// Checks all rules that a turn could have violated.
@@ -60,66 +50,18 @@ extension Cluster {
             try raft.check()
             try raftChecker.observe(raft)
         } catch { fail(RuleViolation(error)) }
-        if raft.role == .leader {
-            if before.role != .leader { checkVotes(of: raft, before.voters) }
-            if raft.log.committed > before.committed { checkCommit(of: raft, before.voters) }
+        do throws(RuleViolation) { try durability.check(raft, since: before.durability) } catch { fail(error) }
+        if raft.role == .leader, before.durability.role != .leader {
+            counts[.elections] += 1
+            if raft.id == transfer.target, raft.term == transfer.term { counts[.transfers] += 1 }
         }
         checkState(of: member, raft.configuration)
     }
 
-    /// Simulation-C4 and Simulation-C8.
-    private func checkCommit(of raft: Raft, _ voters: Raft.JointMajority) {
-        let committed = raft.log.committed
-        guard let term = raft.log.term(at: committed) else { return }
-        if term != raft.term {
-            fail(
-                .leadersCommitTheirOwnTerm,
-                "member \(raft.id), which leads term \(raft.term), committed entry \(committed) of term \(term)")
-        }
-        let durable = { (id: MemberID) -> LogIndex in
-            guard let last = self.members[id]?.synced.last else { return .zero }
-            // A log that ends in a later term also has the entry, by log matching and leader completeness.
-            return last.index >= committed && last.term >= term ? committed : .zero
-        }
-        // A membership change may have taken effect in this turn, so the quorum may be that of either configuration.
-        if max(voters.committed(durable), raft.configuration.voters.committed(durable)) < committed {
-            fail(
-                .commitsAreDurable,
-                "member \(raft.id) committed entry \(committed) of term \(term), which a majority has not synced")
-        }
-    }
+    private var durability: DurabilityRules { DurabilityRules { self.members[$0]?.synced } }
 
-    /// Simulation-C5.
-    private func checkVotes(of raft: Raft, _ voters: Raft.JointMajority) {
-        counts[.elections] += 1
-        if raft.id == transfer.target, raft.term == transfer.term { counts[.transfers] += 1 }
-        if voters.result({ self.members[$0]?.synced.votes[raft.term] == raft.id }) != .won {
-            fail(
-                .leadersHaveDurableVotes,
-                "member \(raft.id) leads term \(raft.term) without synced votes of a majority")
-        }
-    }
-
-    /// Simulation-C9.
     func checkDurability(of message: Message, by member: SimulatedMember) {
-        let synced = member.synced
-        let isDurable =
-            switch message.type {
-            case .vote: synced.votes[message.term] == member.id
-            case .voteResp where !message.reject: synced.votes[message.term] == message.to
-            case .appResp where !message.reject && message.index > .zero:
-                // A leader of a later term may have replaced entries that were acknowledged in an earlier one.
-                message.term < synced.state.term
-                    || (message.term == synced.state.term && message.index <= synced.last.index)
-            default: true
-            }
-        if !isDurable {
-            fail(
-                .acknowledgementsAreDurable,
-                "member \(member.id) sent a \(message.type) of term \(message.term), index \(message.index), to "
-                    + "\(message.to); its disk has term \(synced.state.term), vote \(synced.state.vote) and the log to "
-                    + "\(synced.last)")
-        }
+        do throws(RuleViolation) { try durability.check(message, by: member.id) } catch { fail(error) }
     }
 
     /// Simulation-C3. This skips a member while its state is a mixture of two entries. After a start, the database may

@@ -2,7 +2,8 @@
 //
 // The rules of Raft itself are in Raft/RaftInvariants.swift. These are the others:
 //
-//     Simulation-C2...C5, C8, C9  durable data, and equal states on all members              ClusterChecks.swift
+//     Simulation-C2, C3           a start finds synced data; all members have equal states   ClusterChecks.swift
+//     Simulation-C4, C5, C8, C9   members rely only on durable data                          DurabilityRules.swift
 //     Simulation-C6               after the last fault, the cluster works again              RandomFaults.swift
 //     Simulation-C7, C10          no correct member stops because of an error, or works      Simulation.swift
 //                                 for long without a pause

@@ -14,7 +14,7 @@
 // that a client receives is compared with what really happened (Truth.swift). The first violation ends the run.
 //
 //     the cluster    EventQueue, RandomGenerator, Network, MemberShell, Processes
-//     checks         SyncedState, ClusterChecks, RuleViolation
+//     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, Counts
 //     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf

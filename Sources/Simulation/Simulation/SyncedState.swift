@@ -14,14 +14,14 @@
 // READ NEXT  ClusterChecks.swift
 
 import Identifiers
-import Raft
-import RaftMessages
+package import Raft
+package import RaftMessages
 
 /// The data of one member that must survive any crash.
-struct SyncedState {
+package struct SyncedState {
     /// The durable term and vote, and the last durable entry.
     private(set) var state = HardState()
-    private(set) var last = Raft.Position(index: .zero, term: .zero)
+    package var last = Raft.Position(index: .zero, term: .zero)
     /// All votes that were ever durable, by term.
     private(set) var votes: [Term: MemberID] = [:]
     private var applied = LogIndex.zero
@@ -35,6 +35,8 @@ struct SyncedState {
         let last: Raft.Position?
         let state: HardState?
     }
+
+    package init() {}
 
     /// Records a write that was passed to the log.
     mutating func add(_ write: Raft.Write) {
@@ -55,7 +57,7 @@ struct SyncedState {
         }
     }
 
-    private mutating func keep(_ state: HardState) {
+    package mutating func keep(_ state: HardState) {
         self.state = state
         if state.vote != .none { votes[state.term] = state.vote }
     }

@@ -20,6 +20,8 @@ final class History {
     var raft = Raft.ClusterChecker()
     /// What the first member that applied an entry had afterwards.
     var states: [LogIndex: [Int]] = [:]
+    /// The logs of all members, also of those that were replaced.
+    var logs: [MemberID: SyncedLog] = [:]
     /// The highest revision that any client has seen.
     private(set) var highest: Int64 = 1
     /// The highest revision that any member has reached.

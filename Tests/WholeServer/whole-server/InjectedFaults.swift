@@ -132,7 +132,7 @@ extension Operator {
         require(kernel.poll(upTo: 20 * second) { !server.isRunning }, "\(server.name) continues after its removal")
         server.checkExit()
         server.machine.disk = Machine(number: 0, random: &kernel.random).disk
-        (server.joins, server.durable) = (true, .zero)
+        (server.joins, server.durable, server.log) = (true, .zero, SyncedLog())
         let isLearner = chance(500)
         others.insist(MemberAddRequest(peerURLs: [server.peerURL], isLearner: isLearner), unless: .peerURLExists)
         // A new member asks one of the others for the list of members, so all must have applied the change.

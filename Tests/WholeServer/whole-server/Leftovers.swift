@@ -35,7 +35,7 @@ extension Operator {
             var held: String?
             // Connections of machines without power are reset after some seconds. Old files are deleted every 30 s.
             kernel.poll(upTo: 40 * second, every: 500 * millisecond) {
-                held = server.leftover(comparedWith: idleObjects, hasLargeValues: run.hasLargeValues)
+                held = server.leftover(comparedWith: idleObjects)
                 return held == nil
             }
             if let held { fail("without clients, \(server.name) still has \(held)") }
@@ -110,11 +110,12 @@ extension Operator {
 
 extension Server {
     /// Describes something that the server should have released.
-    fileprivate func leftover(comparedWith idle: [String: Int], hasLargeValues: Bool) -> String? {
+    fileprivate func leftover(comparedWith idle: [String: Int]) -> String? {
         checkExit()
         let sockets = process.sockets.filter { $0.remote != nil }
         if !sockets.allSatisfy(\.isBetweenMembers) { return "a connection to a client" }
-        if has({ $0.watcherCount > 0 }) { return "watchers" }
+        // The v2 API has one watcher of its own.
+        if has({ $0.watcherCount > (run.hasV2 ? 1 : 0) }) { return "watchers" }
         if has({ $0.pinnedVersionCount > 0 }) { return "a pinned version of its database" }
         let files = (try? machine.disk.list("/data/member/snap")) ?? []
         if let file = files.first(where: { $0.hasPrefix("tmp") || $0.hasSuffix(".snap.db") }) {
@@ -125,7 +126,7 @@ extension Server {
             if count > idle[type, default: 0] + more { return "\(count) objects of type \(type)" }
         }
         // Buffers keep their size, and the member keeps the end of its log.
-        return process.bytesInUse > (hasLargeValues ? 24 : 6) << 20 ? "\(process.bytesInUse) bytes of memory" : nil
+        return process.bytesInUse > (run.hasLargeValues ? 24 : 6) << 20 ? "\(process.bytesInUse) bytes of memory" : nil
     }
 
     /// How many more objects of a type a server may have than at its start. Nil for those that contain its data.

@@ -6,8 +6,9 @@
 //     a stream of the gateway, a WebSocket      reads nothing for a while
 //     gRPC, with calls that it resets           leaves after any byte
 //     garbage, also for the peer port           damages some bytes
+//     a flood on many connections
 //
-// READ NEXT  Operator.swift
+// READ NEXT  V2Calls.swift
 
 import Bytes
 import EtcdAPI
@@ -21,6 +22,7 @@ struct RawClient {
     func visit() {
         let port = chance(100) ? Server.peerPort : Server.clientPort
         if port == Server.clientPort, chance(400) { return requestPages(isLarge: run.hasLargeValues && chance(100)) }
+        if run.hasLargeValues, chance(30) { return flood() }
         var bytes = pick([pages, stream, webSocket, grpc, garbage])()
         if chance(300) { bytes.removeLast(roll(0...bytes.count)) }
         if chance(300), !bytes.isEmpty {
@@ -39,6 +41,17 @@ struct RawClient {
         run.count("bad visits")
     }
 
+    /// More input at once than a server may read in one turn.
+    private func flood() {
+        let connections = (0..<24).compactMap { _ in dial() }
+        let request = ByteSlice(Self.request("/nothing", String(repeating: " ", count: 100_000)))
+        server.process.pausedUntil = max(server.process.pausedUntil, kernel.now + 50 * millisecond)
+        for connection in connections { connection.send(request, until: kernel.now + millisecond) }
+        kernel.sleep(200 * millisecond)
+        for connection in connections { connection.close() }
+        run.count("floods")
+    }
+
     func dial(_ port: Int = Server.clientPort) -> Connection? {
         Connection.dial(Address(machine: server.machine.number, port: port))
     }
@@ -50,12 +63,9 @@ struct RawClient {
         let (count, process, stops) = (roll(1...5), server.process, run.disturbances)
         let requests = (1...count).flatMap { page(isLast: $0 == count, isLarge: isLarge && $0 <= 2) }
         guard connection.send(ByteSlice(requests), until: kernel.now + 600 * second) else { return }
-        var received: [UInt8] = []
-        while let bytes = connection.receive(until: kernel.now + 600 * second), !bytes.isEmpty {
-            received += bytes.array
-        }
+        let received = connection.receiveAll()
         guard !connection.isBroken, process?.end == nil, stops == run.disturbances, !run.isDisturbed else { return }
-        let responses = ByteSlice(received).occurrences(of: "HTTP/1.1 ")
+        let responses = received.occurrences(of: "HTTP/1.1 ")
         require(responses == count, "\(server.name) has sent \(responses) responses to \(count) pipelined requests")
         run.count("pipelined requests")
     }
@@ -77,7 +87,10 @@ struct RawClient {
         switch roll(0...5) {
         case 0:
             return Self.request(
-                pick(["/version", "/health", "/readyz", "/livez", "/members", "/nothing"]), fields: fields)
+                pick([
+                    "/version", "/health", "/readyz", "/livez", "/members", "/nothing", "/v2/keys/?recursive=true",
+                    "/v2/members",
+                ]), fields: fields)
         case 1: return Self.request("/v3/kv/put", #"{"key":"cmF3","value":"cmF3"}"#, fields: fields)
         case 2:
             return Self.request(
@@ -98,6 +111,7 @@ struct RawClient {
             Self.request("/v3/watch", Self.watch), Self.request("/v3/maintenance/snapshot", "{}"),
             Self.request("/v3/election/observe", #"{"name":"b2ZmaWNl"}"#),
             Self.request("/v3/lease/keepalive", #"{"ID":1}{"ID":2}"#),
+            Self.request("/v2/keys/?wait=true&recursive=true&stream=\(chance(500))"),
         ])
     }
 
@@ -136,6 +150,15 @@ struct RawClient {
     }
 
     private func garbage() -> [UInt8] { (0..<roll(1...300)).map { _ in UInt8(roll(0...255)) } }
+}
+
+extension Connection {
+    /// Waits for longer than a run takes, so a server that never closes the connection is noticed.
+    func receiveAll() -> ByteSlice {
+        var received = ByteBuffer()
+        while let bytes = receive(until: kernel.now + 600 * second), !bytes.isEmpty { received.append(bytes) }
+        return received.slice()
+    }
 }
 
 extension ByteSlice {

@@ -2,13 +2,14 @@
 //
 //     Raft's rules            for each member, and between all members (RaftInvariants.swift)
 //     equal states            members that have applied the same entries have the same revision, users and members
-//     durable means durable   a restart finds every entry that the log thread has reported
+//     durable means durable   a restart finds every entry that the log thread has reported, and votes,
+//                             commits and acknowledgements wait for a sync (SyncedLogs.swift)
 //     a turn is short         it reads, writes, allocates and computes only so much
 //     an idle loop sleeps     it does not run turn after turn without doing anything
 //     a loop never syncs      once the server runs, only other threads wait for the disk
 //     a server keeps running  it exits only after a signal, its removal, or an error that the operator has caused
 //
-// READ NEXT  Clients.swift
+// READ NEXT  SyncedLogs.swift
 
 import Backend
 import EtcdServer
@@ -27,7 +28,7 @@ final class Server {
     static let clientPort = 2379, peerPort = 2380
 
     let machine: Machine
-    private unowned let run: Run
+    unowned let run: Run
     private(set) var process: Process!
     /// Nil until the process has read its files.
     private var running: EtcdServer?
@@ -40,6 +41,8 @@ final class Server {
     var trap: ((Step) -> Void)?
     /// The last entry that it believes to be on its disk.
     var durable = LogIndex.zero
+    var log = SyncedLog()
+    private var raftBeforeTurn: DurabilityRules.Before!
     private var loopThread = 0
     private var beforeTurn = (input: 0, output: 0, allocations: 0)
     private var emptyTurns = (count: 0, since: 0)
@@ -74,7 +77,7 @@ final class Server {
             "--initial-cluster=" + run.servers.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ","),
             "--snapshot-count=\(pick([20, 50]))", "--snapshot-catchup-entries=10", "--max-snapshots=2",
             "--backend-batch-limit=\(pick([20, 10_000]))", "--max-request-bytes=300000", "--bcrypt-cost=4",
-            "--watch-progress-notify-interval=500ms",
+            "--watch-progress-notify-interval=500ms", "--enable-v2=\(run.hasV2)",
         ]
     }
 
@@ -82,6 +85,7 @@ final class Server {
         let flags = flags
         (running, excusedExits, emptyTurns) = (nil, [], (0, 0))
         run.history.raft.forget(id)
+        log.rewind()
         process = kernel.start(name, on: machine) { [self] in serve(flags) }
         process.observer = { [self] in observe($0) }
         run.count("starts")
@@ -98,7 +102,8 @@ final class Server {
                     .recoveryKeepsWhatWasSynced,
                     "\(name) has entry \(server.member.lastEntry), but \(durable) was durable")
             }
-            (running, id) = (server, server.member.id)
+            (running, id, raftBeforeTurn) = (server, server.member.id, DurabilityRules.Before(server.member.raft))
+            run.history.logs[id] = log
             let signal = server.run()
             let isAlone = kernel.poll(upTo: 10 * millisecond, every: millisecond) { process.threadCount == 1 }
             require(isAlone, "\(name) has stopped, but some of its threads still run")
@@ -121,6 +126,7 @@ final class Server {
     // MARK: After each step
 
     private func observe(_ step: Step) {
+        if case .after(.sync, let path) = step, path.hasSuffix(".wal") { log.read(path, on: machine.disk) }
         guard let running else { return }
         run.history.applied = max(run.history.applied, running.member.revision.rawValue)
         durable = running.member.raft.log.durable
@@ -141,6 +147,8 @@ final class Server {
             try member.raft.check()
             try run.history.raft.observe(member.raft)
         } catch { fail("\(error)") }
+        run.history.checkDurability(
+            of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
         let state = [Int(member.revision.rawValue), Int(member.authRevision), member.membership.peers.count]
         let applied = member.raft.log.applied
         if member.backend.applied.index == applied,

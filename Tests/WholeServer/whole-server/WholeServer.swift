@@ -39,6 +39,8 @@ final class Run {
     /// How many of a thousand crashes also lose unsynced writes.
     var powerFailuresPerMille = 500
     var hasUsers = chance(150)
+    /// The v2 API has no use for the passwords of v3 users.
+    lazy var hasV2 = !hasUsers && chance(400)
     /// Large values fill windows and buffers, but they take most of the time of a run.
     let hasLargeValues = chance(50)
     /// Syncs of the log have no effect. The checks must notice that.
@@ -107,7 +109,7 @@ struct WholeServer {
             run.powerFailuresPerMille = words.last == "--power-failures" || run.hasLyingDisks ? 1000 : 0
         }
         kernel.log(
-            "\(run.traffic.rawValue), members: \(run.memberCount), users: \(run.hasUsers), "
+            "\(run.traffic.rawValue), members: \(run.memberCount), users: \(run.hasUsers), v2: \(run.hasV2), "
                 + "large values: \(run.hasLargeValues)"
         )
         let person = Operator(run)

@@ -1,0 +1,75 @@
+// SyncedLogs.swift: reads what a member has really synced, for the simulator's rules of durability.
+//
+// The log thread reports to the member what is durable, and could be wrong. The rules therefore take their facts from
+// the disk: after each sync of the write-ahead log, this file reads the records that were added to it.
+//
+// READ NEXT  Clients.swift
+
+import Bytes
+import Disk
+import Identifiers
+import Protobuf
+import Raft
+import RaftMessages
+import Simulation
+import WriteAheadLog
+
+/// The write-ahead log on one disk. It fits into one file.
+final class SyncedLog {
+    private(set) var synced = SyncedState()
+    private var offset = 0
+
+    /// A start may remove a torn end of the file, so the next `read` begins again.
+    func rewind() { offset = 0 }
+
+    func read(_ path: String, on disk: SimulatedDisk) {
+        // A new log is written in a temporary directory, which is renamed while the file is open.
+        let renamed = "/data/member/wal/\(path.split(separator: "/").last!)"
+        let file = try! (try? disk.open(path, .reading)) ?? disk.open(renamed, .reading)
+        do { while let record = try nextRecord(in: file) { try keep(record) } } catch { fail("\(path): \(error)") }
+    }
+
+    private func nextRecord(in file: SimulatedFile) throws -> Record? {
+        var bytes = ByteBuffer()
+        guard try file.read(Frame.wordBytes, at: offset, into: &bytes) == Frame.wordBytes else { return nil }
+        let (length, padding) = Frame.split(bytes.view.littleEndian(at: 0))
+        guard length > 0 else { return nil }
+        bytes.removeAll()
+        _ = try file.read(length, at: offset + Frame.wordBytes, into: &bytes)
+        offset += Frame.wordBytes + length + padding
+        return try Record(decoding: bytes.slice())
+    }
+
+    private func keep(_ record: Record) throws {
+        switch record.type {
+        case .state: synced.keep(try HardState(decoding: record.data))
+        case .entry:
+            let entry = try Entry(decoding: record.data)
+            synced.last = Raft.Position(index: entry.index, term: entry.term)
+        case .snapshot:
+            // A member's own snapshot is within its log. One from the leader replaces the log.
+            let snapshot = try SnapshotRecord(decoding: record.data)
+            if snapshot.index > synced.last.index || snapshot.term > synced.last.term {
+                synced.last = Raft.Position(index: snapshot.index, term: snapshot.term)
+            }
+        default: break
+        }
+    }
+}
+
+extension History {
+    func checkDurability(of raft: Raft, since before: DurabilityRules.Before) {
+        let rules = DurabilityRules { [self] in logs[$0]?.synced }
+        do throws(RuleViolation) {
+            try rules.check(raft, since: before)
+            // The network carries only bytes here, so messages are recognized by their effect on the receiver.
+            if raft.vote != .none, raft.vote != raft.id {
+                try rules.check(Message(type: .vote, to: raft.id, term: raft.term), by: raft.vote)
+            }
+            for member in raft.configuration.allMembers where raft.role == .leader {
+                let reply = Message(type: .appResp, to: raft.id, term: raft.term, index: raft.tracker.match(of: member))
+                try rules.check(reply, by: member)
+            }
+        } catch { fail("\(error)") }
+    }
+}
