@@ -10,13 +10,21 @@
 //
 // READ NEXT  Queue.swift.
 
-/// A key that is a number. Its hash is the same in each process, so that a simulation can be repeated.
+/// A key that is a number. Its hash has no random seed, so that a simulation can be repeated.
 public protocol NumericKey: Hashable {
     var number: UInt64 { get }
 }
 
 extension UInt32: NumericKey {
     @inlinable public var number: UInt64 { UInt64(self) }
+}
+
+extension UInt64: NumericKey {
+    @inlinable public var number: UInt64 { self }
+}
+
+extension ObjectIdentifier: NumericKey {
+    @inlinable public var number: UInt64 { UInt64(UInt(bitPattern: self)) }
 }
 
 /// A dictionary that never moves all of its elements at once.
@@ -32,6 +40,7 @@ public struct GradualDictionary<Key: NumericKey, Value> {
 
     @inlinable public var count: Int { size }
     @inlinable public var keys: [Key] { parts.flatMap(\.keys) }
+    @inlinable public var values: [Value] { parts.flatMap(\.values) }
 
     @inlinable
     func part(of key: Key) -> Int {
@@ -51,6 +60,12 @@ public struct GradualDictionary<Key: NumericKey, Value> {
             size += parts[part].count - before
             if size > parts.count * Self.elementsPerPart { split() }
         }
+    }
+
+    @inlinable
+    public mutating func removeValue(forKey key: Key) -> Value? {
+        defer { self[key] = nil }
+        return self[key]
     }
 
     /// Changes the value of a key. Returns nil if the key does not exist.

@@ -107,7 +107,7 @@ package struct WatchHub: ~Copyable {
     /// All streams. Free rows are reused.
     var streams: [WatchStream] = []
     var freeStreams: [UInt32] = []
-    var streamPlaces: [WatchStreamID: UInt32] = [:]
+    var streamPlaces = GradualDictionary<WatchStreamID, UInt32>()
     /// The streams that have lagging watchers and are not blocked, in the order in which they are served.
     var waiting = Queue<UInt32>()
     /// The bytes that all clients together have not taken yet.
@@ -239,4 +239,8 @@ package struct WatchHub: ~Copyable {
         }
         notified = max(notified, store.revision)
     }
+}
+
+extension WatchStreamID: NumericKey {
+    package var number: UInt64 { rawValue }
 }

@@ -33,6 +33,13 @@ struct SendingRevision {
     let revision: Revision
     /// As in `EventBatch`, sorted.
     let hits: [UInt64]
+
+    /// The first `count` hits, with all further ones of their last watcher.
+    func next(_ count: Int) -> ArraySlice<UInt64> {
+        var end = min(max(1, count), hits.count)
+        while end < hits.count, EventBatch.receiver(hits[end]) == EventBatch.receiver(hits[end - 1]) { end += 1 }
+        return hits[..<end]
+    }
 }
 
 extension WatchHub {
@@ -51,8 +58,9 @@ extension WatchHub {
         var batch = EventBatch()
         swap(&batch, &self.batch)
         if let left = sending.take() {
-            try readAgain(left, &batch, store, backend)
-            sendToSynced(&batch, left.revision, header, until: limit, into: &bytes)
+            let hits = left.next(budget)
+            try readAgain(left.revision, hits, &batch, store, backend)
+            sendToSynced(&batch, left.revision, header, later: left.hits[hits.endIndex...], until: limit, into: &bytes)
         }
         if sending == nil { try sendNext(&batch, store, backend, header, until: limit, into: &bytes) }
         batch.removeAll()
@@ -129,14 +137,15 @@ extension WatchHub {
 
     /// Reads the changes of a revision again, whose events were not all sent.
     private func readAgain(
-        _ left: SendingRevision, _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend
+        _ revision: Revision, _ hits: ArraySlice<UInt64>, _ batch: inout EventBatch, _ store: borrowing Store,
+        _ backend: borrowing Backend
     ) throws(StoreError) {
-        var history = try History(backend, from: left.revision)
-        while let change = try history.nextChange(upTo: left.revision) { batch.changes.append(change) }
-        for hit in left.hits {
+        var history = try History(backend, from: revision)
+        while let change = try history.nextChange(upTo: revision) { batch.changes.append(change) }
+        for hit in hits {
             // The watcher may have been cancelled, and another one may have its row. That one starts later.
             let watcher = watchers[EventBatch.receiver(hit)]
-            guard watcher.state == .synced, left.revision >= watcher.next else { continue }
+            guard watcher.state == .synced, revision >= watcher.next else { continue }
             batch.hits.append(hit)
             if watcher.options.contains(.previous) {
                 try batch.changes[EventBatch.change(hit)].lookBack(store, backend)
@@ -145,9 +154,10 @@ extension WatchHub {
     }
 
     /// Sends the events in `batch`, which all belong to one revision, and empties it. Stops when `work` reaches
-    /// `limit`.
+    /// `limit`. The hits in `later` belong to further watchers of that revision.
     private mutating func sendToSynced(
-        _ batch: inout EventBatch, _ revision: Revision, _ header: HeaderFields, until limit: Int,
+        _ batch: inout EventBatch, _ revision: Revision, _ header: HeaderFields, later: ArraySlice<UInt64> = [],
+        until limit: Int,
         into bytes: inout ByteBuffer
     ) {
         // If there is only one change, each watcher occurs only once, and there is nothing to group.
@@ -163,8 +173,8 @@ extension WatchHub {
             }
             start = end
         }
-        if start < batch.hits.count {
-            sending = SendingRevision(revision: revision, hits: Array(batch.hits[start...]))
+        if start < batch.hits.count || !later.isEmpty {
+            sending = SendingRevision(revision: revision, hits: Array(batch.hits[start...]) + later)
         } else {
             notified = revision
         }
