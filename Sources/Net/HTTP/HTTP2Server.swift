@@ -7,7 +7,8 @@
 //     frame            known attack                                 limit
 //     RST_STREAM       "rapid reset": open, cancel, repeat          resets, unless the client has waited (`hasWaited`)
 //     PING             each needs a response                        pingFrames, and gRPC's policy
-//     SETTINGS         each needs an acknowledgement                settingsFrames
+//     SETTINGS         each needs an acknowledgement, and can       settingsFrames, `countSettings`
+//                      change the window of every stream
 //     DATA, empty      costs a stream lookup each                   uselessFrames
 //     PRIORITY         deprecated                                   uselessFrames
 //     WINDOW_UPDATE    opens the window by one byte each            windowUpdates
@@ -43,6 +44,8 @@ final class HTTP2ServerConnection {
     /// When the last bytes from the client arrived.
     private var receivedAt: UInt64
     private var headerBlockSince: UInt64?
+    /// How many streams the SETTINGS frames of the current read have concerned.
+    private var adjustedStreams = 0
     private var pingStrikes = 0
     private var lastPing: UInt64?
     private var keepalivePingAt: UInt64?
@@ -80,7 +83,7 @@ final class HTTP2ServerConnection {
     }
 
     func receive(_ bytes: ByteView) {
-        receivedAt = loop.now
+        (receivedAt, adjustedStreams) = (loop.now, 0)
         do throws(HTTP2Failure) {
             try session.receive(bytes)
         } catch {
@@ -93,6 +96,8 @@ final class HTTP2ServerConnection {
 
     func produce(into output: inout ByteBuffer, limit: Int) -> Bool {
         let more = session.produce(into: &output, limit: limit)
+        // A small message costs a few microseconds, much more than its bytes.
+        loop.count(output: 4096 * session.producedFrames)
         if let heldPingDue, session.sentBodyBytes >= heldPingDue { answerHeldPing() }
         if session.isOver || sentFinalGoAway && session.openStreams == 0 { owner.finish() }
         return more
@@ -101,7 +106,21 @@ final class HTTP2ServerConnection {
     /// With HTTP/2, a client that closes its sending side cannot use the connection any more.
     func reachedEnd() { owner.close() }
 
-    func closed() { session.closeAllStreams(.cancel) }
+    /// Ends the streams of a closed connection, which takes several turns if there are thousands. `done` must retain
+    /// the owner, because the remaining streams can still ask it to flush.
+    func closeStreams(closed: Int = 0, then done: @escaping () -> Void) {
+        guard session.openStreams > 0 else {
+            // nghttp2 frees its own part of all streams together with the session.
+            loop.count(work: closed / 10)
+            return done()
+        }
+        loop.admit(for: self) { [self] in
+            let count = min(session.openStreams, 256)
+            loop.count(work: count / 2)
+            session.closeAllStreams(.cancel, limit: count)
+            closeStreams(closed: closed + count, then: done)
+        }
+    }
 
     /// Accepts no new streams, and closes the connection when the open ones are complete.
     func drain() {
@@ -211,9 +230,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         case .resetStream:
             if !limits.resets.take(at: now) { end(.resetFlood, "sent too many RST_STREAM frames", "too_many_resets") }
         case .settings:
-            if !frame.hasEndOrAckFlag, !limits.settingsFrames.take(at: now) {
-                end(.settingsFlood, "sent too many SETTINGS frames", "too_many_settings")
-            }
+            if !frame.hasEndOrAckFlag { countSettings(at: now) }
         case .ping:
             if !frame.hasEndOrAckFlag { countPing(at: now) }
         case .windowUpdate:
@@ -228,6 +245,16 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
                 end(.uselessFrames, "sent too many frames that have no effect", "too_many_empty_frames")
             }
         }
+    }
+
+    /// nghttp2 visits every stream when the initial window changes. Clients change it at most once per round trip, so
+    /// several such frames arrive together only from an attacker.
+    private func countSettings(at now: UInt64) {
+        loop.count(input: 8 * session.openStreams)
+        if adjustedStreams > 20_000 || !limits.settingsFrames.take(at: now) {
+            end(.settingsFlood, "sent too many SETTINGS frames", "too_many_settings")
+        }
+        adjustedStreams += session.openStreams
     }
 
     /// Applies gRPC's ping policy. A PING that comes sooner than the minimum interval is a strike, and the third strike

@@ -87,8 +87,9 @@ package struct HTTPLimits: Sendable {
     package var outgoingBytes = 64 * 1024 * 1024
     /// Open connections of a server, on all its listeners together.
     package var connections = 60_000
-    /// Open streams per connection. Nil for no limit, which is etcd's default.
-    package var concurrentStreams: UInt32?
+    /// Open streams per connection. etcd has no limit by default, but nghttp2 does some things for all streams at once,
+    /// such as freeing them, which takes a microsecond each. Clients queue further calls.
+    package var concurrentStreams: UInt32 = 20_000
     /// The flow-control window of a stream: how many bytes a client may send before the service has processed some of
     /// them.
     package var streamWindowBytes: Int32 = 256 * 1024

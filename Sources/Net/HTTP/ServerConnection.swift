@@ -154,8 +154,8 @@ extension ServerConnection: TransportHandler {
         isClosed = true
         transport.loop.deadlines?.cancel(watchdog)
         http1?.closed()
-        http2?.closed()
-        (http1, http2) = (nil, nil)
-        server.forget(self)
+        http1 = nil
+        guard let http2 = http2.take() else { return server.forget(self) }
+        http2.closeStreams { [self] in server.forget(self) }
     }
 }

@@ -25,6 +25,7 @@
 // READ NEXT  Services/Services.swift, where the path of a put begins.
 // SHOWN BY   ProcessTests; Tests/Interop (etcd's own etcdctl; the same random calls to this server and to etcd)
 
+internal import Bytes
 internal import EtcdAPI
 package import EventLoop
 internal import Faults
@@ -72,10 +73,10 @@ package final class EtcdServer {
     /// Nil without the flag `--enable-v2`.
     var v2: V2Service?
     var logIns: LogIns
-    var watches: [UInt64: WatchCall] = [:]
-    var keepAlives: [ObjectIdentifier: KeepAliveCall] = [:]
+    var watches = GradualDictionary<UInt64, WatchCall>()
+    var keepAlives = GradualDictionary<ObjectIdentifier, KeepAliveCall>()
     /// The streams that last as long as their clients want (Services/OpenStream.swift).
-    var openStreams: [ObjectIdentifier: GRPCServerCall] = [:]
+    var openStreams = GradualDictionary<ObjectIdentifier, GRPCServerCall>()
     /// The peers whose messages are ignored until they have replied to GET /members (Cluster/FirstContact.swift), and
     /// whether this request is in progress.
     var ignoredPeers: [MemberID: Bool] = [:]
@@ -90,7 +91,7 @@ package final class EtcdServer {
     /// Large replies that are being sent in parts.
     var longReplies: [ObjectIdentifier: LongReply] = [:]
     /// The calls of the gateway, by the exchange of their gRPC call.
-    var gatewayCalls: [ObjectIdentifier: GatewayCall] = [:]
+    var gatewayCalls = GradualDictionary<ObjectIdentifier, GatewayCall>()
 
     let clients: HTTPServer
     /// All servers for clients: `clients`, and those for the URLs that serve only HTTP or only metrics.
@@ -117,9 +118,10 @@ package final class EtcdServer {
     var tickTimer: Timer?
     /// When this timer last fired, in milliseconds of `now`.
     var lastTick: Int64 = 0
-    /// How long this thread had used a processor after the last tick or the last turn of more than a millisecond, in
-    /// nanoseconds.
+    /// How long this thread had used a processor when the event loop last reported a turn, in nanoseconds.
     var processorTime: UInt64 = 0
+    /// When the member has needed more than a millisecond since then, and for what.
+    var slowWork: [(end: UInt64, names: Set<String>)] = []
     var purgeTimer: Timer?
     /// Ends the process after this member was removed from the cluster.
     var removalTimer: Timer?

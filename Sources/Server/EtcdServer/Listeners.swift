@@ -212,8 +212,7 @@ extension Settings {
 
     fileprivate var clientLimits: HTTPLimits {
         var limits = HTTPLimits()
-        limits.concurrentStreams =
-            maxConcurrentStreams >= UInt64(UInt32.max) ? nil : UInt32(maxConcurrentStreams)
+        if maxConcurrentStreams < UInt32.max { limits.concurrentStreams = UInt32(maxConcurrentStreams) }
         var pings = PingPolicy()
         pings.minimumInterval = UInt64(max(0, keepaliveMinTime))
         pings.serverInterval = keepaliveInterval > 0 ? UInt64(keepaliveInterval) : nil

@@ -52,6 +52,9 @@ extension EtcdServer {
             let (method, peer) = (call.method, call.exchange.connection.peer)
             loop.admit(for: grpc) { [unowned self] in report(method, from: peer, time) }
         }
+        loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply)))) { [unowned self] in
+            reportIfLong($0)
+        }
         peers.reportRoundTrip = { [unowned self] peer, time, reply in
             metrics.roundTrips[peer, default: Histogram(from: 100, buckets: 16)].add(time)
             v2?.traffic.add(roundTrip: time, to: peer)
@@ -101,18 +104,17 @@ extension EtcdServer {
             metrics.compactionPauses.add(time)
         }
         if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {
-            reportLongTurn(end &- loop.now, applying: commands)
+            slowWork.append((end, commands.isEmpty ? ["requests"] : Set(commands.map(\.name))))
         }
     }
 
-    /// `time` includes reading from sockets.
-    private func reportLongTurn(_ time: UInt64, applying commands: [Member.Output.Applied]) {
+    private func reportIfLong(_ turn: Range<UInt64>) {
         // Reading this clock is a system call, which would cost too much in each turn.
-        let before = processorTime
-        processorTime = SystemClock.threadNanoseconds
-        let work = commands.isEmpty ? ["requests"] : Set(commands.map(\.name)).sorted()
+        let before = exchange(&processorTime, with: SystemClock.threadNanoseconds)
+        let names = exchange(&slowWork, with: []).filter { $0.end >= turn.lowerBound }.flatMap(\.names)
+        let (work, time) = (names.isEmpty ? ["connections"] : Set(names).sorted(), UInt64(turn.count))
         if time > 50_000_000 { metrics.longTurns[work.joined(separator: ","), default: 0] += 1 }
-        guard time > UInt64(max(0, settings.slowApply)) else { return }
+        guard time > UInt64(max(0, settings.slowApply)), !names.isEmpty || time > 10_000_000 else { return }
         metrics.slowTurns += 1
         log.warn("apply request took too long") {
             $0.text("took", GoText.duration(Int64(clamping: time)))
@@ -137,7 +139,6 @@ extension EtcdServer {
     func reportLateHeartbeat() {
         let (interval, passed) = (Int64(settings.heartbeatMilliseconds), now - lastTick)
         lastTick = now
-        processorTime = SystemClock.threadNanoseconds
         guard passed > 2 * interval, member.isLeader, member.membership.peers.count > 1 else { return }
         metrics.lateHeartbeats += 1
         log.warn(

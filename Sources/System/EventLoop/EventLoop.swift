@@ -69,6 +69,7 @@ package final class EventLoop {
     private var dirtySockets: [Socket] = []
     var urgent = UrgentSockets()
     var share = TurnShare()
+    var stopwatch = TurnStopwatch()
     /// Work that may not use all threads of the pool (Offload.swift).
     var waits = LimitedWork(threads: 2)
     var conversions = LimitedWork(threads: 1)
@@ -106,7 +107,7 @@ package final class EventLoop {
             unsafe Unmanaged<EventLoop>.fromOpaque(handle!.pointee.data).takeUnretainedValue().finishTimers()
         }
         unsafe uv_check_start(check) { handle in
-            unsafe Unmanaged<EventLoop>.fromOpaque(handle!.pointee.data).takeUnretainedValue().finishTurn()
+            unsafe Unmanaged<EventLoop>.fromOpaque(handle!.pointee.data).takeUnretainedValue().finishReading()
         }
         deadlines = Deadlines(on: self)
     }
@@ -158,6 +159,7 @@ package final class EventLoop {
         participants.removeAll()
         dirtySockets.removeAll()
         share = TurnShare()
+        stopwatch = TurnStopwatch()
         deadlines = nil
         let status = unsafe uv_loop_close(uv)
         precondition(status == 0, "EventLoop-L4: a handle outlived its loop: \(SystemError.text(status))")
@@ -219,9 +221,16 @@ package final class EventLoop {
     /// Runs after the timers. Also serves what the last turn has left out.
     private func finishTimers() {
         finishTurn()
-        guard share.hasLeftOut else { return }
-        serveLeftOut()
+        if share.hasLeftOut {
+            serveLeftOut()
+            finishTurn()
+        }
+        measureTurn(hasWaited: false)
+    }
+
+    private func finishReading() {
         finishTurn()
+        measureTurn(hasWaited: true)
     }
 
     /// Runs after the timers and after reading. Repeats until no work is left (EventLoop-L3).

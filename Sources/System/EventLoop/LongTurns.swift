@@ -1,14 +1,15 @@
 // LongTurns.swift: limits the work of one turn, however much a thousand clients send.
 //
 // Timers run between two turns, among them the one for heartbeats. If a turn read everything that has arrived, a
-// thousand busy clients could make it last for seconds. After 256 KB, which are about 4,000 small requests, a turn
-// therefore reads no further sockets and accepts no further connections. The next turn begins with those that were left
-// out:
+// thousand busy clients could make it last for seconds. After 256 KB, which are about 4,000 small requests or
+// 1,000 sockets, a turn therefore reads no further sockets and accepts no further connections. The next turn begins
+// with those that were left out:
 //
 //     turn 1     read A B C D | 256 KB are read                E F left out
 //     turn 2     timers       | read E F, then A B C D ...     each socket gets its turn
 //
-// The output at the end of a turn has a limit, too: after 4 MB, the other connections continue in the next turn.
+// The output at the end of a turn has a limit, too: after 4 MB or 1,000 writes, the other connections continue in the
+// next turn.
 //
 // WORK. Bytes are not always a good measure. Thirty of them ask for the page /metrics, which takes 2 ms, and the
 // response to one step of a lock starts the next step without any input. Such work begins through `admit`. A turn
@@ -23,16 +24,23 @@ internal import Bytes
 
 /// The input, output and work of a turn, and what has to wait for the next one.
 struct TurnShare {
-    /// The input and the output of this turn, in bytes. An accepted connection counts as some input.
+    /// The input and the output of this turn, in bytes.
     var input = 0
     var output = 0
     /// In units of about 10 us.
     var work = 0
     var postponed = FairQueue<ObjectIdentifier, () -> Void>()
-    var sockets: [Socket] = []
+    var sockets = Queue<Socket>()
     var listeners: [Listener] = []
+    /// When the turn read its first socket. With more than a thousand readable sockets, `now` advances within a turn.
+    var firstRead: UInt64?
 
+    /// System calls count as input, too: accepting a connection, closing one, and the smallest read.
     static let acceptedBytes = 4 * 1024
+    static let closedBytes = 1024
+    static let readBytes = 256
+    /// The smallest write counts as so much output.
+    static let writeBytes = 4 * 1024
     private static let inputLimit = 256 * 1024
     private static let outputLimit = 4 * 1024 * 1024
     private static let workLimit = 500
@@ -43,7 +51,31 @@ struct TurnShare {
     var hasLeftOut: Bool { !sockets.isEmpty || !listeners.isEmpty || !postponed.isEmpty }
 }
 
+/// Measures whole turns. A participant could only measure its own part, and would miss a turn in which it has none.
+struct TurnStopwatch {
+    var interval = UInt64.max
+    var report: ((Range<UInt64>) -> Void)?
+    var lastEnd: UInt64?
+    var lastReport: UInt64 = 0
+}
+
 extension EventLoop {
+    /// Calls `report` with the times of a turn that has just ended, at most once per `interval` nanoseconds. That
+    /// includes every turn that is longer than the interval.
+    package func reportTurns(every interval: UInt64, to report: @escaping (Range<UInt64>) -> Void) {
+        stopwatch = TurnStopwatch(interval: interval, report: report)
+    }
+
+    /// The work before a wait and the work after it are measured separately, as each has its own limits.
+    func measureTurn(hasWaited: Bool) {
+        guard stopwatch.interval != .max else { return }
+        let (firstRead, end) = (share.firstRead.take(), Self.preciseNow)
+        guard let lastEnd = exchange(&stopwatch.lastEnd, with: end), end - stopwatch.lastReport >= stopwatch.interval
+        else { return }
+        stopwatch.lastReport = end
+        stopwatch.report?(min(end, hasWaited ? max(lastEnd, firstRead ?? now) : lastEnd)..<end)
+    }
+
     /// Whether `admit` would begin work at once.
     package var admitsWork: Bool { share.mayWork && share.postponed.isEmpty }
 
@@ -57,15 +89,16 @@ extension EventLoop {
     /// Counts work that was done in this turn, in units of about 10 us.
     package func count(work: Int) { share.work += work }
 
+    /// Counts work that cannot be postponed, as if so many bytes had been read or written. Other sockets wait instead.
+    package func count(input: Int = 0, output: Int = 0) {
+        share.input += input
+        share.output += output
+    }
+
     /// Serves what the last turn has left out.
     func serveLeftOut() {
-        var (sockets, listeners): ([Socket], [Listener]) = ([], [])
-        swap(&sockets, &share.sockets)
-        swap(&listeners, &share.listeners)
-        for socket in sockets {
-            socket.isLeftOut = !share.mayRead
-            if socket.isLeftOut { share.sockets.append(socket) } else { socket.readNow() }
-        }
+        let listeners = exchange(&share.listeners, with: [])
+        while share.mayRead, let socket = share.sockets.popFirst() { socket.catchUp() }
         for listener in listeners { listener.resume() }
         while share.mayWork, let (_, begin) = share.postponed.popFirst() {
             share.work += 1

@@ -82,7 +82,7 @@ package final class Socket: HandleOwner {
     /// Whether the loop serves this socket before others in long turns (UrgentSockets.swift).
     private(set) var isUrgent = false
     /// Whether the socket is in the list of those that the next turn reads first (LongTurns.swift).
-    var isLeftOut = false
+    private var isLeftOut = false
     private var isReading = false
     private var isConnected: Bool
     /// Set by `close`. The handle must not be used any more.
@@ -195,7 +195,12 @@ package final class Socket: HandleOwner {
     package func startReading() {
         guard !isReading, !isClosing else { return }
         isReading = true
-        // SAFETY: not closing, so the handle exists. The callbacks find this object through it (EventLoop-L4).
+        awaitInput()
+    }
+
+    private func awaitInput() {
+        // SAFETY: the callers have checked that the socket is not closing, so the handle exists. The callbacks find
+        // this object through it (EventLoop-L4).
         unsafe uv_read_start(
             stream,
             { handle, _, buffer in
@@ -208,7 +213,7 @@ package final class Socket: HandleOwner {
             },
             { stream, count, _ in
                 let socket = unsafe Unmanaged<Socket>.fromOpaque(stream!.pointee.data).takeUnretainedValue()
-                socket.finishRead(count)
+                if count == Int(UV_ENOBUFS.rawValue) { socket.leaveOut() } else { socket.finishRead(count) }
             })
     }
 
@@ -222,17 +227,35 @@ package final class Socket: HandleOwner {
 
     /// Whether to read this socket in the next turn, because this one has read enough.
     private func mustWait() -> Bool {
-        guard !isUrgent, !loop.share.mayRead else { return false }
-        // With more than a thousand readable sockets, libuv asks dozens of times in one turn.
-        if !isLeftOut { loop.share.sockets.append(self) }
-        isLeftOut = true
-        return true
+        if loop.share.firstRead == nil { loop.share.firstRead = loop.now }
+        return !isUrgent && !loop.share.mayRead
+    }
+
+    /// libuv stops watching the socket meanwhile. With more than a thousand readable sockets, it would ask the kernel
+    /// for all of them dozens of times in each turn.
+    private func leaveOut() {
+        if !exchange(&isLeftOut, with: true) { loop.share.sockets.append(self) }
+        // SAFETY: called by libuv, so the handle exists.
+        unsafe uv_read_stop(stream)
+    }
+
+    /// Reads a socket that an earlier turn has left out.
+    func catchUp() {
+        isLeftOut = false
+        guard isReading, !isClosing else { return }
+        awaitInput()
+        let count = receive()
+        if count == 0 {
+            finishRead(Int(SystemError.endOfFile))
+        } else if count > 0 || errno != EAGAIN {
+            finishRead(count > 0 ? count : -Int(errno))
+        }
     }
 
     private func finishRead(_ count: Int) {
-        guard !isClosing, count != 0, count != Int(UV_ENOBUFS.rawValue) else { return }
+        guard !isClosing, count != 0 else { return }
+        loop.share.input += count > 0 ? max(count, TurnShare.readBytes) : TurnShare.closedBytes
         if count > 0 {
-            loop.share.input += count
             if isFinishing {
                 discard(count)
                 return
@@ -273,10 +296,14 @@ package final class Socket: HandleOwner {
     /// Reads what has arrived, before libuv reports it. libuv will report an error or the end of the input.
     func readNow() {
         guard isReading, !isClosing else { return }
-        // SAFETY: not closing, so the descriptor is open. `recv` writes at most `readBytes` bytes to the shared buffer,
-        // which nothing else uses between two reads.
-        let count = unsafe recv(descriptor, loop.readBuffer, EventLoop.readBytes, Int32(MSG_DONTWAIT))
+        let count = receive()
         if count > 0 { finishRead(count) }
+    }
+
+    private func receive() -> Int {
+        // SAFETY: the callers have checked that the socket is not closing, so the descriptor is open. `recv` writes at
+        // most `readBytes` bytes to the shared buffer, which nothing else uses between two reads.
+        unsafe recv(descriptor, loop.readBuffer, EventLoop.readBytes, Int32(MSG_DONTWAIT))
     }
 
     private func discard(_ count: Int) {
@@ -301,7 +328,7 @@ package final class Socket: HandleOwner {
             return false
         }
         var more = handler.socket(self, produce: &output, limit: Self.flushBytes)
-        loop.share.output += output.count
+        loop.share.output += max(output.count, TurnShare.writeBytes)
         // The handler may have closed the socket in `produce`.
         if !isClosing, !output.isEmpty { more = write(output.view) && more }
         output.removeAll()

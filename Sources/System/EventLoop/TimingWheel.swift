@@ -15,7 +15,7 @@
 // at a few nanoseconds each.
 //
 // RULES    EventLoop-D1  A deadline fires at most once, never early, and at most one slot late, plus the duration of
-//              the current turn.
+//              the current turn. If thousands are due at once, they fire in several turns.
 //          EventLoop-D2  Setting and canceling take O(1). After the last deadline was canceled, there is at most one
 //              more wakeup.
 //          EventLoop-D3  Before a wheel is freed, it removes all its deadlines. A deadline may exist longer than its
@@ -53,6 +53,8 @@ package final class Deadline {
 package final class Deadlines {
     /// The duration of a slot in nanoseconds.
     static let tick: UInt64 = 8_000_000
+    /// Ending a call at its deadline takes about 6 us.
+    private static let mostPerTurn = 500
     private let slotCount: UInt64
     private var slots: [Deadline?]
     private unowned let loop: EventLoop
@@ -125,27 +127,34 @@ package final class Deadlines {
     private func setAlarm(_ tick: UInt64) {
         alarm = tick
         let due = tick * Self.tick
-        driver.start(after: due > loop.now ? due - loop.now : 0)
+        // Without a delay, libuv would fire the timer again in the same turn.
+        driver.start(after: due > loop.now ? due - loop.now : 1_000_000)
     }
 
-    /// Checks all slots up to the current time and fires the deadlines that are due.
-    private func advance() {
-        alarm = .max
+    /// Removes the deadlines that are due, but only as many as one turn may fire. If more are left, `current` stays
+    /// before their slot.
+    private func takeDue() -> [Deadline] {
         let now = loop.now / Self.tick
-        let steps = min(now &- current, slotCount)
+        current = max(current, now - min(now, slotCount))
         var due: [Deadline] = []
-        for step in 0..<steps {
-            var entry = slots[Int((current + 1 + step) % slotCount)]
+        while current < now {
+            var entry = slots[Int((current + 1) % slotCount)]
             while let deadline = entry {
                 entry = deadline.next
-                if deadline.dueTick <= now {
-                    cancel(deadline)
-                    deadline.slot = Deadline.due
-                    due.append(deadline)
-                }
+                guard deadline.dueTick <= now else { continue }
+                if due.count == Self.mostPerTurn { return due }
+                cancel(deadline)
+                deadline.slot = Deadline.due
+                due.append(deadline)
             }
+            current += 1
         }
-        current = max(current, now)
+        return due
+    }
+
+    private func advance() {
+        alarm = .max
+        let due = takeDue()
         // Call the actions only now, because an action may arm and cancel deadlines, even others that are due. Canceled
         // ones must not fire, because their owners may no longer exist.
         for deadline in due where deadline.slot == Deadline.due {

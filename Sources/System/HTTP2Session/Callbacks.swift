@@ -358,7 +358,7 @@ let offerBody: nghttp2_data_source_read_callback = { _, _, _, length, flags, sou
 /// Writes a DATA frame: the frame header (9 bytes) from nghttp2, then the payload from the stream.
 private let sendBody: nghttp2_send_data_callback = { _, frame, head, length, source, user in
     unsafe withSession(user) { session in
-        if session.output.count >= session.outputLimit { return NGHTTP2_ERR_WOULDBLOCK.rawValue }
+        if session.isOutputFull { return NGHTTP2_ERR_WOULDBLOCK.rawValue }
         // SAFETY: see above. If the handler resets the stream in `streamDrained`, it is closed only when that reset is
         // sent.
         return unsafe Unmanaged<HTTP2Stream>.fromOpaque(source!.pointee.ptr)._withUnsafeGuaranteedRef { stream in
@@ -368,6 +368,7 @@ private let sendBody: nghttp2_send_data_callback = { _, frame, head, length, sou
             stream.outgoing.consume(length)
             stream.hasSentBody = true
             session.outgoingBytes -= length
+            session.producedFrames += 1
             session.sentBodyBytes &+= UInt64(length)
             if stream.outgoing.isEmpty, !stream.isFinished {
                 stream.outgoing.shrink(to: 4096)

@@ -131,6 +131,8 @@ package final class HTTP2Session {
     /// Total bytes of bodies that were written to the connection. If it stops growing while bytes wait, the peer does
     /// not read.
     package internal(set) var sentBodyBytes: UInt64 = 0
+    /// How many DATA frames the last `produce` has written.
+    package internal(set) var producedFrames = 0
     /// Whether a HEADERS or DATA frame was sent since the owner last cleared this. gRPC counts the PING frames that a
     /// client sends between two such frames (HTTP2Server.swift).
     package var sentReply = false
@@ -151,6 +153,7 @@ package final class HTTP2Session {
     /// During `produce`, the caller's buffer.
     var output = ByteBuffer()
     var outputLimit = 0
+    var isOutputFull: Bool { output.count >= outputLimit || producedFrames >= 1_000 }
     private var fields: UnsafeMutablePointer<nghttp2_nv>
     private var fieldCapacity = 16
     private var notified = false
@@ -238,7 +241,8 @@ package final class HTTP2Session {
         if unsafe nghttp2_session_want_write(raw) != 0 { hasOutput() }
     }
 
-    /// Appends frames to `buffer` until it has about `limit` bytes. Returns whether there may be more to send.
+    /// Appends frames to `buffer` until it has about `limit` bytes or 1,000 DATA frames. Returns whether there may
+    /// be more to send.
     ///
     /// A body is copied once, from the stream to this buffer. By default, nghttp2 assembles DATA frames in a buffer of
     /// its own, which we would have to copy again. With the option NO_COPY it produces only the frame header and lets
@@ -252,14 +256,14 @@ package final class HTTP2Session {
             swap(&output, &buffer)
         }
         notified = false
-        outputLimit = limit
+        (outputLimit, producedFrames) = (limit, 0)
         while output.count < limit {
             var bytes: UnsafePointer<UInt8>?
             // SAFETY: nghttp2 returns a pointer into its own buffer.
             let count = unsafe nghttp2_session_mem_send(raw, &bytes)
             guard count > 0, let start = unsafe bytes else {
                 // Negative: out of memory. Zero: nothing left to send, or `sendBody` found the buffer full.
-                return output.count >= limit
+                return isOutputFull
             }
             // SAFETY: the bytes are valid until the next call of mem_send. They are copied before that.
             output.append(unsafe ByteView(unsafeStart: start, count: count))
@@ -470,17 +474,19 @@ package final class HTTP2Session {
         receiver.trim()
     }
 
-    /// Closes every open stream because the connection is lost. The owner calls this last.
+    /// Closes every open stream because the connection is lost. The owner calls this last. With a `limit`, it must
+    /// repeat the call until `openStreams` is 0.
     ///
     ///     HTTP2Session-H4  After `closeAllStreams`, `receive` and `produce` do nothing, because nghttp2 still has
     ///         pointers to streams that may have been freed. For the same reason, `closeAllStreams` must not be called
     ///         from within `receive` or `produce`.
-    package func closeAllStreams(_ code: HTTP2ErrorCode) {
+    package func closeAllStreams(_ code: HTTP2ErrorCode, limit: Int = .max) {
         precondition(
             !isRunning, "HTTP2Session-H4: the streams of a connection were closed from within one of its callbacks")
         isLost = true
+        let rest = openStreams - limit
         // SAFETY: the streams in the list are retained by us, and not closed.
-        while let stream = unsafe firstStream { unsafe close(stream, code) }
+        while openStreams > rest, let stream = unsafe firstStream { unsafe close(stream, code) }
     }
 
     // MARK: The connection as a whole

@@ -206,7 +206,7 @@ private struct ProxyStart {
         if timeout > 0 { pings.serverTimeout = timeout }
         limits.pings = pings
         let streams = limit("max-concurrent-streams")
-        limits.concurrentStreams = streams < Int32.max ? UInt32(streams) : nil
+        if streams < Int32.max { limits.concurrentStreams = UInt32(streams) }
         // Some files remain for the connections to the members.
         limits.connections = min(limits.connections, max(1, ThisProcess.raiseFileLimit() - 50))
         return limits

@@ -13,10 +13,13 @@ reports each turn of more than 50 ms in its log, with its processor time, becaus
 a processor.
 """
 import base64
+import contextlib
 import http.client
 import json
 import os
 import random
+import resource
+import signal
 import socket
 import sys
 import threading
@@ -83,11 +86,15 @@ def long_text(server, size, choices):
 
 
 def connections(server, size, choices):
-    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(choices.randrange(1, 2_000))]
+    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(choices.randrange(1, min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)))]
     for client in clients:
         client.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
+    time.sleep(choices.choice([0, 2]))
+    # All end at once for the server, as if a machine with many clients had stopped.
+    server.process.send_signal(signal.SIGSTOP)
     for client in clients:
         client.close()
+    server.process.send_signal(signal.SIGCONT)
 
 
 def pages(server, size, choices):
@@ -104,14 +111,50 @@ def pages(server, size, choices):
             pass
 
 
+DATA, HEADERS, SETTINGS = 0, 1, 4
+
+
+def frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+
+
 def streamed_pages(server, size, choices):
     """The same with HTTP/2. In HPACK, 0x82 and 0x86 mean GET and http, 4 is the path, and 1 the host."""
     page = choices.choice([b"/metrics", b"/health", b"/version", b"/nothing"])
     head = bytes([0x82, 0x86, 4, len(page)]) + page + b"\x01\x01x"
-    frames = [len(head).to_bytes(3, "big") + b"\x01\x05" + (2 * number + 1).to_bytes(4, "big") + head
-              for number in range(choices.randrange(1, 5_000))]
+    frames = [frame(HEADERS, 5, 2 * number + 1, head) for number in range(choices.randrange(1, 5_000))]
     with socket.create_connection(("127.0.0.1", server.client_port)) as client:
-        client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]) + b"".join(frames))
+        client.sendall(PREFACE + b"".join(frames))
+        time.sleep(choices.random())
+
+
+def open_streams(server, size, choices):
+    """Calls that stay open, on few connections or on many. All end at once, because the client disconnects."""
+    path, request = choices.choice([
+        (METHODS["Watch"].path, pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"idle"))),
+        (METHODS["LeaseKeepAlive"].path, pb.LeaseKeepAliveRequest(ID=1)),
+        (METHODS["Observe"].path, pb.LeaderRequest(name=b"office")),
+        ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest())])
+    message, sockets = request.SerializeToString(), choices.choice([1, 10, 1_000])
+    # 0x83 means POST, and 15 with 16 the content type.
+    head = bytes([0x83, 0x86, 4, len(path)]) + path.encode() + b"\x01\x01x\x0f\x10\x10application/grpc"
+    head += choices.choice([b"", b"", b"\0\x0cgrpc-timeout\x021S"])
+    is_last = "Observe" in path or "Health" in path
+    calls = b"".join(frame(HEADERS, 4, stream, head) + frame(DATA, is_last, stream, len(message).to_bytes(5, "big") + message)
+                     for stream in range(1, 2 * min(20_000, choices.randrange(size // 10) // sockets), 2))
+    with contextlib.ExitStack() as stack:
+        for _ in range(sockets):
+            client = stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20))
+            client.sendall(PREFACE + calls)
+        time.sleep(choices.random())
+        # Each watcher or observer gets a message.
+        call(server, "Put", pb.PutRequest(key=b"idle"))
+        call(server, "Put", pb.PutRequest(key=b"office/1"))
+        # A new size of the flow-control window (setting 4) applies to every open stream.
+        client.sendall(frame(SETTINGS, 0, 0, b"\0\4" + (1 << 20).to_bytes(4, "big")) * choices.choice([0, 30]))
         time.sleep(choices.random())
 
 
@@ -190,8 +233,8 @@ def snapshot(server, size, choices):
             pass
 
 
-ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, gets, puts, leases,
-           lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
+ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, open_streams, gets,
+           puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
 
 
 def perform(action, server, size, seed):

@@ -317,6 +317,43 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(ReceivedFrame.parse(early.received).compactMap(\.goAway).last?.code == 1)
     }
 
+    /// A client with 20,000 open streams.
+    private func crowd(_ test: TestServer) -> RawClient {
+        let client = RawClient(to: test.address, on: test.loop)
+        client.send(Frame.preface + Frame.settings + (0..<20_000).flatMap { Frame.request(2 * $0 + 1, path: "/held") })
+        #expect(test.loop.run { test.server.counters.requests == 20_000 })
+        return client
+    }
+
+    @Test("the streams of a closed connection end in slices")
+    func manyStreamsEnd() throws {
+        let test = try TestServer()
+        let client = crowd(test)
+        var (ended, most) = (0, 0)
+        test.loop.reportTurns(every: 0) { _ in
+            most = max(most, test.service.ended.count - ended)
+            ended = test.service.ended.count
+        }
+        client.close()
+        #expect(test.loop.run { ended == 20_000 && test.server.counters.open == 0 })
+        #expect(most < 3_000)
+        test.loop.reportTurns(every: .max) { _ in }
+    }
+
+    @Test("with many streams, a few SETTINGS frames in one write are a flood, but not one at a time")
+    func settingsForManyStreams() throws {
+        let test = try TestServer()
+        let client = crowd(test)
+        for count in 2...6 {
+            client.send(Frame.settings)
+            #expect(
+                test.loop.run { ReceivedFrame.parse(client.received).count { $0.type == 4 && $0.flags == 1 } == count })
+        }
+        client.send((0..<5).flatMap { _ in Frame.settings })
+        #expect(test.loop.run { client.hasEnded })
+        #expect(test.server.counters[.settingsFlood] == 1)
+    }
+
     @Test("a connection above the limit is closed immediately")
     func connections() throws {
         let test = try TestServer { $0.connections = 2 }

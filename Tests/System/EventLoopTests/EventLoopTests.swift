@@ -30,6 +30,39 @@ internal import Testing
         loop.close()
     }
 
+    @Test("thousands of deadlines that are due at once fire in several turns")
+    func manyDeadlines() {
+        let loop = EventLoop()
+        var (fired, before, most) = (0, 0, 0)
+        loop.reportTurns(every: 0) { _ in most = max(most, fired - exchange(&before, with: fired)) }
+        for _ in 0..<5_500 { loop.deadlines.arm(Deadline { fired += 1 }, after: 20_000_000) }
+        let end = EventLoop.preciseNow + 60_000_000_000
+        while before < 5_500, EventLoop.preciseNow < end { loop.runTurn() }
+        #expect(fired == 5_500 && most <= 500)
+        loop.close()
+    }
+
+    @Test("a long turn is reported without any participant, and the wait before it does not count")
+    func longTurn() {
+        let loop = EventLoop()
+        var (turns, busy): ([Range<UInt64>], Range<UInt64>) = ([], 0..<0)
+        loop.reportTurns(every: 10_000_000) { turns.append($0) }
+        let begin = EventLoop.preciseNow
+        let timer = Timer(on: loop) {
+            let from = EventLoop.preciseNow
+            while EventLoop.preciseNow < from + 20_000_000 {}
+            busy = from..<EventLoop.preciseNow
+            loop.stop()
+        }
+        timer.start(after: 200_000_000)
+        loop.run()
+        loop.runTurn()
+        let turn = turns.first { $0.contains(busy.lowerBound + 5_000_000) }
+        #expect(turn?.upperBound ?? 0 >= busy.upperBound)
+        #expect(turn?.lowerBound ?? 0 > begin + 100_000_000)
+        loop.close()
+    }
+
     @Test("a timer that was stopped or released does not fire")
     func stopped() {
         let loop = EventLoop()

@@ -13,6 +13,7 @@
 
 internal import Bytes
 internal import EtcdAPI
+internal import EventLoop
 internal import GRPC
 internal import ServerSettings
 
@@ -25,6 +26,8 @@ final class OpenStream: GRPCCallHandler {
         self.handler = handler
         self.server = server
         server.openStreams[ObjectIdentifier(call)] = call
+        // Opening a stream takes 8 us, as long as ten small reads.
+        server.loop.count(input: 1024)
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
@@ -48,9 +51,13 @@ extension EtcdServer {
     func endStreamsWithoutLeader() {
         // Clients can open further streams later, so this is repeated.
         guard leaderlessTicks > 0, leaderlessTicks % (3 * settings.electionTicks) == 0 else { return }
-        for call in Array(openStreams.values) where lacksLeader(call) { call.finish(APIError.noLeader.status) }
+        for call in openStreams.values {
+            loop.admit(for: self) { [unowned self] in
+                if !call.isEnded, lacksLeader(call) { call.finish(APIError.noLeader.status) }
+            }
+        }
     }
 
     /// Call this when the server shuts down.
-    func endStreams() { for call in Array(openStreams.values) { call.finish(APIError.stopped.status) } }
+    func endStreams() { for call in openStreams.values { call.finish(APIError.stopped.status) } }
 }
