@@ -54,7 +54,7 @@ import grpc
 
 from lib.api import METHODS, pb
 from lib.go import RELEASE, go
-from lib.members import PATIENCE, STEADY, Cluster, wait_for
+from lib.members import PATIENCE, STEADY as WITHOUT_ELECTIONS, Cluster, wait_for
 from lib.servers import CHECKOUT, Server
 
 FULL = bool(os.environ.get("ETCD_BENCH"))
@@ -692,7 +692,7 @@ def part_tools(kinds, table, folder):
 
 
 def part_clusters(kinds, table, folder):
-    clusters = [Cluster([kind] * 3, flags=STEADY) for kind in kinds]
+    clusters = [Cluster([kind] * 3, flags=WITHOUT_ELECTIONS) for kind in kinds]
     put = message_file(folder, "put", pb.PutRequest(key=key16(1), value=b"v" * 256))
     read = message_file(folder, "read", pb.RangeRequest(key=key16(1)))
     figures = [[], []]
