@@ -107,7 +107,7 @@ final class HTTP2ServerConnection {
     func reachedEnd() { owner.close() }
 
     /// Ends the streams of a closed connection, which takes several turns if there are thousands. `done` must retain
-    /// the owner, because the remaining streams can still ask it to flush.
+    /// the owner, because the remaining streams can still request a flush.
     func closeStreams(closed: Int = 0, then done: @escaping () -> Void) {
         guard session.openStreams > 0 else {
             // nghttp2 frees its own part of all streams together with the session.

@@ -51,7 +51,7 @@ struct TurnShare {
     var hasLeftOut: Bool { !sockets.isEmpty || !listeners.isEmpty || !postponed.isEmpty }
 }
 
-/// Measures whole turns. A participant could only measure its own part, and would miss a turn in which it has none.
+/// Measures whole turns. A participant could only measure its own part, and would miss the turns without it.
 struct TurnStopwatch {
     var interval = UInt64.max
     var report: ((Range<UInt64>) -> Void)?

@@ -96,7 +96,7 @@ extension Session {
         try member.start(endsWithCaller: ownsMembers)
         say("\(member.name) has joined as a learner: it receives the log, but does not vote.")
         try waitUntilServing([member])
-        let id = client.statuses(of: [member])[0].id
+        guard let id = try entry(of: member)?.id else { throw Problem("\(member.name) was removed meanwhile") }
         try retrying(.learnerNotReady) { () throws(Problem) in try callLeader(MemberPromoteRequest(id: id)) }
         try useNewEndpoints()
         say("\(member.name) is up to date and votes from now on.")

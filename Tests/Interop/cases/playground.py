@@ -108,7 +108,9 @@ class Terminal:
         try:
             wait_for(find, " and ".join(f"`{text}`" for text in texts))
         except Wrong as error:
-            raise Wrong(f"{error}; the last output is {self.output[-600:]!r}") from error
+            # The live table is drawn between saving and restoring the cursor, and would hide everything else.
+            printed = re.sub(r"(?s)\x1b7.*?\x1b8", "", self.output)
+            raise Wrong(f"{error}; the last output is {printed[-600:]!r}") from error
         self.output = self.output[max(self.output.index(text) + len(text) for text in texts):]
 
     def type(self, text):
