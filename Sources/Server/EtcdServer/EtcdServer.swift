@@ -99,7 +99,7 @@ package final class EtcdServer {
     let peerPort: HTTPServer
     let peers: Peers
     /// The number of requests for pages of the peer port in the turn that began at this time.
-    var peerCalls: (turn: UInt64, count: Int) = (0, 0)
+    var peerCalls: (turn: UInt64, work: Int) = (0, 0)
     /// The active faults. Nil without the flag `--enable-fault-injection`.
     let faults: Faults?
     /// How many databases other members have begun to send.

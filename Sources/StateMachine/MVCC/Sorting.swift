@@ -51,9 +51,10 @@ struct SortedRun {
 }
 
 extension Store {
-    /// Values are on random pages of the file, so reading one takes longer than visiting a key.
-    private mutating func countValues(_ count: Int, _ plan: RangePlan) {
-        if plan.sortTarget == .value { work += 4 * count }
+    /// In sorted order, the pairs are on random pages of the file, so reading one takes longer than visiting a key.
+    /// Sorting reads them a second time, unless the index has the field.
+    private mutating func countPairs(_ count: Int, _ plan: RangePlan) {
+        work += (plan.sortTarget == .key || plan.sortTarget == .mod ? 2 : 4) * count
     }
 
     /// Ends a step: sorts the keys that it has found.
@@ -79,7 +80,7 @@ extension Store {
             return order == 0 ? left.place < right.place : (order < 0) != isDescending
         }
         progress.runs.append(SortedRun(keys: words.prefix(kept).map { keys[$0.place] }))
-        countValues(keys.count, plan)
+        if target != .mod { countPairs(keys.count, plan) }
     }
 
     /// Writes the next pairs in sorted order, after all keys have been found. Returns true when all pairs are written.
@@ -93,7 +94,7 @@ extension Store {
         work += merge.heads.count
         let limit = max(limit, self.limit(after: merge.heads.count))
         let (heads, taken) = (merge.heads.count, progress.taken)
-        defer { countValues(heads + progress.taken - taken, plan) }
+        defer { countPairs(heads + progress.taken - taken, plan) }
         while let run = merge.first, let found = progress.runs[run].first {
             if progress.taken == plan.limit {
                 progress.hasMore = true

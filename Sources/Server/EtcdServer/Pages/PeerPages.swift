@@ -34,9 +34,18 @@ extension EtcdServer {
     /// Members send few such requests, which never wait for the work of clients. A flood of them waits like that work
     /// (EventLoop/LongTurns.swift).
     package func peers(_ peers: Peers, received call: PeerCall, on exchange: HTTPExchange) {
-        peerCalls = (loop.now, peerCalls.turn == loop.now ? peerCalls.count + 1 : 1)
-        guard peerCalls.count > 100 else { return serve(call, exchange) }
-        loop.admit(for: exchange.connection) { [unowned self] in if !exchange.isEnded { serve(call, exchange) } }
+        peerCalls = (loop.now, (peerCalls.turn == loop.now ? peerCalls.work : 0) + work(of: call))
+        guard peerCalls.work > 100 else { return serve(call, exchange) }
+        loop.admit(for: exchange.connection) { [unowned self] in
+            loop.count(work: work(of: call) - 1)
+            if !exchange.isEnded { serve(call, exchange) }
+        }
+    }
+
+    /// The list of members is completed from the entries that are not applied yet, which may be thousands.
+    private func work(of call: PeerCall) -> Int {
+        guard case .members = call, member.lastEntry > member.applied else { return 1 }
+        return 1 + Int(member.lastEntry.rawValue - member.applied.rawValue) / 4
     }
 
     private func serve(_ call: PeerCall, _ exchange: HTTPExchange) {
