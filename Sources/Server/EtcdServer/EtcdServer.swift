@@ -98,7 +98,7 @@ package final class EtcdServer {
     let clientPorts: [HTTPServer]
     let peerPort: HTTPServer
     let peers: Peers
-    /// The number of requests for pages of the peer port in the turn that began at this time.
+    /// The work for pages of the peer port, in units of about 10 us, in the turn that began at this time.
     var peerCalls: (turn: UInt64, work: Int) = (0, 0)
     /// The active faults. Nil without the flag `--enable-fault-injection`.
     let faults: Faults?

@@ -40,7 +40,7 @@ extension Membership {
                 try? apply(request)
             } else if case .clusterVersionSet(let request)? = command {
                 try? apply(request)
-            } else if let request = try? V2Request(decoding: entry.data) {
+            } else if command == nil, let request = try? V2Request(decoding: entry.data) {
                 try? apply(request)
             }
         }
