@@ -44,19 +44,20 @@ internal import Testing
 
     @Test("a long turn is reported without any participant, and the wait before it does not count")
     func longTurn() {
+        let begin = EventLoop.preciseNow
         let loop = EventLoop()
         var (turns, busy): ([Range<UInt64>], Range<UInt64>) = ([], 0..<0)
         loop.reportTurns(every: 10_000_000) { turns.append($0) }
-        let begin = EventLoop.preciseNow
         let timer = Timer(on: loop) {
             let from = EventLoop.preciseNow
             while EventLoop.preciseNow < from + 20_000_000 {}
             busy = from..<EventLoop.preciseNow
             loop.stop()
         }
-        timer.start(after: 200_000_000)
-        loop.run()
-        loop.runTurn()
+        // Started within the loop, so that a wait comes first even on a busy machine.
+        let starter = Timer(on: loop) { timer.start(after: 200_000_000) }
+        starter.start(after: 0)
+        withExtendedLifetime(starter) { loop.run() }
         let turn = turns.first { $0.contains(busy.lowerBound + 5_000_000) }
         #expect(turn?.upperBound ?? 0 >= busy.upperBound)
         #expect(turn?.lowerBound ?? 0 > begin + 100_000_000)
