@@ -48,10 +48,10 @@ def seeds():
     with ThreadPoolExecutor(2) as pool:
         for lines in pool.map(attempt, range(first, first + count)):
             counts.update({name: int(number) for number, name in (line.split(" ", 1) for line in lines)})
-    expect(not violations, "\n".join(violations))
     with open(os.path.join(CHECKOUT, "Tests/robustness.md"), encoding="utf-8") as file:
         points = re.findall(r"(?m)^\| `(\w+)` \|", file.read().partition("\n## Points")[2].partition("\n## ")[0])
     expect(len(points) == 39, f"Tests/robustness.md lists {len(points)} points for the simulator")
+    expect(not violations, "\n".join([*violations, f"each point was reached at least {min(counts[point] for point in points)} times"]))
     minimum = counts["seeds"] // 10 if count >= 10_000 else int(count >= 100)
     rare = {point: counts[point] for point in points if counts[point] < minimum}
     expect(not rare, f"in {counts['seeds']} seeds, these points were reached less than {minimum} times: {rare}")

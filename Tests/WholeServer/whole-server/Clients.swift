@@ -65,10 +65,10 @@ final class Client {
 
     /// Makes a call until it succeeds, or fails because it was executed before.
     @discardableResult
-    func insist<Request: UnaryRequest>(_ request: Request, unless done: APIError? = nil) -> Request.Response? {
+    func insist<Request: UnaryRequest>(_ request: Request, unless done: APIError...) -> Request.Response? {
         for _ in 0..<60 {
             if let response = call(request, within: 3 * second) { return response }
-            if let done, error == done { return nil }
+            if let error, done.contains(error) { return nil }
             pause(500 * millisecond)
         }
         fail(.clusterRecovers, "\(Request.path) fails again and again: \(error?.text ?? "no connection")")

@@ -58,7 +58,9 @@ extension Operator {
     /// A failed sync loses data that can still be read, so the machine must be restarted, too.
     private func breakDisk(_ server: Server) {
         server.excusedExits = [1]
-        server.machine.disk.settings.errorsPerMille = [pick([.write, .sync]): 300]
+        let operation: DiskOperation = pick([.write, .sync])
+        server.machine.disk.settings.errorsPerMille = [operation: 300]
+        if operation == .write { server.hadWriteErrors = true }
         kernel.poll(upTo: someTime) { !server.isRunning }
         kernel.cutPower(of: server.process)
     }
@@ -134,7 +136,10 @@ extension Operator {
         server.machine.disk = Machine(number: 0, random: &kernel.random).disk
         (server.joins, server.durable, server.log) = (true, .zero, SyncedLog())
         let isLearner = chance(500)
-        others.insist(MemberAddRequest(peerURLs: [server.peerURL], isLearner: isLearner), unless: .peerURLExists)
+        // If an attempt that timed out has added a voter, the next one finds too few started members.
+        others.insist(
+            MemberAddRequest(peerURLs: [server.peerURL], isLearner: isLearner), unless: .peerURLExists,
+            .notEnoughStartedMembers)
         // A new member asks one of the others for the list of members, so all must have applied the change.
         kernel.sleep(second)
         server.start()

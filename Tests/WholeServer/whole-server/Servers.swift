@@ -12,6 +12,7 @@
 // READ NEXT  SyncedLogs.swift
 
 import Backend
+import Bytes
 import EtcdServer
 import EventLoop
 import Files
@@ -37,6 +38,8 @@ final class Server {
     var joins = false
     /// The exit codes for which the operator has given it a reason.
     var excusedExits: [Int32] = []
+    /// A failed write can end at any byte of a record. The next start may be unable to tell that from damage.
+    var hadWriteErrors = false
     /// Waits for a certain step (Points.swift).
     var trap: ((Step) -> Void)?
     /// The last entry that it believes to be on its disk.
@@ -114,6 +117,10 @@ final class Server {
             ThisProcess.terminate(bySignal: signal.rawValue)
         } catch {
             kernel.log("cannot start: \(error)")
+            if hadWriteErrors, ByteSlice(utf8: "\(error)").occurrences(of: "(changed-bytes)") > 0 {
+                run.count("runs ended by a log that a failed write has damaged")
+                run.report()
+            }
             ThisProcess.exit(1)
         }
     }
@@ -161,14 +168,15 @@ final class Server {
         }
     }
 
-    /// The limits for bytes are above those of LongTurns.swift, because a step that has begun is completed. Allocations
-    /// stand for CPU time, which the kernel does not simulate: a turn that renders /metrics six times makes 100,000.
+    /// The limits for bytes are above those of LongTurns.swift, because a step that has begun is completed, and
+    /// urgent sockets are always read. Allocations stand for CPU time, which the kernel does not simulate: a turn that
+    /// renders /metrics six times makes 100,000.
     private func checkTurn() {
         let total = (input: process.traffic.input, output: process.traffic.output, allocations: process.allocations)
         let before = exchange(&beforeTurn, with: total)
         let (input, output) = (total.input - before.input, total.output - before.output)
         let allocations = total.allocations - before.allocations
-        if input > 1 << 20 || output > 8 << 20 || allocations > 250_000 {
+        if input > 2 << 20 || output > 8 << 20 || allocations > 250_000 {
             fail(
                 .turnsAreShort,
                 "a turn of \(name) read \(input) bytes, wrote \(output), and allocated \(allocations) times")
