@@ -44,7 +44,7 @@ final class HTTP2ServerConnection {
     /// When the last bytes from the client arrived.
     private var receivedAt: UInt64
     private var headerBlockSince: UInt64?
-    /// How many streams the SETTINGS frames of the current read have concerned.
+    /// How many streams nghttp2 has visited for the SETTINGS frames of the current read.
     private var adjustedStreams = 0
     private var pingStrikes = 0
     private var lastPing: UInt64?

@@ -75,6 +75,7 @@ def without_election():
         term = leader.ask("Status").raftTerm
         yield leader, cluster.followers(), load
         expect(leader.ask("Status").raftTerm == term, "there was an election")
+        load.finish()
 
 
 def requests(cluster, load):

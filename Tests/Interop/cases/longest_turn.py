@@ -86,7 +86,8 @@ def long_text(server, size, choices):
 
 
 def connections(server, size, choices):
-    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(choices.randrange(1, min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)))]
+    most = min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
+    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(choices.randrange(1, most))]
     for client in clients:
         client.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
     time.sleep(choices.choice([0, 2]))

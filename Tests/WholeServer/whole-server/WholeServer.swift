@@ -39,7 +39,7 @@ final class Run {
     /// How many of a thousand crashes also lose unsynced writes.
     var powerFailuresPerMille = 500
     var hasUsers = chance(150)
-    /// The v2 API has no use for the passwords of v3 users.
+    /// With v3 users, a call of the v2 API needs a token, which `V2Client` does not have.
     lazy var hasV2 = !hasUsers && chance(400)
     /// Large values fill windows and buffers, but they take most of the time of a run.
     let hasLargeValues = chance(50)

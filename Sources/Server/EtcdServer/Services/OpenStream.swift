@@ -26,7 +26,7 @@ final class OpenStream: GRPCCallHandler {
         self.handler = handler
         self.server = server
         server.openStreams[ObjectIdentifier(call)] = call
-        // Opening a stream takes 8 us, as long as ten small reads.
+        // Opening a stream takes about 8 us, much more than reading its few bytes.
         server.loop.count(input: 1024)
     }
 
