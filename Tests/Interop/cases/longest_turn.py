@@ -29,6 +29,7 @@ import grpc
 
 from lib import results
 from lib.api import METHODS, pb
+from lib.http2 import frame
 from lib.servers import Server
 from expensive_requests import SLOW, call, fill, nested
 
@@ -113,12 +114,6 @@ def pages(server, size, choices):
 
 
 DATA, HEADERS, SETTINGS = 0, 1, 4
-
-
-def frame(kind, flags, stream, payload=b""):
-    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
-
-
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
 
 

@@ -19,7 +19,6 @@ import os
 import re
 import socket
 import ssl
-import struct
 import subprocess
 import time
 import urllib.error
@@ -30,6 +29,7 @@ import grpc
 
 from lib import results
 from lib.api import pb
+from lib.http2 import frame
 from lib.members import Cluster, wait_for
 from lib.servers import CHECKOUT, PROGRAMS, Server, certificates, free_ports, work_directory
 
@@ -118,9 +118,6 @@ def metric(server, name):
 def frames(port, pings=0, patience=0.0, context=None):
     """Begins a watch over HTTP/2, sends PING frames, and returns the kinds and contents of the frames that arrive within `patience`
     seconds. The last one is None if the server closes the connection."""
-    def frame(kind, flags, stream, payload=b""):
-        return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
-
     head = b"".join(b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value for name, value in (
         (b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/etcdserverpb.Watch/Watch"), (b":authority", b"127.0.0.1"),
         (b"content-type", b"application/grpc"), (b"te", b"trailers")))

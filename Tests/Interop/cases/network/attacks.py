@@ -11,12 +11,12 @@ import os
 import random
 import socket
 import ssl
-import struct
 import sys
 import threading
 import time
 
 from lib import results
+from lib.http2 import frame
 
 host, port = sys.argv[1].rsplit(":", 1)
 target = (host, int(port))
@@ -28,12 +28,6 @@ pid = int(sys.argv[2])
 group = sys.argv[3]
 context = ssl.create_default_context(cafile=sys.argv[4]) if group == "tls" else None
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-
-
-def frame(kind, flags, stream, payload=b""):
-    return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
-
-
 SETTINGS = frame(4, 0, 0)
 START = PREFACE + SETTINGS
 

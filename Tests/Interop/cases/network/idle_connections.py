@@ -7,11 +7,11 @@ needs. Then it waits, and divides the growth of the server's memory by the numbe
 """
 import socket
 import ssl
-import struct
 import sys
 import time
 
 from lib import results
+from lib.http2 import frame
 
 host, port = sys.argv[1].rsplit(":", 1)
 pid, count, limit = int(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4])
@@ -19,10 +19,6 @@ context = None
 if len(sys.argv) > 5:
     context = ssl.create_default_context(cafile=sys.argv[5])
     context.set_alpn_protocols(["h2"])
-
-
-def frame(kind, flags, stream, payload=b""):
-    return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
 
 
 HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0) + frame(1, 5, 1, b"\x82\x86\x04\x06/fixed\x01\x01x")
