@@ -197,7 +197,8 @@ package struct MVCCPicture {
             return
         }
         // Skip keys that are not drawn, but keep requests for keys that never existed.
-        guard keys.contains(key) || (range.found == 0 && !space.records.contains { $0.key == key }) else {
+        let hasNeverExisted = range.found == 0 && !space.records.contains { $0.key == key }
+        guard keys.contains(key) || (hasNeverExisted && request.filter.allows(key: received.key)) else {
             return footnotes.omit("other request")
         }
         let found = space.records.last { $0.key == key && $0.written.main <= range.revision }

@@ -273,6 +273,17 @@ struct NodePicturesTests {
         #expect(text.contains("Not drawn here: \(counts)."), "\(text.suffix(300))")
     }
 
+    @Test("a read of a hidden key is left out, even before that key is written")
+    func hiddenKey() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        node.write(.put, [("x", "1")])
+        for key in ["load/1", "y"] { node.read(key, isThere: false) }
+        var request = PictureRequest(CausalHistory.of([node]))
+        request.filter.hiddenKeys = ["load/"]
+        let text = try MVCCPicture.draw(request, width: 200).text.plain
+        #expect(text.contains("get y") && !text.contains("load/"), "\(text)")
+    }
+
     @Test("revisions that came with a snapshot from the leader are mentioned")
     func untracedRevisions() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
