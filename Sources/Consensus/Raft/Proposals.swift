@@ -109,8 +109,8 @@ extension Raft {
     }
 
     /// Appends entries to the leader's log, with the leader's term.
-    mutating func appendOwn(_ proposed: [Entry]) {
-        var entries = proposed
+    mutating func appendOwn(_ proposed: consuming [Entry]) {
+        var entries = consume proposed
         var bytes = 0
         for place in entries.indices {
             bytes += entries[place].data.count
