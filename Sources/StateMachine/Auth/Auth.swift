@@ -55,6 +55,9 @@ package struct Auth {
     /// The tokens that this member accepts. They are kept in memory only.
     package var tokens = Tokens()
 
+    /// The work of all commands so far, in the units of Member/TurnWork.swift.
+    package var work = 0
+
     /// Hashes a password that is in the log as plain text (Users.swift). The default makes such a password unusable.
     package var hashPassword: (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
 
@@ -123,10 +126,11 @@ package struct Auth {
         trace.emit(AuthChanged(revision: Int(revision), enabled: isEnabled))
     }
 
-    private func save(
+    private mutating func save(
         _ record: ByteSlice?, as name: ByteSlice, in bucket: BackendBucket, _ backend: inout Backend
     ) throws(BoltError) {
         if let record {
+            work += record.count / 16
             try backend.put(name.view, record.view, in: bucket)
         } else {
             try backend.delete(name.view, in: bucket)
@@ -170,6 +174,7 @@ package struct Auth {
     mutating func changed(_ changes: Unsaved...) {
         revision += 1
         unsaved += changes
+        work += 10 * changes.count + users.all.count / 4 + roles.all.count / 16
         for change in changes { updateRanges(after: change) }
     }
 }

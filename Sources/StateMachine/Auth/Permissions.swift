@@ -75,9 +75,19 @@ extension Auth {
             case .role(let name): users.all.filter { $0.roles.contains(name) }
             case .isEnabled: []
             }
+        // A thousand users often have the same roles, and then share their ranges.
+        var merged: [[ByteSlice]: User] = [:]
         for var user in concerned {
-            user.allow(user.roles.flatMap { roles[$0.view]?.permissions ?? [] }.sorted { $0.key < $1.key })
+            if let other = merged[user.roles] {
+                user.allow(sameAs: other)
+            } else {
+                let permissions = user.roles.flatMap { roles[$0.view]?.permissions ?? [] }
+                user.allow(permissions.sorted { $0.key < $1.key })
+                merged[user.roles] = user
+                work += 4 * permissions.count
+            }
             users.insert(user)
+            work += 4
         }
     }
 }

@@ -54,6 +54,8 @@ struct User: AuthRecord {
         writable = KeyRanges(permissions.filter { $0.permType == .write || $0.permType == .readwrite })
     }
 
+    mutating func allow(sameAs other: User) { (readable, writable) = (other.readable, other.writable) }
+
     /// Returns false if the user has this role already.
     mutating func grant(_ role: ByteSlice) -> Bool {
         guard !roles.contains(role) else { return false }

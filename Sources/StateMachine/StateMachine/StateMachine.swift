@@ -56,7 +56,7 @@ package struct StateMachine: ~Copyable {
     var leaseChecks = LeaseChecks()
 
     /// The keys that were visited so far, and similar steps.
-    package var work: Int { store.work + leaseChecks.work }
+    package var work: Int { store.work + leaseChecks.work + auth.work }
 
     /// The result of a command.
     package enum Outcome {
@@ -181,6 +181,8 @@ package struct StateMachine: ~Copyable {
         // etcd before 3.1 wrote reads into the log. They change nothing, and no request waits for them.
         case .nothing, .range: break
         case .authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList:
+            let start = bytes.count
+            defer { auth.work += (bytes.count - start) / 8 }
             return try readUsers(command, header.response(at: store.revision), into: &bytes)
         case let kind where kind.isAuth:
             return try changeUsers(command, header.response(at: store.revision), into: &bytes)
