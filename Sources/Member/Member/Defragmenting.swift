@@ -38,7 +38,7 @@ struct Defragmenting {
     /// Nil while the database is not being defragmented.
     fileprivate var work: Defragmentation?
     /// The clients that wait for the end.
-    fileprivate var clients: [RequestID] = []
+    fileprivate(set) var clients: [RequestID] = []
     /// Whether the next step has to wait for a page batch.
     fileprivate var isWriting = false
     /// Whether the work cannot continue because a pinned version, which is still being read, keeps too many pages.

@@ -62,6 +62,8 @@ struct LeaseCalls {
     fileprivate var waiting: [RequestID] = []
     /// When to do that.
     fileprivate var nextAttempt: Int64 = 0
+    /// How many of them, from the first one, the current attempt has not examined yet.
+    fileprivate var unexamined = 0
     fileprivate var forwardedCount = 0
 
     fileprivate static let retryMilliseconds: Int64 = 50
@@ -69,6 +71,7 @@ struct LeaseCalls {
     fileprivate static let forwardLimit = 32
 
     var nextWake: Int64? { waiting.isEmpty ? nil : nextAttempt }
+    var hasWork: Bool { unexamined > 0 }
 }
 
 extension Member {
@@ -131,12 +134,17 @@ extension Member {
     /// Examines the waiting requests in the next turn, because something that they wait for may have changed.
     mutating func retryLeaseCalls() { leaseCalls.nextAttempt = now }
 
-    /// Tries again to serve the waiting requests.
+    /// Tries again to serve the waiting requests, at most 2,000 in a turn.
     mutating func serveLeaseCalls(into output: inout Output) {
-        guard !leaseCalls.waiting.isEmpty, now >= leaseCalls.nextAttempt else { return }
-        var requests: [RequestID] = []
-        swap(&requests, &leaseCalls.waiting)
-        leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds
+        if !leaseCalls.hasWork {
+            guard !leaseCalls.waiting.isEmpty, now >= leaseCalls.nextAttempt else { return }
+            (leaseCalls.unexamined, leaseCalls.nextAttempt) = (
+                leaseCalls.waiting.count, now + LeaseCalls.retryMilliseconds
+            )
+        }
+        let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, 2_000)))
+        leaseCalls.waiting.removeFirst(requests.count)
+        leaseCalls.unexamined -= requests.count
         for id in requests {
             guard case .lease(var call)? = waiting[id]?.work else { continue }
             if serve(&call, into: &output) {
@@ -178,15 +186,21 @@ extension Member {
             return true
         }
         if let wantsKeys = call.wantsKeys {
+            if wantsKeys, isOverworked {
+                leaseCalls.nextAttempt = min(leaseCalls.nextAttempt, now + 1)
+                return false
+            }
             // Subtract 1 ms and round down to seconds, so that a new lease of 10 s has 9 s left, as in etcd.
             let left = (leaseClock.deadline(of: call.lease) ?? now) - now - 1
             var response = LeaseTimeToLiveResponse(id: call.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
             guard let keys = wantsKeys ? state.leases.keys(of: call.lease, limit: LeaseKeys.shortCount) : [] else {
+                turn.count(LeaseKeys.shortCount / 4)
                 response.header = responseHeader
                 let keys = LeaseKeys(of: call.lease, after: response, for: call.identity)
                 read(.leaseKeys(keys), call.request, call.name, because: call.name)
                 return true
             }
+            turn.count(4 * keys.count)
             response.keys = keys.map { ByteSlice(copying: state.store.key($0)) }.sorted { $0.view < $1.view }
             reply(to: call, response, into: &output)
             return true

@@ -39,12 +39,12 @@ struct LeaseCheck {
 final class LeaseList {
     /// Nil when it is finished.
     fileprivate var check: LeaseCheck?
-    /// The leases that are not in `sorted` yet.
-    fileprivate var rest: [LeaseID]
+    /// The leases that are not in `sorted` yet. Nil before the first slice.
+    fileprivate var rest: [LeaseID]?
     /// Deadlines and leases, in the order in which they expire.
     fileprivate var sorted: [(Int64, LeaseID)] = []
 
-    init(_ leases: [LeaseID], _ check: LeaseCheck?) { (rest, self.check) = (leases, check) }
+    init(_ check: LeaseCheck?) { self.check = check }
 
     func response(_ header: ResponseHeader) -> LeaseLeasesResponse {
         LeaseLeasesResponse(header: header, leases: sorted.map { LeaseStatus(id: $0.1) })
@@ -106,9 +106,10 @@ extension Member {
             return reject(id, error, name: name, into: &output)
         }
         let check = checksUsers ? LeaseCheck(nil, .read, for: identity) : nil
-        let list = LeaseList(state.leases.unsortedIDs, check)
+        let list = LeaseList(check)
         do throws(StoreError) {
-            guard try step(list) else { return read(.leases(list), id, name, because: name) }
+            let isShort = workLeft > 0 && state.leases.count <= options.sliceKeys
+            guard isShort, try step(list) else { return read(.leases(list), id, name, because: name) }
             let start = output.bytes.count
             list.response(responseHeader).encode(into: &output.bytes)
             reply(id, since: start, name: name, because: name, into: &output)
@@ -119,9 +120,11 @@ extension Member {
     mutating func checkAndBegin(_ call: LeaseCall, into output: inout Output) {
         var error = state.auth.rejectionUnlessUser(identity.caller)
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
-            guard let keys = state.leases.keys(of: call.lease, limit: LeaseKeys.shortCount) else {
+            guard let keys = state.leases.keys(of: call.lease, limit: isOverworked ? 16 : LeaseKeys.shortCount) else {
+                turn.count(isOverworked ? 0 : LeaseKeys.shortCount)
                 return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.name, because: call.name)
             }
+            turn.count(keys.count)
             for key in keys {
                 error = error ?? state.auth.rejection(of: identity.caller, .write, state.store.key(key))
             }
@@ -152,12 +155,15 @@ extension Member {
             list.check = try step(&check) ? nil : check
             if list.check != nil { return false }
         }
-        let next = Array(list.rest.suffix(4 * options.sliceKeys))
-        list.rest.removeLast(next.count)
+        var rest = list.rest.take() ?? state.leases.unsortedIDs
+        let next = Array(rest.suffix(4 * options.sliceKeys))
+        rest.removeLast(next.count)
+        list.rest = rest
+        turn.count(next.count + (rest.count + list.sorted.count) / 8)
         list.sorted += next.map { (leaseClock.deadline(of: $0) ?? 0, $0) }.sorted(by: <)
         // This only has to merge two sorted parts.
         list.sorted.sort(by: <)
-        return list.rest.isEmpty
+        return rest.isEmpty
     }
 
     /// Adds the next keys to the response. Returns true when it contains all of them.

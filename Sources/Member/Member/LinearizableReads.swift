@@ -56,11 +56,13 @@ struct LinearizableReads {
         var event: EventSequence
     }
 
-    /// Reads that can be served when an index is applied.
+    /// Reads that can be answered when an index is applied.
     fileprivate struct Known {
         var index: LogIndex
-        var readers: [RequestID]
+        var readers: ArraySlice<RequestID>
         var event: EventSequence
+        /// The answer, if their ReadIndex request has failed.
+        var error: APIError?
     }
 
     /// These wait for the next ReadIndex request.
@@ -83,6 +85,8 @@ struct LinearizableReads {
     private var byteCount = 0
 
     private static let byteLimit = 64 << 20
+    /// A hundred thousand reads can wait for one ReadIndex, which is too many to answer in one turn.
+    fileprivate static let answersPerTurn = 2_000
     /// The time between two attempts.
     fileprivate static let retryMilliseconds: Int64 = 500
 
@@ -187,19 +191,28 @@ extension Member {
         noteConfirmation(at: request.since)
         let event = trace.emit(
             ReadIndexKnown(batch: request.batch, index: index, applied: applied), because: request.event)
-        reads.known.append(.init(index: index, readers: request.readers, event: event))
+        reads.known.append(.init(index: index, readers: request.readers[...], event: event))
         serveAppliedReads(into: &output)
     }
 
-    /// Serves the reads whose index is applied now.
+    var hasAppliedReads: Bool { reads.known.first.map { $0.index <= applied } ?? false }
+
+    /// Answers the reads whose index is applied now.
     mutating func serveAppliedReads(into output: inout Output) {
-        while let known = reads.known.first, known.index <= applied, failure == nil {
-            reads.known.removeFirst()
-            let before = trace.cause
-            for id in known.readers {
+        while hasAppliedReads, failure == nil, turn.answeredReads < LinearizableReads.answersPerTurn {
+            let (known, before) = (reads.known[0], trace.cause)
+            let readers = known.readers.prefix(LinearizableReads.answersPerTurn - turn.answeredReads)
+            turn.answeredReads += readers.count
+            reads.known[0].readers = known.readers.dropFirst(readers.count)
+            if reads.known[0].readers.isEmpty { reads.known.removeFirst() }
+            for id in readers {
                 guard let (request, read) = takeRead(id) else { continue }
-                trace.cause = known.event
-                serve(read, request, into: &output)
+                if let error = known.error {
+                    reject(id, error, name: request.name, into: &output)
+                } else {
+                    trace.cause = known.event
+                    serve(read, request, into: &output)
+                }
             }
             trace.cause = before
         }
@@ -246,9 +259,8 @@ extension Member {
         guard let request = reads.requested else { return }
         reads.requested = nil
         reads.failedRequests += 1
-        for id in request.readers {
-            if let (request, _) = takeRead(id) { reject(id, error, name: request.name, into: &output) }
-        }
+        reads.known.insert(.init(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
+        serveAppliedReads(into: &output)
     }
 
     /// Repeats the request in progress, or rejects its reads after the request timeout.

@@ -212,11 +212,13 @@ package struct Member: ~Copyable {
         serveLeaseCalls(into: &output)
         proposePending(into: &output)
         requestReadIndex(into: &output)
+        serveAppliedReads(into: &output)
         stepLongReads(into: &output)
         stepCompaction(into: &output)
         stepDefragmentation(into: &output)
         updateWatchers(into: &output)
         saveIfDue()
+        compactLog(into: &output)
         closeIfLeadershipMoved()
         issuePages(into: &output)
         beginTurnWork()
@@ -225,7 +227,8 @@ package struct Member: ~Copyable {
     /// Whether the next turn should begin at once, because work is left that needs no further event.
     package var hasWork: Bool {
         guard failure == nil else { return false }
-        return mayApply || !leaseClock.isComplete || longReads.hasWork || mayCompact
+        return mayApply || !leaseClock.isComplete || longReads.hasWork || mayCompact || mayCompactLog || hasAppliedReads
+            || leaseCalls.hasWork
             || hub.hasWork || hub.notified < state.store.revision
             || (defragmenting.hasWork && mayIssuePages && !pages.isClosing)
     }

@@ -82,9 +82,15 @@ extension Member {
         compactLog(into: &output)
     }
 
-    private mutating func compactLog(into output: inout Output) {
-        guard snapshots.offersInFlight == 0, snapshots.mayCompact > raft.log.base.index else { return }
-        raft.step(.compact(through: min(snapshots.mayCompact, raft.log.applied)), into: &output.raft)
+    var mayCompactLog: Bool {
+        snapshots.offersInFlight == 0 && min(snapshots.mayCompact, raft.log.applied) > raft.log.base.index
+    }
+
+    /// Removes the next entries from memory. Freeing a hundred thousand at once would take 30 ms.
+    mutating func compactLog(into output: inout Output) {
+        guard mayCompactLog else { return }
+        let sliceEnd = LogIndex(rawValue: raft.log.base.index.rawValue + 10_000)
+        raft.step(.compact(through: min(snapshots.mayCompact, raft.log.applied, sliceEnd)), into: &output.raft)
         executeRaftEffects(&output)
     }
 

@@ -55,6 +55,7 @@ struct PageBatches {
     }
 
     fileprivate var waiting: [Waiting] = []
+    var waitingCount: Int { waiting.count }
     /// The last transaction passed to the shell, and the last one that is durable.
     fileprivate var issued: UInt64 = 0
     fileprivate var durable: UInt64 = 0

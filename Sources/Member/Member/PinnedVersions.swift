@@ -28,6 +28,10 @@ extension Member {
     /// The number of readers of pinned versions.
     package var pinnedVersionCount: Int { pins.current.count + pins.replaced.count }
 
+    /// Whether further backups, hashes and defragmentations are rejected. Each backup costs 256 KB, and the clients of
+    /// a defragmentation are all answered in one turn.
+    var isBusyWithFile: Bool { pinnedVersionCount + pages.waitingCount + defragmenting.clients.count >= 256 }
+
     /// Requests a version of the database that contains everything applied so far. The effect `.pinned` follows when it
     /// is durable. Balance it with `unpin`.
     package mutating func pin(as id: RequestID) { waitForPages(to: .copy(id), id, .none) }

@@ -110,7 +110,12 @@ extension Member {
     package var announcedMembers: Membership {
         var members = state.membership
         let first = max(applied.next, raft.log.first)
-        members.readAttributes(in: raft.log.entries(from: first, through: raft.log.last.index, limit: .max))
+        // Thousands of large transactions can wait to be applied, and `Command` finds their kind without decoding them.
+        let announcements = raft.log.entries.dropFirst(first - raft.log.first).filter { entry in
+            guard let kind = try? Command(entry).kind else { return false }
+            return kind == .v2 || kind == .clusterMemberAttrSet || kind == .clusterVersionSet
+        }
+        members.readAttributes(in: Array(announcements))
         return members
     }
 

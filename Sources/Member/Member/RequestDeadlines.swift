@@ -29,9 +29,10 @@ import StateMachine
 import Trace
 
 extension Member {
-    /// Rejects the requests that have waited too long.
+    /// Rejects the requests that have waited too long, at most 2,000 in a turn.
     mutating func expireRequests(into output: inout Output) {
-        while let request = waiting.takeOldest(since: now - options.requestMilliseconds) {
+        for _ in 0..<2_000 {
+            guard let request = waiting.takeOldest(since: now - options.requestMilliseconds) else { return }
             reject(request.id, error(for: request), name: request.name, into: &output)
         }
     }

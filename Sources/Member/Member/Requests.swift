@@ -80,6 +80,7 @@ extension Member {
                 try leaseCall(method, message, id, into: &output)
             case .snapshot:
                 _ = try SnapshotRequest(decoding: message)
+                guard !isBusyWithFile else { return output.reject(id, .tooManyRequests) }
                 pin(as: id)
             case .memberList, .status, .hash, .hashKV, .alarm, .downgrade, .defragment:
                 try maintain(method, message, id, credentials, into: &output)
@@ -283,6 +284,8 @@ extension Member {
                 waitForReadIndex(.memberList, message, id, name, into: &output)
             }
         case .status: serveStatus(id, name: name, into: &output)
+        case .hash where isBusyWithFile, .defragment where isBusyWithFile:
+            reject(id, .tooManyRequests, name: name, into: &output)
         case .hash: waitForPages(to: .hash(id), id, name)
         case .hashKV: beginHash(try HashKVRequest(decoding: message), id, name: name, into: &output)
         case .downgrade: try checkDowngrade(message, id, name: name, into: &output)

@@ -9,6 +9,7 @@
 //     a transaction or deletion in an entry    between two keys (MVCC/Transactions)     later entries, but not reads
 //     a range, a hash, a long response         between two keys (LongReads.swift)       its client
 //     events for watchers                      between two changes (Watching.swift)     its client
+//     reads and renewals that waited together  after 2,000 of them                      their clients
 //     a compaction, a defragmentation          between two revisions or pages           its client, if it wants to
 //
 // The work is counted, not timed, because a member has no clock. One unit is what it takes to visit a key, about 0.1 to
@@ -31,10 +32,12 @@ struct TurnWork {
     fileprivate var last = 0
     /// Whether an entry was applied in this turn.
     fileprivate(set) var hasApplied = false
+    /// How many reads were answered that had waited for a ReadIndex.
+    var answeredReads = 0
 
-    /// Applying an entry, in addition to the work of the store.
+    /// Applying an entry and responding to it, in addition to the work of the store.
     mutating func countEntry(bytes: Int) {
-        own += 1 + bytes >> 10
+        own += 8 + bytes >> 10
         hasApplied = true
     }
 
@@ -52,9 +55,12 @@ extension Member {
     /// How much work may still be done in this turn.
     var workLeft: Int { max(0, options.turnWork - turnWork) }
 
+    /// Whether the turn has done twice its work. Requests arrive regardless of the limit, so their work adds up.
+    var isOverworked: Bool { turnWork >= 2 * options.turnWork }
+
     /// How much work a new request may do at once. If the turn is long already, it is little, but enough for a short
     /// request, which then need not wait for the long ones of others.
-    var firstSlice: Int { min(options.sliceKeys, max(workLeft, 50)) }
+    var firstSlice: Int { isOverworked ? 1 : min(options.sliceKeys, max(workLeft, 50)) }
 
     mutating func beginTurnWork() {
         let last = turnWork

@@ -47,7 +47,7 @@ extension Member {
                 guard try admitWatch(stream, message, credentials, &error) else { return }
             }
             try hub.request(
-                message, on: stream, unless: error, state.store, header, into: &output.bytes)
+                message, on: stream, unless: error, state.store, header, budget: workLeft, into: &output.bytes)
         } catch {
             output.effects.append(.malformedWatch(stream, output.wireErrors.count))
             output.wireErrors.append(error)
@@ -55,7 +55,11 @@ extension Member {
         orderReplies(into: &output)
     }
 
-    package mutating func closeWatch(_ stream: WatchStreamID) { hub.close(stream) }
+    /// Returns false if the stream has more than `limit` watchers. Call it again to remove the next ones.
+    @discardableResult
+    package mutating func closeWatch(_ stream: WatchStreamID, limit: Int = .max) -> Bool {
+        hub.close(stream, limit: limit)
+    }
 
     /// Reports that everything in the outputs for this stream was sent.
     package mutating func watchDrained(_ stream: WatchStreamID) { hub.drained(stream) }

@@ -171,10 +171,15 @@ package struct WatchHub: ~Copyable {
         }
     }
 
-    /// Call this when a stream has ended for any reason. Removes its watchers.
-    package mutating func close(_ name: WatchStreamID) {
-        guard let place = streamPlaces.removeValue(forKey: name) else { return }
+    /// Call this when a stream has ended for any reason. Removes its watchers, but at most `limit`. Returns false if
+    /// some are left: the stream then stays open until the next call.
+    @discardableResult
+    package mutating func close(_ name: WatchStreamID, limit: Int = .max) -> Bool {
+        guard let place = streamPlaces[name] else { return true }
+        var removed = 0
         while case let slot = streams[place].newest, slot != WatchList.none {
+            if removed == limit { return false }
+            removed += 1
             if watchers[slot].state != .ended {
                 trace.emit(
                     WatcherCancelled(
@@ -182,12 +187,14 @@ package struct WatchHub: ~Copyable {
             }
             remove(slot)
         }
+        streamPlaces[name] = nil
         outstandingBytes -= streams[place].outstandingBytes
         streams[place].outstandingBytes = 0
         streams[place].outstandingEvents = 0
         streams[place].isOpen = false
         // If the stream is still in the queue, `gatherReaders` removes it there and then frees its row.
         if !streams[place].isWaiting { freeStreams.append(place) }
+        return true
     }
 
     /// Call this when the client has taken everything that was sent to it. The stream is then no longer blocked.

@@ -39,13 +39,18 @@ extension WatchHub {
         for place in streams.indices where streams[place].isOpen {
             let stream = streams[place]
             bytes += stream.outstandingBytes
-            var slot = stream.newest
+            var (slot, active, synced) = (stream.newest, 0, 0)
             while slot != WatchList.none {
                 precondition(
                     watchers[slot].stream == UInt32(place), "Watch-W3: a watcher is in the list of another stream")
                 siblings += 1
+                if watchers[slot].state != .ended { active += 1 }
+                if watchers[slot].state == .synced { synced += 1 }
                 slot = watchers[slot].older
             }
+            precondition(
+                active == stream.activeCount && synced == stream.syncedCount,
+                "Watch-W4: stream \(stream.name.rawValue) has a wrong number of watchers")
             precondition(
                 countOfLagging(stream) == stream.laggingCount,
                 "Watch-W2: stream \(stream.name.rawValue) has a wrong number of lagging watchers")

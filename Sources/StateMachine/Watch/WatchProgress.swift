@@ -33,24 +33,32 @@ extension WatchHub {
     // MARK: On request
 
     /// Responds with the progress of the whole stream. Sends nothing if a watcher of it is not up to date.
+    ///
+    /// Only a start in the future makes it visit the watchers. If `budget` is used up, it assumes that the start is
+    /// still to come.
     mutating func sendProgress(
-        on stream: UInt32, _ header: HeaderFields, into bytes: inout ByteBuffer
+        on stream: UInt32, _ header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
     ) {
-        guard streams[stream].laggingCount == 0 else { return }
-        var count = 0
-        var slot = streams[stream].newest
-        while slot != WatchList.none {
-            let watcher = watchers[slot]
-            slot = watcher.older
-            if watcher.state == .ended { continue }
-            guard isUpToDate(watcher) else { return }
-            count += 1
+        guard streams[stream].activeCount > 0, streams[stream].syncedCount == streams[stream].activeCount else {
+            return
         }
-        guard count > 0 else { return }
+        if streams[stream].latestStart > notified, budget > 0 { updateLatestStart(of: stream) }
+        guard streams[stream].latestStart <= notified else { return }
         reply(
             WatchResponse(header: header.response(at: notified), watchID: -1), to: stream, into: &bytes)
         trace.emit(
             WatchProgressSent(stream: streams[stream].name.rawValue, watcher: -1, revision: notified))
+    }
+
+    private mutating func updateLatestStart(of stream: UInt32) {
+        var (latest, slot) = (Revision.zero, streams[stream].newest)
+        while slot != WatchList.none {
+            let watcher = watchers[slot]
+            if watcher.state != .ended, !isUpToDate(watcher) { latest = max(latest, watcher.next) }
+            slot = watcher.older
+        }
+        streams[stream].latestStart = latest
+        work += streams[stream].activeCount / 16
     }
 
     // MARK: At intervals

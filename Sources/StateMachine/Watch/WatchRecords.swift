@@ -123,6 +123,11 @@ struct WatchStream {
     /// The lagging watchers, in the order in which they are served.
     var lagging = WatchList()
     var laggingCount = 0
+    /// The number of watchers that have not ended, and how many of them are synced.
+    var activeCount = 0
+    var syncedCount = 0
+    /// No watcher starts after this revision. It can be too high after a watcher was cancelled.
+    var latestStart = Revision.zero
     /// Where the search for a free ID begins.
     var nextID: Int64 = 0
     /// The bytes that the client has not taken yet.
@@ -160,6 +165,10 @@ extension WatchHub {
         streams[stream].newest = slot
         names.insert(slot) { [watchers] in Self.hash(watchers[$0]) }
         watcherCount += 1
+        streams[stream].activeCount += 1
+        if watchers[slot].options.contains(.startsInFuture) {
+            streams[stream].latestStart = max(streams[stream].latestStart, watchers[slot].next)
+        }
         return slot
     }
 
@@ -205,6 +214,7 @@ extension WatchHub {
     private mutating func forget(_ slot: UInt32) {
         ranges.release(watchers[slot].range)
         watcherCount -= 1
+        streams[watchers[slot].stream].activeCount -= 1
         if watchers[slot].options.contains(.progress) {
             streams[watchers[slot].stream].progressCount -= 1
         }
@@ -214,7 +224,9 @@ extension WatchHub {
     mutating func leaveList(_ slot: UInt32) {
         let watcher = watchers[slot]
         switch watcher.state {
-        case .synced: watchers.unlink(slot, from: &ranges.rows[watcher.range].synced)
+        case .synced:
+            watchers.unlink(slot, from: &ranges.rows[watcher.range].synced)
+            streams[watcher.stream].syncedCount -= 1
         case .reading: watchers.unlink(slot, from: &ranges.rows[watcher.range].reading)
         case .lagging:
             watchers.unlink(slot, from: &streams[watcher.stream].lagging)
@@ -227,6 +239,7 @@ extension WatchHub {
     /// Call this when a watcher has received all events (Watch-W2). It must be in no list.
     mutating func becomeSynced(_ slot: UInt32) {
         watchers[slot].state = .synced
+        streams[watchers[slot].stream].syncedCount += 1
         watchers.append(slot, to: &ranges.rows[watchers[slot].range].synced)
     }
 

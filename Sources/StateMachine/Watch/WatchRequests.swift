@@ -30,7 +30,7 @@ extension WatchHub {
     /// Throws if the message cannot be decoded; the stream must then be closed.
     package mutating func request(
         _ message: ByteView, on stream: WatchStreamID, unless error: APIError? = nil, _ store: borrowing Store,
-        _ header: HeaderFields, into bytes: inout ByteBuffer
+        _ header: HeaderFields, budget: Int = .max, into bytes: inout ByteBuffer
     ) throws(WireError) {
         guard let place = streamPlaces[stream] else { return }
         switch try WatchRequest(decoding: message).requestUnion {
@@ -38,7 +38,7 @@ extension WatchHub {
             if let error { return refuse(error.watchText, on: place, store, header, into: &bytes) }
             create(request, on: place, store, header, into: &bytes)
         case .cancelRequest(let request): cancel(request.watchID, on: place, store, header, into: &bytes)
-        case .progressRequest: sendProgress(on: place, header, into: &bytes)
+        case .progressRequest: sendProgress(on: place, header, budget: budget, into: &bytes)
         case nil: break
         }
     }

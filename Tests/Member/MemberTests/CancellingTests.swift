@@ -12,9 +12,9 @@ import Testing
 
 @Suite("Cancelling a million waiting requests")
 struct CancellingTests {
-    /// Requests that wait as long as there is no leader, or no page batch is durable.
+    /// Requests that wait as long as there is no leader, or no turn ends.
     enum Kind: CaseIterable {
-        case put, read, lease, promotion, hash, longRead, defragmentation
+        case put, read, lease, promotion, longRead
 
         var method: Member.Method {
             switch self {
@@ -22,8 +22,6 @@ struct CancellingTests {
             case .read, .longRead: .range
             case .lease: .leaseKeepAlive
             case .promotion: .memberPromote
-            case .hash: .hash
-            case .defragmentation: .defragment
             }
         }
 
@@ -34,7 +32,6 @@ struct CancellingTests {
             case .longRead: RangeRequest(key: "a", rangeEnd: "z", serializable: true).encoded()
             case .lease: LeaseKeepAliveRequest(id: 7).encoded()
             case .promotion: MemberPromoteRequest(id: 7).encoded()
-            case .hash, .defragmentation: ByteSlice()
             }
         }
     }
@@ -80,14 +77,27 @@ struct CancellingTests {
         #expect(shell.responses() == [])
     }
 
-    @Test("when they expire, each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
+    @Test("hashes and defragmentations cannot become so many", arguments: [Member.Method.hash, .defragment])
+    func limited(_ method: Member.Method) throws {
+        let shell = try leaderless()
+        for number: UInt64 in 1...300 {
+            shell.member.request(method, ByteView(), as: RequestID(rawValue: number), into: &shell.output)
+            if number <= 256 { shell.member.cancel(RequestID(rawValue: number)) }
+        }
+        shell.runUntilIdle()
+        #expect(shell.responses().count == 44 && shell.errors.values.count { $0 == .tooManyRequests } == 44)
+    }
+
+    @Test("they expire 2,000 per turn, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
     func expire(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)
         let before = shell.member.queueSteps
         shell.now += 8000
-        shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
-        #expect(shell.output.effects.count == Int(Self.count))
+        for turn in 1...Int(Self.count) / 2_000 {
+            shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
+            try #require(shell.output.effects.count == 2_000 * turn)
+        }
         let steps = shell.member.queueSteps - before
         #expect(steps >= Int(Self.count) && steps <= 4 * Int(Self.count), "\(steps) places were visited")
     }

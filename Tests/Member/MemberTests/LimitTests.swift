@@ -81,6 +81,39 @@ struct LimitTests {
         #expect(shares.allSatisfy { $0 <= 20 } && shares.reduce(0, +) == 35)
     }
 
+    @Test("the first slices of many ranges that arrive together do not add up to a long turn")
+    func manyRanges() throws {
+        let shell = try FirstStepsTests.ready(TestShell.options)
+        for number in 0..<100 { shell.put("k\(1000 + number)", "v") }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        for _ in 0..<2_000 { shell.get("k", end: "l", serializable: true) }
+        #expect(shell.member.turnWork < 3 * TestShell.options.turnWork)
+        shell.runUntilIdle()
+        #expect(shell.responses().count { $0.contains("100 keys") } == 2_000)
+    }
+
+    @Test("many requests for all leases, or for the keys of one, take several turns", arguments: [false, true])
+    func manyLeaseLists(wantsKeys: Bool) throws {
+        let shell = try FirstStepsTests.ready()
+        for number in 1...500 {
+            shell.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: LeaseID(rawValue: Int64(number))))
+            shell.send(.put, PutRequest(key: ByteSlice(utf8: "k\(number)"), lease: LeaseID(rawValue: 1)))
+        }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        for _ in 0..<100 {
+            if wantsKeys {
+                shell.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: LeaseID(rawValue: 1), keys: true))
+            } else {
+                shell.send(.leaseLeases, LeaseLeasesRequest())
+            }
+        }
+        let early = shell.responses().count
+        for _ in 0..<30 { shell.wait(milliseconds: 50) }
+        #expect(early <= 25 && early + shell.responses().count == 100)
+    }
+
     @Test("other requests are served during a long range, which still shows a single revision")
     func longRange() throws {
         var options = TestShell.options
@@ -227,6 +260,34 @@ struct PlumbingTests {
         shell.turn()
         #expect(shell.pinned.count == 2)
         shell.member.unpin(shell.pinned[1].1)
+    }
+
+    @Test("only 256 backups can be in progress")
+    func manyCopies() throws {
+        let shell = try FirstStepsTests.ready()
+        for _ in 0..<300 { shell.send(.snapshot, SnapshotRequest()) }
+        shell.runUntilIdle()
+        shell.syncPages()
+        #expect(shell.pinned.count == 256 && shell.errors.values.count { $0 == .tooManyRequests } == 44)
+        for (_, version) in shell.pinned { shell.member.unpin(version) }
+        shell.send(.snapshot, SnapshotRequest())
+        shell.runUntilIdle()
+        #expect(shell.pinned.count == 257)
+    }
+
+    @Test("after a snapshot, the log is freed in several turns")
+    func longLog() throws {
+        var options = TestShell.options
+        (options.snapshotCount, options.keptEntries) = (1_000_000, 0)
+        let shell = try FirstStepsTests.ready(options)
+        for number in 1...25_000 {
+            shell.put("a", "1")
+            if number % 1_000 == 0 { shell.runUntilIdle() }
+        }
+        shell.member.snapshotStored(shell.member.raft.log.applied, into: &shell.output)
+        #expect(shell.member.raft.log.entries.count > 15_000 && shell.member.hasWork)
+        shell.runUntilIdle()
+        #expect(shell.member.raft.log.entries.isEmpty)
     }
 
     @Test("while clients write, a long compaction is slow; otherwise it is fast")

@@ -44,6 +44,31 @@ struct ReadTests {
         #expect(group.delivered[.readIndex] == 1, "the follower has sent one ReadIndex request")
     }
 
+    @Test("thousands of reads that wait together are answered in several turns", arguments: [false, true])
+    func manyReads(fails: Bool) throws {
+        let (group, leader, _) = try Self.three()
+        for _ in 0..<5_000 { leader.get("a") }
+        leader.turn()
+        if fails {
+            leader.member.advance(toMilliseconds: leader.now + 60_000, into: &leader.output)
+        } else {
+            for heartbeat in exchange(&leader.outbox, with: []) {
+                let follower = group[heartbeat.to.rawValue]
+                follower.member.received(heartbeat, into: &follower.output)
+                follower.turn()
+                for reply in exchange(&follower.outbox, with: []) {
+                    leader.member.received(reply, into: &leader.output)
+                }
+            }
+        }
+        var shares: [Int] = []
+        repeat {
+            leader.turn()
+            shares.append(leader.responses().count)
+        } while leader.member.hasWork
+        #expect(shares.allSatisfy { $0 <= 4_000 } && shares.reduce(0, +) == 5_000, "\(shares)")
+    }
+
     @Test("a linearizable read on a follower waits until earlier writes are applied there")
     func followerWaits() throws {
         let (group, leader, follower) = try Self.three()

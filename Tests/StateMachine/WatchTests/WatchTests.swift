@@ -346,6 +346,31 @@ struct WatchProgressTests {
         }
     }
 
+    @Test("on request: a cancelled watcher no longer holds it back")
+    func cancelledFuture() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        let future = try rig.watch(watching("z", from: 1_000)).watchID
+        for _ in 0..<1_600 { try rig.watch(watching("z")) }
+        try rig.cancel(future)
+        rig.received[1] = []
+        let before = rig.hub.work
+        for _ in 0..<10 { try rig.requestProgress() }
+        #expect(rig.take().count == 10 && rig.hub.work - before <= 100)
+    }
+
+    @Test("the watchers of a stream can be removed in slices")
+    func slicedEnd() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        for _ in 0..<25 { try rig.watch(watching("z")) }
+        for (isClosed, left) in [(false, 15), (false, 5), (true, 0)] {
+            let result = rig.hub.close(1, limit: 10)
+            #expect(result == isClosed && rig.hub.watcherCount == left)
+            rig.hub.checkRules()
+        }
+    }
+
     @Test("at intervals: for watchers that want them, are up to date, and have received nothing else")
     func fromTimeToTime() throws {
         var limits = WatchHub.Limits()
