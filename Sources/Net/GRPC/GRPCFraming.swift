@@ -140,6 +140,9 @@ package struct GRPCDeframer: ~Copyable {
 
 /// Writes messages with their five-byte prefix.
 package enum GRPCFramer {
+    /// Larger messages are sent uncompressed, because zlib would need more than 5 ms.
+    private static let compressedBytes = 128 * 1024
+
     /// Appends a message, which `write` produces. Returns its size before compression. Throws and appends nothing if
     /// its length does not fit into the prefix.
     @discardableResult
@@ -147,14 +150,20 @@ package enum GRPCFramer {
         into output: inout ByteBuffer, encoding: GRPCEncoding = .identity, _ write: (inout ByteBuffer) -> Void
     ) throws(GRPCStatus) -> Int {
         let start = output.count
-        output.append(encoding == .gzip ? 1 : 0)
-        let place = output.skip(4)
+        output.append(0)
+        let place = output.count
+        output.append(bigEndian: UInt32(0))
         var plainLength: Int?
         if encoding == .gzip {
             var plain = ByteBuffer(capacity: 256)
             write(&plain)
             plainLength = plain.count
-            Gzip.compress(plain.view, into: &output)
+            if plain.count <= compressedBytes {
+                output.overwrite(bigEndian: UInt8(1), at: start)
+                Gzip.compress(plain.view, into: &output)
+            } else {
+                output.append(plain.view)
+            }
         } else {
             write(&output)
         }

@@ -115,19 +115,21 @@ package final class GRPCServerCall {
         guard !isEnded else { return }
         startIfNeeded()
         method.sent += 1
-        let encoding = self.encoding
+        // Compression is optional for each message, so a busy turn leaves it out.
+        let encoding = encoding == .gzip && exchange.connection.loop.admitsWork ? encoding : .identity
         let limit = server.options.maxSendBytes
-        var failure: GRPCStatus?
+        var (length, failure): (Int, GRPCStatus?) = (0, nil)
         exchange.send {
             let start = $0.count
             do throws(GRPCStatus) {
-                let length = try GRPCFramer.write(into: &$0, encoding: encoding, write)
+                length = try GRPCFramer.write(into: &$0, encoding: encoding, write)
                 if length > limit { throw Self.tooLarge(length, limit) }
             } catch {
                 $0.truncate(to: start)
                 failure = error
             }
         }
+        if encoding == .gzip { exchange.connection.loop.count(work: 10 + length / 256) }
         if let failure { finish(failure) }
     }
 
@@ -258,19 +260,34 @@ extension GRPCServerCall: HTTPReceiver {
         var working = GRPCDeframer(limit: 0, encoding: .identity)
         swap(&working, &deframer)
         server.heldBytes -= before
-        do throws(GRPCStatus) {
-            try working.take(bytes) { message in
-                receive(message)
-                return !isEnded
-            }
-        } catch {
-            finish(error)
-        }
+        receiveMessages(in: bytes, with: &working)
         guard !isEnded else { return }
         swap(&working, &deframer)
         server.heldBytes += deframer.heldBytes
         if server.heldBytes > server.options.maxHeldBytes, deframer.heldBytes > 0 {
             finish(GRPCStatus(.resourceExhausted, "the server stores too many incomplete messages; try again later"))
+        }
+    }
+
+    /// A few bytes can complete a large message, or decompress to several, so the loop counts their whole size.
+    private func receiveMessages(in bytes: ByteView, with deframer: inout GRPCDeframer) {
+        let (loop, limit) = (exchange.connection.loop, server.options.maxReceiveBytes)
+        var earlier = 0
+        do throws(GRPCStatus) {
+            try deframer.take(bytes) { message in
+                loop.count(input: 96 + message.count)
+                // The loop cannot interrupt a frame, whose 16 KB can decompress to 16 MB.
+                if encoding == .gzip, earlier > limit {
+                    finish(GRPCStatus(.resourceExhausted, "too many large compressed messages in one frame"))
+                } else {
+                    earlier += message.count
+                    receive(message)
+                }
+                return !isEnded
+            }
+        } catch {
+            if encoding == .gzip { loop.count(input: min(limit, 1 << 20)) }
+            finish(error)
         }
     }
 

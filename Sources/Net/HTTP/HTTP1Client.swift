@@ -90,8 +90,8 @@ package final class HTTP1ClientConnection {
             to: address, session: tls, within: nanoseconds, on: loop, scratch: scratch, handler: self)
     }
 
-    /// Lets the event loop serve this connection before others (EventLoop/UrgentSockets.swift).
-    package func makeUrgent() { transport.socket.setUrgent(true) }
+    /// Lets the event loop serve this connection to a member before others (EventLoop/UrgentSockets.swift).
+    package func makeUrgent() { transport.socket.setUrgency(.member) }
 
     package var isReusable: Bool { isOpen && handler == nil && keepsAlive }
 

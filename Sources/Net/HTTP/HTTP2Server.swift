@@ -85,13 +85,21 @@ final class HTTP2ServerConnection {
     func receive(_ bytes: ByteView) {
         (receivedAt, adjustedStreams) = (loop.now, 0)
         do throws(HTTP2Failure) {
-            try session.receive(bytes)
+            let taken = try session.receive(bytes)
+            if session.isPausing { postpone(ByteSlice(copying: bytes.dropFirst(taken))) }
         } catch {
             owner.reached(.malformed, "\(error); closed")
             session.goAway(error.code)
             owner.finish()
         }
         if session.isAborted || session.isOver { owner.finish() }
+    }
+
+    private func postpone(_ rest: ByteSlice) {
+        owner.transport.socket.postpone { [self] in
+            loop.count(input: rest.count)
+            receive(rest.view)
+        }
     }
 
     func produce(into output: inout ByteBuffer, limit: Int) -> Bool {
@@ -194,6 +202,8 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         headerBlockSince = nil
         stream.openedAt = loop.now
         counters.requests += 1
+        // With HPACK, one byte can repeat a long field.
+        loop.count(input: head.listBytes / 8)
         if session.outgoingBytes > limits.outgoingBytes {
             owner.reached(
                 .outgoingBytes,
@@ -208,6 +218,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
 
     func session(_ session: HTTP2Session, exceededHeaderLimit stream: HTTP2Stream) {
         headerBlockSince = nil
+        loop.count(input: limits.headerListBytes)
         guard limits.oversizedHeaders.take(at: loop.now) else {
             return end(.headerList, "sent too many large header lists", "too_large_headers")
         }
@@ -219,6 +230,10 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
     }
 
     func session(_ session: HTTP2Session, beganFrame frame: HTTP2FrameHead) {
+        // Even the smallest frame can be half of a request.
+        loop.count(input: 160)
+        if !loop.admitsInput { session.isPausing = true }
+        if frame.kind == .data, frame.length > 0 { return }
         let now = loop.now
         switch frame.kind {
         case .headers:
@@ -238,8 +253,8 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
                 end(.windowUpdateFlood, "sent too many WINDOW_UPDATE frames", "too_many_window_updates")
             }
         case .continuation, .goAway: break
-        // The session reports only DATA frames without payload. They are useful if they end a stream.
-        case .data where frame.length > 0 || frame.hasEndOrAckFlag: break
+        // An empty DATA frame is useful if it ends a stream.
+        case .data where frame.hasEndOrAckFlag: break
         case .data, .priority, .pushPromise, nil:
             if !limits.uselessFrames.take(at: now) {
                 end(.uselessFrames, "sent too many frames that have no effect", "too_many_empty_frames")

@@ -79,7 +79,7 @@ package final class ConnectionInfo {
     }
 
     /// Lets the event loop serve this connection before others, or no longer (EventLoop/UrgentSockets.swift).
-    package func setUrgent(_ wanted: Bool) { socket.setUrgent(wanted) }
+    package func setUrgency(_ wanted: Urgency) { socket.setUrgency(wanted) }
 }
 
 /// Transfers a response if there is no HTTP/2 stream: to an HTTP/1.1 client, or to a caller in the same process (see

@@ -10,6 +10,7 @@
 // READ NEXT  Pipeline.swift
 
 internal import Bytes
+internal import EventLoop
 internal import HTTP
 internal import HTTP2Session
 internal import Identifiers
@@ -35,7 +36,7 @@ final class StreamWriter: HTTPReceiver {
         name = ConnectionID(in: exchange.head) ?? .random()
         frames = FrameWriter(kind)
         exchange.receiver = self
-        exchange.connection.setUrgent(true)
+        exchange.connection.setUrgency(.member)
         let head = HeaderList()
         head.append(":status", number: 200)
         head.append("x-etcd-cluster-id", "\(peer.owner.identity.cluster)")

@@ -16,6 +16,7 @@
 // This is the last file of the module.
 
 internal import Bytes
+internal import EtcdAPI
 internal import EventLoop
 internal import Files
 internal import HTTP
@@ -50,7 +51,7 @@ extension EtcdServer {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)
         }
-        endStreams()
+        endStreams(with: .stopped)
         v2?.watchers.endAll()
         trace.page?.close()
         var open = clientPorts.count

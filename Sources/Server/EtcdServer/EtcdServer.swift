@@ -17,7 +17,7 @@
 // DURABILITY. The member emits the reply to a write only after the log thread has reported that the entry is synced,
 // even in a cluster of one. Every acknowledged write therefore survives a crash or a fatal error (Ending.swift).
 //
-// RULES    EtcdServer-E1  effects are executed in order, in the turn that produced them.
+// RULES    EtcdServer-E1  effects are executed in order, in the turn that produced them or in the next.
 //          EtcdServer-E2  bytes read from the mapped database file are not sent if the file has been truncated.
 //          EtcdServer-E3  a reply is delivered at most once, and only to the call that it belongs to.
 //          EtcdServer-E4  client connections are served only after the member has reported that it is ready.
@@ -54,8 +54,8 @@ package final class EtcdServer {
     var turnBegan: UInt64 = 0
     /// How long the last sync of the write-ahead log took, in nanoseconds.
     var lastSync: UInt64 = 0
-    /// Whether the loop will call `finishTurn` at the end of this turn.
-    var isRegistered = false
+    /// The loop's time at the last input for the member. Nil unless the loop is going to call `finishTurn`.
+    var enteredAt: UInt64?
 
     let directory: DataDirectory<FileSystem>
     var database: DatabaseFile<FileSystem>

@@ -8,7 +8,7 @@
 //
 // Executing an effect can cause new input. For example, sending an error ends a stream, and the member must close its
 // watchers. The effects of such input are collected in a second output, and the loop calls `finishTurn` again before
-// the turn ends.
+// the turn ends, unless the turn has done enough work.
 //
 // LOG WRITES are collected while the effects are executed, and then passed to the log thread together
 // (MemberStorage/LogWriter.swift).
@@ -42,20 +42,22 @@ internal import Watch
 extension EtcdServer: TurnParticipant {
     /// Call this before passing input to the member.
     func enter() {
-        guard !isRegistered else { return }
-        isRegistered = true
-        turnBegan = EventLoop.preciseNow
-        loop.atEndOfTurn(self)
+        // The loop can postpone `finishTurn`, and the member must still learn the time of the new turn.
+        guard enteredAt != loop.now else { return }
+        if exchange(&enteredAt, with: loop.now) == nil {
+            turnBegan = EventLoop.preciseNow
+            loop.atEndOfTurn(self)
+        }
         member.advance(toMilliseconds: now, into: &output)
     }
 
     /// Called by the event loop at the end of a turn with input. Executes the member's effects.
     func finishTurn() {
-        isRegistered = false
+        enteredAt = nil
         if isPaused { return }
         member.finishTurn(into: &output)
         // The member has a new budget for each call, so the loop must know when its own turn has had enough.
-        loop.count(work: 1 + member.lastTurnWork / 32)
+        loop.count(work: 1 + member.lastTurnWork / 20)
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
         reportTurn(applying: inFlight.applied)

@@ -21,10 +21,9 @@
 //              messages through a Mailbox. Slow work is moved to other threads with `offload`.
 //          EventLoop-L2  A callback never blocks and never writes to a socket. It marks the socket, and the end of the
 //              turn writes the output.
-//          EventLoop-L3  The end of a turn repeats its steps until no work is left. A connection may write only a
-//              limited amount per turn and continues in the next one, so it cannot delay the others. After 256 KB of
-//              input, other sockets wait for the next turn (LongTurns.swift). A long turn also runs step 1 in between,
-//              for urgent sockets (UrgentSockets.swift).
+//          EventLoop-L3  The end of a turn repeats its steps until nothing is left, or the turn has reached its limits
+//              for work and output (LongTurns.swift). The next turn then continues without a wait. A long turn also
+//              runs step 1 in between, for urgent sockets (UrgentSockets.swift).
 //
 // COST     A turn without work: one epoll_wait. A single request: read, write and epoll_wait, about 8 us.
 // SHOWN BY  EventLoopTests
@@ -211,8 +210,8 @@ package final class EventLoop {
 
     // MARK: The end of a turn
 
-    /// Calls `participant.finishTurn()` at the end of this turn. Call this only once per turn; participants use a flag
-    /// for that.
+    /// Calls `participant.finishTurn()` at the end of this turn, or of the next one if this one is ending and has done
+    /// enough work. Do not call this again before that; participants use a flag.
     package func atEndOfTurn(_ participant: any TurnParticipant) { participants.append(participant) }
 
     /// Adds a socket that has output. `Socket.wantsFlush` makes sure that each socket is added only once.
@@ -220,11 +219,8 @@ package final class EventLoop {
 
     /// Runs after the timers. Also serves what the last turn has left out.
     private func finishTimers() {
+        if share.hasLeftOut { serveLeftOut() }
         finishTurn()
-        if share.hasLeftOut {
-            serveLeftOut()
-            finishTurn()
-        }
         measureTurn(hasWaited: false)
     }
 
@@ -233,11 +229,12 @@ package final class EventLoop {
         measureTurn(hasWaited: true)
     }
 
-    /// Runs after the timers and after reading. Repeats until no work is left (EventLoop-L3).
+    /// Runs after the timers and after reading (EventLoop-L3).
     private func finishTurn() {
         var later: [Socket] = []
-        while !participants.isEmpty || !dirtySockets.isEmpty {
-            processCollectedWork()
+        processCollectedWork()
+        // A write can ask for more work, and that work for the next write, until a hundred thousand watchers are served.
+        while !dirtySockets.isEmpty || !participants.isEmpty && share.mayWork {
             var sockets = dirtySockets
             dirtySockets.removeAll()
             for socket in sockets where socket.isDirty {
@@ -246,15 +243,17 @@ package final class EventLoop {
             }
             sockets.removeAll(keepingCapacity: true)
             if dirtySockets.isEmpty { swap(&dirtySockets, &sockets) }
+            if share.mayWork { processCollectedWork() }
         }
         for socket in later { if socket.isDirty { markDirty(socket) } else { socket.wantsFlush() } }
         (share.input, share.output, share.work) = (0, 0, 0)
-        skipWait(!later.isEmpty || share.hasLeftOut)
+        skipWait(!later.isEmpty || !participants.isEmpty || share.hasLeftOut)
         urgent.turnEnded()
     }
 
     /// Step 1 of the end of a turn.
     func processCollectedWork() {
+        guard !participants.isEmpty else { return }
         var working = participants
         participants.removeAll()
         for participant in working { participant.finishTurn() }

@@ -8,6 +8,9 @@
 //     turn 1     read A B C D | 256 KB are read                E F left out
 //     turn 2     timers       | read E F, then A B C D ...     each socket gets its turn
 //
+// Bytes can stand for much more than themselves: a kilobyte of gzip is a megabyte, and thirty bytes are a whole request.
+// The protocols count the difference, and stop in the middle of a read if it is too much (`Socket.postpone`).
+//
 // The output at the end of a turn has a limit, too: after 4 MB or 1,000 writes, the other connections continue in the
 // next turn.
 //
@@ -46,6 +49,9 @@ struct TurnShare {
     private static let workLimit = 500
 
     var mayRead: Bool { input < Self.inputLimit }
+    func mayRead(_ urgency: Urgency) -> Bool { input < Self.inputLimit + urgency.extraBytes }
+    /// Higher than the limit for a new read, so that an ordinary read is not interrupted.
+    var mayContinueRead: Bool { input < Self.inputLimit + 128 * 1024 }
     var mayWrite: Bool { output < Self.outputLimit }
     var mayWork: Bool { work < Self.workLimit }
     var hasLeftOut: Bool { !sockets.isEmpty || !listeners.isEmpty || !postponed.isEmpty }
@@ -75,6 +81,9 @@ extension EventLoop {
         stopwatch.lastReport = end
         stopwatch.report?(min(end, hasWaited ? max(lastEnd, firstRead ?? now) : lastEnd)..<end)
     }
+
+    /// Whether the rest of a read may be processed in this turn.
+    package var admitsInput: Bool { share.mayContinueRead }
 
     /// Whether `admit` would begin work at once.
     package var admitsWork: Bool { share.mayWork && share.postponed.isEmpty }

@@ -80,9 +80,12 @@ package final class Socket: HandleOwner {
     /// Whether the handler has output for the end of this turn.
     private(set) var isDirty = false
     /// Whether the loop serves this socket before others in long turns (UrgentSockets.swift).
-    private(set) var isUrgent = false
+    var isUrgent: Bool { urgency != .none }
+    private var urgency = Urgency.none
     /// Whether the socket is in the list of those that the next turn reads first (LongTurns.swift).
     private var isLeftOut = false
+    /// Processes the rest of the last read.
+    private var postponed: (() -> Void)?
     private var isReading = false
     private var isConnected: Bool
     /// Set by `close`. The handle must not be used any more.
@@ -195,7 +198,7 @@ package final class Socket: HandleOwner {
     package func startReading() {
         guard !isReading, !isClosing else { return }
         isReading = true
-        awaitInput()
+        if postponed == nil { awaitInput() }
     }
 
     private func awaitInput() {
@@ -228,20 +231,34 @@ package final class Socket: HandleOwner {
     /// Whether to read this socket in the next turn, because this one has read enough.
     private func mustWait() -> Bool {
         if loop.share.firstRead == nil { loop.share.firstRead = loop.now }
-        return !isUrgent && !loop.share.mayRead
+        return !loop.share.mayRead(urgency)
     }
 
     /// libuv stops watching the socket meanwhile. With more than a thousand readable sockets, it would ask the kernel
     /// for all of them dozens of times in each turn.
     private func leaveOut() {
+        // A heartbeat must not queue behind clients. libuv reports the socket again in the next turn.
+        if urgency == .member, postponed == nil { return }
         if !exchange(&isLeftOut, with: true) { loop.share.sockets.append(self) }
-        // SAFETY: called by libuv, so the handle exists.
+        // SAFETY: libuv calls this, or `postpone` for a socket that is not closing, so the handle exists.
         unsafe uv_read_stop(stream)
+    }
+
+    /// Calls `resume` in a later turn, and reads nothing until then. For a handler that has kept a part of its input.
+    package func postpone(_ resume: @escaping () -> Void) {
+        guard !isClosing else { return }
+        postponed = resume
+        leaveOut()
     }
 
     /// Reads a socket that an earlier turn has left out.
     func catchUp() {
         isLeftOut = false
+        if let resume = postponed.take() {
+            resume()
+            if postponed == nil, isReading, !isClosing { awaitInput() }
+            return
+        }
         guard isReading, !isClosing else { return }
         awaitInput()
         let count = receive()
@@ -273,29 +290,25 @@ package final class Socket: HandleOwner {
         }
     }
 
-    /// Makes this socket urgent, or a normal one again. Call it with `true` whenever urgent work has arrived on the
-    /// socket. Has no effect if too many others are urgent.
-    package func setUrgent(_ wanted: Bool) {
-        if wanted { loop.urgent.extend(now: loop.now) }
-        guard wanted != isUrgent, !isClosing else { return }
-        if wanted {
-            isUrgent = loop.urgent.add(self, descriptor)
-        } else {
-            isUrgent = false
-            loop.urgent.remove(self)
-        }
+    /// Makes this socket urgent, or a normal one again. Call it whenever urgent work has arrived on the socket.
+    /// Has no effect if too many others are urgent.
+    package func setUrgency(_ wanted: Urgency) {
+        if wanted != .none { loop.urgent.extend(now: loop.now) }
+        guard wanted != urgency, !isClosing else { return }
+        if wanted == .none { loop.urgent.remove(self) }
+        if wanted == .none || isUrgent || loop.urgent.add(self, descriptor) { urgency = wanted }
     }
 
     private var descriptor: uv_os_fd_t {
         var descriptor: uv_os_fd_t = -1
-        // SAFETY: `setUrgent` checked that the socket is not closing, so the handle exists.
+        // SAFETY: `setUrgency` checked that the socket is not closing, so the handle exists.
         unsafe uv_fileno(handle.assumingMemoryBound(to: uv_handle_t.self), &descriptor)
         return descriptor
     }
 
     /// Reads what has arrived, before libuv reports it. libuv will report an error or the end of the input.
     func readNow() {
-        guard isReading, !isClosing else { return }
+        guard isReading, !isClosing, postponed == nil, loop.share.mayRead(urgency) else { return }
         let count = receive()
         if count > 0 { finishRead(count) }
     }
@@ -455,8 +468,8 @@ package final class Socket: HandleOwner {
     /// Closes the socket immediately. Unsent output is lost. The handler is notified soon afterwards (EventLoop-K3).
     package func close(because error: SystemError? = nil) {
         guard !isClosing else { return }
-        setUrgent(false)
-        isClosing = true
+        setUrgency(.none)
+        (isClosing, postponed) = (true, nil)
         self.error = error
         if let lingering { loop.deadlines?.cancel(lingering) }
         lingering = nil

@@ -15,10 +15,11 @@
 // output. With 1,000 writers, this reduced the 99th percentile of the reads from 60 ms to 15 ms.
 //
 // NO SOCKET STARVES. The urgent sockets get at most half of the time: if serving them took 5 ms, the next interruption
-// comes after 5 ms. And only 64 sockets are urgent at the same time. Others are then served in the usual order.
+// comes after 5 ms. And only 64 sockets are urgent at the same time. Others are then served in the usual order. Urgent
+// sockets are still read when a turn has had enough input (LongTurns.swift), but only up to a second limit.
 //
 // WITHOUT READS there are no interruptions, because they divide the writes into smaller batches, which costs more for
-// each write. `setUrgent` is called for each read, and its effect ends after a second without any.
+// each write. `setUrgency` is called for each read, and its effect ends after a second without any.
 //
 // COST     With reads: the time of the clock after each read and write of a socket, about 30 ns. Otherwise nothing.
 // SHOWN BY  UrgentSocketTests
@@ -29,6 +30,24 @@
 #else
     internal import Musl
 #endif
+
+/// Why a socket is urgent.
+package enum Urgency: Sendable {
+    case none
+    /// A client is reading keys.
+    case reader
+    /// It connects two members. However much the readers send, they cannot use up the input that is left for these.
+    case member
+
+    /// How far a turn may exceed its limit for input to read such a socket.
+    var extraBytes: Int {
+        switch self {
+        case .none: 0
+        case .reader: 64 * 1024
+        case .member: 512 * 1024
+        }
+    }
+}
 
 /// The urgent sockets of an event loop.
 struct UrgentSockets {

@@ -239,8 +239,6 @@ private let frameBegan: nghttp2_on_begin_frame_callback = { _, head, user in
         if session.isAborted { return Int32(NGHTTP2_ERR_CALLBACK_FAILURE.rawValue) }
         // SAFETY: the frame header is valid until we return. Its numbers are copied here.
         let head = unsafe head!.pointee
-        // DATA frames with a payload are not counted, because they do useful work.
-        if head.type == HTTP2FrameHead.Kind.data.rawValue, head.length > 0 { return 0 }
         // SAFETY: the owner outlives the session; see `delegate`.
         unsafe session.delegate.session(
             session,
@@ -262,8 +260,10 @@ private let headersBegan: nghttp2_on_begin_headers_callback = { _, frame, user i
 
 private let headerArrived: nghttp2_on_header_callback2 = { _, frame, name, value, _, user in
     // SAFETY: nghttp2 keeps both objects until we return. The receiver copies them or retains them.
-    unsafe withSession(user) { unsafe $0.receiver.add(name!, value!) }
-    return 0
+    unsafe withSession(user) { session in
+        unsafe session.receiver.add(name!, value!)
+        return session.isPausing ? NGHTTP2_ERR_PAUSE.rawValue : 0
+    }
 }
 
 private let frameArrived: nghttp2_on_frame_recv_callback = { _, frame, user in
@@ -304,8 +304,10 @@ private let bodyArrived: nghttp2_on_data_chunk_recv_callback = { _, flags, id, d
     guard count > 0 else { return 0 }
     // SAFETY: the bytes are part of the argument of `receive`, and valid until it returns.
     let bytes = unsafe ByteView(unsafeStart: data!, count: count)
-    unsafe withSession(user) { $0.addBody(id, bytes, isLast: flags & 1 != 0) }
-    return 0
+    return unsafe withSession(user) { session in
+        session.addBody(id, bytes, isLast: flags & 1 != 0)
+        return session.isPausing ? NGHTTP2_ERR_PAUSE.rawValue : 0
+    }
 }
 
 private let frameSent: nghttp2_on_frame_send_callback = { _, frame, user in

@@ -40,7 +40,7 @@ package protocol HTTP2SessionDelegate: AnyObject {
     /// There is output, so the owner should call `produce`. Called at most once between two calls of `produce`.
     func sessionHasOutput(_ session: HTTP2Session)
     /// The header of a frame was received, and its payload is not processed yet. The owner counts frames here, to stop
-    /// floods of them early. Not called for DATA frames that have a payload.
+    /// floods of them early.
     func session(_ session: HTTP2Session, beganFrame frame: HTTP2FrameHead)
     /// A header block was larger than `maxHeaderListBytes`. Neither the delegate nor the stream's handler receives it.
     func session(_ session: HTTP2Session, exceededHeaderLimit stream: HTTP2Stream)
@@ -123,6 +123,8 @@ package final class HTTP2Session {
     private var isLost = false
     /// Whether nghttp2 is running, and we are therefore possibly inside a callback.
     private var isRunning = false
+    /// The delegate sets this to make `receive` return after the next header field or part of a body.
+    package var isPausing = false
     /// The last error message of nghttp2 about the peer, for the log.
     package internal(set) var lastErrorMessage: String?
 
@@ -228,8 +230,13 @@ package final class HTTP2Session {
 
     /// Processes bytes from the peer and calls the stream handlers. Throws if the connection cannot continue. `produce`
     /// then still returns what nghttp2 wants to send about it (a GOAWAY).
-    package func receive(_ bytes: ByteView) throws(HTTP2Failure) {
-        guard !isAborted, !isLost else { return }
+    ///
+    /// Returns how many bytes it has processed. If `isPausing` is set afterwards, call it again with the rest, even if
+    /// that is empty.
+    @discardableResult
+    package func receive(_ bytes: ByteView) throws(HTTP2Failure) -> Int {
+        isPausing = false
+        guard !isAborted, !isLost else { return bytes.count }
         isRunning = true
         defer { isRunning = false }
         // SAFETY: nghttp2 reads the bytes during the call and keeps no pointer to them.
@@ -239,6 +246,7 @@ package final class HTTP2Session {
         }
         if taken < 0, !isAborted { throw failure(Int32(taken)) }
         if unsafe nghttp2_session_want_write(raw) != 0 { hasOutput() }
+        return taken < 0 ? bytes.count : taken
     }
 
     /// Appends frames to `buffer` until it has about `limit` bytes or 1,000 DATA frames. Returns whether there may

@@ -110,8 +110,8 @@ internal import Zlib
 
     @Test("a small gzip message that decompresses to a huge one is rejected at the limit")
     func bomb() throws {
-        let stream = try framed([Array(repeating: 0, count: 1_000_000)], .gzip)
-        #expect(stream.count < 2000)
+        let stream = try framed([Array(repeating: 0, count: 100_000)], .gzip)
+        #expect(stream.count < 200)
         var deframer = GRPCDeframer(limit: 5000, encoding: .gzip)
         let error = #expect(throws: GRPCStatus.self) { try deframer.take(stream.view) { _ in true } }
         #expect(error?.code == .resourceExhausted)

@@ -10,27 +10,6 @@ internal import HTTP2Session
 internal import RawClient
 internal import Testing
 
-/// Builds frames.
-enum Frame {
-    static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
-    static let settings = frame(4, 0, 0)
-    static let settingsAck = frame(4, 1, 0)
-
-    static func frame(_ type: UInt8, _ flags: UInt8, _ stream: UInt32, _ payload: [UInt8] = []) -> [UInt8] {
-        let length = payload.count
-        return [UInt8(length >> 16), UInt8(length >> 8 & 255), UInt8(length & 255), type, flags]
-            + [24, 16, 8, 0].map { UInt8(stream >> $0 & 255) } + payload
-    }
-
-    /// GET /now in HPACK: two fields of the static table, then path and authority as literals.
-    static func request(_ stream: UInt32, path: String = "/now", flags: UInt8 = 5) -> [UInt8] {
-        frame(1, flags, stream, [0x82, 0x86, 0x04, UInt8(path.utf8.count)] + Array(path.utf8) + [0x01, 1, 0x78])
-    }
-
-    static func reset(_ stream: UInt32) -> [UInt8] { frame(3, 0, stream, [0, 0, 0, 8]) }
-    static let ping = frame(6, 0, 0, [1, 2, 3, 4, 5, 6, 7, 8])
-}
-
 /// A frame sent by the server.
 struct ReceivedFrame: CustomStringConvertible {
     let type: UInt8
@@ -338,6 +317,24 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run { ended == 20_000 && test.server.counters.open == 0 })
         #expect(most < 3_000)
         test.loop.reportTurns(every: .max) { _ in }
+    }
+
+    @Test("a read with thousands of tiny requests is processed in several turns")
+    func tinyRequests() throws {
+        let test = try TestServer()
+        var (before, most): (UInt64, UInt64) = (0, 0)
+        test.loop.reportTurns(every: 0) { _ in
+            most = max(most, test.server.counters.requests - exchange(&before, with: test.server.counters.requests))
+        }
+        // The first head adds its path and authority to the table of HPACK, and the others repeat them.
+        let first = Frame.frame(1, 5, 1, [0x82, 0x86, 0x44, 5] + Array("/held".utf8) + [0x41, 1, 0x78])
+        let others = (1..<15_000).flatMap { Frame.frame(1, 5, 2 * $0 + 1, [0x82, 0x86, 0xBF, 0xBE]) }
+        let client = RawClient(to: test.address, on: test.loop)
+        client.send(Frame.preface + Frame.settings + first + others)
+        #expect(test.loop.run { before == 15_000 })
+        #expect(most < 2_500)
+        test.loop.reportTurns(every: .max) { _ in }
+        client.close()
     }
 
     @Test("with many streams, a few SETTINGS frames in one write are a flood, but not one at a time")

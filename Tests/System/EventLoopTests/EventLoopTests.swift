@@ -42,6 +42,27 @@ internal import Testing
         loop.close()
     }
 
+    @Test("a participant that finds more and more work continues in later turns, without a wait")
+    func endlessWork() {
+        final class Worker: TurnParticipant {
+            let loop = EventLoop()
+            var calls = 0
+            func finishTurn() {
+                calls += 1
+                loop.count(work: 100)
+                if calls < 100 { loop.atEndOfTurn(self) } else { loop.stop() }
+            }
+        }
+        let worker = Worker()
+        var (before, most) = (0, 0)
+        worker.loop.reportTurns(every: 0) { _ in most = max(most, worker.calls - exchange(&before, with: worker.calls))
+        }
+        worker.loop.atEndOfTurn(worker)
+        worker.loop.run()
+        #expect(worker.calls == 100 && most <= 10)
+        worker.loop.close()
+    }
+
     @Test("a long turn is reported without any participant, and the wait before it does not count")
     func longTurn() {
         let begin = EventLoop.preciseNow

@@ -7,6 +7,7 @@ internal import Testing
 /// Calls a function for each message, and sends one byte when asked.
 private final class Partner: SocketHandler {
     var onReceive: (Socket) -> Void
+    private(set) var bytes = 0
     private var output: [UInt8] = []
 
     init(_ onReceive: @escaping (Socket) -> Void = { _ in }) { self.onReceive = onReceive }
@@ -18,7 +19,10 @@ private final class Partner: SocketHandler {
         socket.wantsFlush()
     }
     func socketConnected(_ socket: Socket) { socket.startReading() }
-    func socket(_ socket: Socket, received bytes: ByteView) { onReceive(socket) }
+    func socket(_ socket: Socket, received input: ByteView) {
+        bytes += input.count
+        onReceive(socket)
+    }
     func socketReachedEnd(_ socket: Socket) { socket.close() }
     func socket(_ socket: Socket, produce buffer: inout ByteBuffer, limit: Int) -> Bool {
         buffer.append(output)
@@ -85,7 +89,7 @@ private final class BusyServer {
             loop.runTurn()
         }
         clients.runTurn()
-        urgentSocket.setUrgent(isUrgent)
+        urgentSocket.setUrgency(isUrgent ? .reader : .none)
         for (writer, socket) in zip(writers, sockets) { writer.send(requestBytes, on: socket) }
         clients.runTurn()
         while served < 30 {
@@ -118,6 +122,30 @@ struct UrgentSocketTests {
     func manyRequests() throws {
         let server = try BusyServer(isUrgent: false, requestBytes: 20_000)
         #expect(server.turns >= 2, "\(server.turns)")
+    }
+
+    @Test("urgent sockets have a limit for their input, too", arguments: [(Urgency.reader, 384), (.member, 832)])
+    func flood(urgency: Urgency, kilobytes: Int) throws {
+        let (loop, clients) = (EventLoop(), EventLoop())
+        let receiver = Partner()
+        var accepted = 0
+        let port = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { socket in
+            accepted += 1
+            socket.handler = receiver
+            socket.startReading()
+            socket.setUrgency(urgency)
+        }
+        let senders = (0..<50).map { _ in Partner() }
+        let sockets = senders.map { Socket.connect(to: port.address, on: clients, handler: $0) }
+        while accepted < 50 { for loop in [clients, loop] { loop.runTurn() } }
+        clients.runTurn()
+        for (sender, socket) in zip(senders, sockets) { sender.send(40_000, on: socket) }
+        clients.runTurn()
+        var (before, most) = (0, 0)
+        loop.reportTurns(every: 0) { _ in most = max(most, receiver.bytes - exchange(&before, with: receiver.bytes)) }
+        while before < 2_000_000 { for loop in [clients, loop] { loop.runTurn() } }
+        #expect(most <= kilobytes * 1024)
+        for loop in [clients, loop] { loop.close() }
     }
 
     @Test("urgent sockets get at most half of the time")

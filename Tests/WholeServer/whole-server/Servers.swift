@@ -169,14 +169,14 @@ final class Server {
     }
 
     /// The limits for bytes are above those of LongTurns.swift, because a step that has begun is completed, and
-    /// urgent sockets are always read. Allocations stand for CPU time, which the kernel does not simulate: a turn that
+    /// urgent sockets get more. Allocations stand for CPU time, which the kernel does not simulate: a turn that
     /// renders /metrics six times makes 100,000.
     private func checkTurn() {
         let total = (input: process.traffic.input, output: process.traffic.output, allocations: process.allocations)
         let before = exchange(&beforeTurn, with: total)
         let (input, output) = (total.input - before.input, total.output - before.output)
         let allocations = total.allocations - before.allocations
-        if input > 2 << 20 || output > 8 << 20 || allocations > 250_000 {
+        if input > 1 << 20 || output > 8 << 20 || allocations > 250_000 {
             fail(
                 .turnsAreShort,
                 "a turn of \(name) read \(input) bytes, wrote \(output), and allocated \(allocations) times")

@@ -313,7 +313,7 @@ private enum Page {
     /// What the page costs, in units of about 10 us (EventLoop/LongTurns.swift).
     var work: Int {
         switch self {
-        case .metrics: 200
+        case .metrics: 500
         case .variables: 20
         case .health, .probe: 2
         case .version, .call: 0

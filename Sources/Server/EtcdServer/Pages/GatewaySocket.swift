@@ -101,16 +101,20 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     /// Processes the frames that have arrived.
     private func work() {
         do throws(WebSocketEnd) {
-            for _ in 0..<Self.framesPerTurn {
+            let loop = connection.connection.loop
+            for _ in 0..<Self.framesPerTurn where loop.admitsInput {
                 if hasEnded || connection.outgoingBytes > Self.holdAboveBytes { return }
                 guard let event = try reader.next(from: &input) else { return readMore() }
+                loop.count(input: 512)
                 switch event {
-                case .message(let text): call.take(message: text)
+                case .message(let text):
+                    loop.count(input: text.count)
+                    call.take(message: text)
                 case .ping(let payload): send(.pong, payload.view)
                 case .close(let payload): end(with: payload.view)
                 }
             }
-            connection.connection.loop.deadlines.arm(nextTurn, after: 0)
+            loop.deadlines.arm(nextTurn, after: 0)
         } catch {
             end(because: error)
         }

@@ -51,13 +51,13 @@ extension EtcdServer {
     func endStreamsWithoutLeader() {
         // Clients can open further streams later, so this is repeated.
         guard leaderlessTicks > 0, leaderlessTicks % (3 * settings.electionTicks) == 0 else { return }
-        for call in openStreams.values {
-            loop.admit(for: self) { [unowned self] in
-                if !call.isEnded, lacksLeader(call) { call.finish(APIError.noLeader.status) }
-            }
-        }
+        endStreams(with: .noLeader) { [unowned self] in lacksLeader($0) }
     }
 
-    /// Call this when the server shuts down.
-    func endStreams() { for call in openStreams.values { call.finish(APIError.stopped.status) } }
+    /// Ends some hundred streams in each turn.
+    func endStreams(with error: APIError, where isWanted: @escaping (GRPCServerCall) -> Bool = { _ in true }) {
+        for call in openStreams.values {
+            loop.admit(for: self) { if !call.isEnded, isWanted(call) { call.finish(error.status) } }
+        }
+    }
 }

@@ -104,9 +104,13 @@ final class SnapshotCall: GRPCCallHandler {
             let bytes = copy.read(upTo: Self.loadBytes)
             return (copy, bytes)
         } then: { [self] loaded in
-            isLoading = false
-            self.copy = loaded.0
-            send(loaded.1)
+            server.loop.admit(for: self) { [self] in
+                // Most of the time is for the hash.
+                server.loop.count(work: Self.loadBytes / 4096)
+                isLoading = false
+                self.copy = loaded.0
+                send(loaded.1)
+            }
         }
     }
 

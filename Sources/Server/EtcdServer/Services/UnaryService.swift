@@ -13,6 +13,7 @@
 
 internal import Bytes
 internal import EtcdAPI
+internal import EventLoop
 internal import GRPC
 internal import HTTP
 internal import HTTP2Session
@@ -26,7 +27,7 @@ extension EtcdServer {
     func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView) {
         enter()
         // A client that reads does not wait until a thousand others have written.
-        call.exchange.connection.setUrgent(method == .range)
+        call.exchange.connection.setUrgency(method == .range ? .reader : .none)
         if lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         // A learner has to recognize the health checks of this server.
         let credentials = member.checksUsers || member.isLearner ? credentials(of: call) : .none

@@ -18,6 +18,7 @@
 
 internal import Bytes
 internal import EtcdAPI
+internal import EventLoop
 internal import GRPC
 internal import HTTP
 internal import HTTP2Session
@@ -71,8 +72,15 @@ final class WatchCall: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         guard server.watches.removeValue(forKey: stream.rawValue) != nil else { return }
+        removeWatchers()
+    }
+
+    /// A stream can have a million watchers, so this can take many turns.
+    private func removeWatchers() {
         server.enter()
-        server.member.closeWatch(stream)
+        if server.member.closeWatch(stream, limit: 100) { return }
+        server.loop.count(work: 5)
+        server.loop.admit(for: self) { [self] in removeWatchers() }
     }
 
     func send(_ message: ByteView) {

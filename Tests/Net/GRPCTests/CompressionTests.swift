@@ -1,0 +1,57 @@
+// CompressionTests.swift: gzip must not turn a few bytes from a client into a long turn.
+
+internal import Bytes
+internal import EventLoop
+internal import GRPC
+internal import RawClient
+internal import Testing
+
+@Suite struct CompressionTests {
+    /// Opens a stream, and sends it `frames` DATA frames, each with `messages` messages of 100,000 zeros.
+    private func send(frames: Int, messages: Int, to test: TestServer) throws -> RawClient {
+        var body = ByteBuffer()
+        for _ in 0..<messages { try GRPCFramer.write(into: &body, encoding: .gzip) { $0.append(zeros: 100_000) } }
+        let fields = [
+            ":path", "/t.T/Stream", ":authority", "x", "content-type", "application/grpc", "grpc-encoding", "gzip",
+        ]
+        // In HPACK, 0x83 and 0x86 mean POST and http, and 0 begins a name and a value with their lengths.
+        var head: [UInt8] = [0x83, 0x86]
+        for (place, text) in fields.enumerated() {
+            head += (place % 2 == 0 ? [0] : []) + [UInt8(text.count)] + text.utf8
+        }
+        let client = RawClient(to: test.address, on: test.loop)
+        let data = (0..<frames).flatMap { _ in Frame.frame(0, 0, 1, body.view.array) }
+        client.send(Frame.preface + Frame.settings + Frame.frame(1, 4, 1, head) + data)
+        return client
+    }
+
+    @Test("messages count with their decompressed size, so one read can take several turns")
+    func manyFrames() throws {
+        let test = try TestServer()
+        var (before, most) = (0, 0)
+        test.loop.reportTurns(every: 0) { _ in
+            most = max(most, test.recorder.messages.count - exchange(&before, with: test.recorder.messages.count))
+        }
+        let client = try send(frames: 100, messages: 1, to: test)
+        #expect(test.loop.run { before == 100 })
+        #expect(most <= 6)
+        test.loop.reportTurns(every: .max) { _ in }
+        client.close()
+    }
+
+    @Test("one frame cannot decompress to many times the limit of a message")
+    func oneFrame() throws {
+        let test = try TestServer { $0.maxReceiveBytes = 150_000 }
+        let client = try send(frames: 1, messages: 20, to: test)
+        #expect(test.loop.run { test.recorder.ended != nil })
+        #expect(test.recorder.ended?.code == .resourceExhausted && test.recorder.messages.count == 2)
+        client.close()
+    }
+
+    @Test("a large response is sent uncompressed", arguments: [(1_000, 1), (200_000, 0)])
+    func largeResponse(bytes: Int, flag: Int) throws {
+        var body = ByteBuffer()
+        try GRPCFramer.write(into: &body, encoding: .gzip) { $0.append(zeros: bytes) }
+        #expect(Int(body.view[0]) == flag && (body.count == bytes + 5) == (flag == 0))
+    }
+}
