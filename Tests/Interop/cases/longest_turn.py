@@ -9,11 +9,12 @@ search sends expensive things over sockets, several at a time, and with random s
     [all keys as JSON] + [5,000 watchers] + [a deletion] ...   --->   longest turn: 12 ms
 
 ExpensiveRequestTests searches in the same way, but only in the member, where it can count the work. Here, the server
-reports each turn of more than 50 ms in its log, with its processor time, because on a busy machine a turn can wait for
+reports each turn of more than 20 ms in its log, with its processor time, because on a busy machine a turn can wait for
 a processor.
 """
 import base64
 import contextlib
+import gzip
 import http.client
 import json
 import os
@@ -31,10 +32,11 @@ from lib import results
 from lib.api import METHODS, pb
 from lib.http2 import frame
 from lib.servers import Server
-from expensive_requests import SLOW, call, fill, nested
+from expensive_requests import call, fill, nested
 
 #: The processor time of a turn, in milliseconds.
 LIMIT = 50
+REPORTED = "--experimental-warning-apply-duration=20ms"
 #: Like other times, it is judged only on request. Otherwise long turns are printed, and the server only has to survive.
 IS_JUDGED = bool(os.environ.get("ETCD_BENCH")) or len(sys.argv) > 2
 
@@ -113,7 +115,7 @@ def pages(server, size, choices):
             pass
 
 
-DATA, HEADERS, SETTINGS = 0, 1, 4
+DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
 
 
@@ -127,6 +129,123 @@ def streamed_pages(server, size, choices):
         time.sleep(choices.random())
 
 
+def field(name, value):
+    """A header that HPACK adds to its table. 0xbe then names the newest one, 0xbf the one before, and so on."""
+    length = bytes([len(value)]) if len(value) < 127 else bytes([127, (len(value) - 127) & 127 | 128, (len(value) - 127) >> 7])
+    return b"\x40" + bytes([len(name)]) + name + length + value
+
+
+def calls_of(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
+    """Frames for so many calls, with as few bytes as possible. 0x83 means POST."""
+    headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
+    first, again = b"".join(field(*header) for header in headers), bytes(range(0xbd + len(headers), 0xbd, -1))
+    return [frame(HEADERS, 4, stream, b"\x83\x86" + (first if stream == 1 else again)) + frame(DATA, is_last, stream, body)
+            for stream in range(1, 2 * max(1, count), 2)]
+
+
+def framed(message, is_compressed=False):
+    return bytes([is_compressed]) + len(message).to_bytes(4, "big") + message
+
+
+@contextlib.contextmanager
+def flood(server, frames, sockets, choices, preface=PREFACE):
+    """Sends the frames on each connection, without reading. The first goes ahead, which makes a reader urgent."""
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20)) for _ in range(sockets)]
+        for text, pause in ((preface + frames[0], 0.05), (b"".join(frames[1:]), choices.random())):
+            for client in clients:
+                client.sendall(text)
+            time.sleep(pause)
+        yield clients[-1]
+
+
+def tiny_calls(server, size, choices, name=None, request=None, *headers):
+    """Calls of any method, whose first field is missing, `k` or 2."""
+    name, sockets = name or choices.choice(sorted(METHODS)), choices.choice([1, 8, 64])
+    body = request or framed(choices.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
+    count = min(15_000, size // 16 // sockets, 4 * size // len(body) // sockets)
+    with flood(server, calls_of(METHODS[name].path, body, count, *headers), sockets, choices):
+        pass
+
+
+def tiny_gets(server, size, choices):
+    get = pb.RangeRequest(key=b"k", range_end=choices.choice([b"", b"k00000100"]), limit=1, serializable=choices.random() < 0.5,
+                          sort_target=choices.randrange(5))
+    tiny_calls(server, size, choices, "Range", framed(get.SerializeToString()))
+
+
+def compressed_calls(server, size, choices):
+    """Large requests, or large responses."""
+    request = choices.choice([pb.RangeRequest(key=bytes(length)) for length in (1, 20_000, 1_500_000)]
+                             + [pb.RangeRequest(key=b"k", range_end=b"k00000500")]).SerializeToString()
+    tiny_calls(server, size, choices, "Range", framed(gzip.compress(request), is_compressed=True), (b"grpc-encoding", b"gzip"))
+
+
+def repeated_headers(server, size, choices):
+    """Each byte repeats a header of up to 3 KB."""
+    first = calls_of(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * choices.choice([0, 3_000])))
+    head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * choices.choice([1, 4, 100, 10_000])
+    with flood(server, first + [frame(HEADERS, 5, stream, head) for stream in range(3, min(30_000, 2 * size // len(head)), 2)], 8, choices):
+        pass
+
+
+def tiny_messages(server, size, choices):
+    """Streams with thousands of messages: renewals, new watchers, cancellations or requests for progress."""
+    name, requests = choices.choice([
+        ("LeaseKeepAlive", [b""]), ("LeaseKeepAlive", [b"\x08\x01"]), ("Watch", [b"\x0a\0"]), ("Watch", [b"\x12\0"]),
+        ("Watch", [b"\x0a\0", b"\x1a\0"])])
+    body = b"".join(map(framed, requests)) * (min(16_000, size // 50) // 14)
+    with flood(server, calls_of(METHODS[name].path, body, choices.choice([2, 8]), is_last=False), choices.choice([1, 8]), choices):
+        pass
+
+
+def many_watchers(server, size, choices):
+    """One stream with up to half as many watchers as there are keys, requests for its progress, and an event."""
+    creates = [pb.WatchCreateRequest(key=b"idle"), pb.WatchCreateRequest(key=b"idle", start_revision=1 << 40)]
+    bodies = [framed(pb.WatchRequest(create_request=create).SerializeToString()) for create in creates]
+    # Setting 4 and a WINDOW_UPDATE let the server send without a limit.
+    windows = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
+    with flood(server, [windows + calls_of(METHODS["Watch"].path, choices.choice(bodies), 1, is_last=False)[0]], 1, choices) as client:
+        for body in [bodies[0]] * choices.randrange(size // 2_000) + [framed(b"\x1a\0")]:
+            client.sendall(frame(DATA, 0, 1, body * 1_000))
+            client.recv(1 << 20)
+        call(server, "Put", pb.PutRequest(key=b"idle"))
+
+
+def lease_lists(server, size, choices):
+    """Many requests for all leases, or for the keys of a lease that has almost too many to list them at once."""
+    lease = call(server, "LeaseGrant", pb.LeaseGrantRequest(TTL=10)).ID
+    fill(server, b"leased", min(4_000, size // 50), lease=lease)
+    name, request = choices.choice([("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)), ("LeaseLeases", pb.LeaseLeasesRequest())])
+    tiny_calls(server, size, choices, name, framed(request.SerializeToString()))
+
+
+def roles(server, size, choices):
+    """Many roles, and many users of one role with many permissions. Each round adds to them."""
+    names = [str(choices.randrange(size // 100)) for _ in range(size // 1_000)]
+    at_once(server, "RoleAdd", [METHODS["RoleAdd"].request(name=name) for name in ["all", *names]])
+    at_once(server, "UserAdd", [METHODS["UserAdd"].request(name=name[:3], options={"no_password": True}) for name in names])
+    at_once(server, "UserGrantRole", [METHODS["UserGrantRole"].request(user=name[:3], role="all") for name in names])
+    at_once(server, "RoleGrantPermission", [METHODS["RoleGrantPermission"].request(name="all", perm={"key": name[:3].encode()}) for name in names])
+    tiny_calls(server, size // 10, choices, "RoleList", framed(b""))
+
+
+def websockets(server, size, choices):
+    """Many sockets with many short messages. Their mask is zero."""
+    head = b"GET /v3/watch HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+    head += b"Sec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(bytes(16))
+    text = b'{"create_request":{}}'
+    with flood(server, [head, (bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text) * 200], size // 2_000, choices, preface=b""):
+        pass
+
+
+def tiny_posts(server, size, choices):
+    path, body = choices.choice([("kv/range", b'{"key":"aw=="}'), ("kv/put", b'{"key":"aw=="}'), ("maintenance/status", b"{}"), ("watch", b"{}")])
+    frames = calls_of("/v3/" + path, body, min(15_000, size // 50), content_type=b"application/json")
+    with flood(server, frames, choices.choice([1, 4]), choices):
+        pass
+
+
 def open_streams(server, size, choices):
     """Calls that stay open, on few connections or on many. All end at once, because the client disconnects."""
     path, request = choices.choice([
@@ -134,18 +253,10 @@ def open_streams(server, size, choices):
         (METHODS["LeaseKeepAlive"].path, pb.LeaseKeepAliveRequest(ID=1)),
         (METHODS["Observe"].path, pb.LeaderRequest(name=b"office")),
         ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest())])
-    message, sockets = request.SerializeToString(), choices.choice([1, 10, 1_000])
-    # 0x83 means POST, and 15 with 16 the content type.
-    head = bytes([0x83, 0x86, 4, len(path)]) + path.encode() + b"\x01\x01x\x0f\x10\x10application/grpc"
-    head += choices.choice([b"", b"", b"\0\x0cgrpc-timeout\x021S"])
-    is_last = "Observe" in path or "Health" in path
-    calls = b"".join(frame(HEADERS, 4, stream, head) + frame(DATA, is_last, stream, len(message).to_bytes(5, "big") + message)
-                     for stream in range(1, 2 * min(20_000, choices.randrange(size // 10) // sockets), 2))
-    with contextlib.ExitStack() as stack:
-        for _ in range(sockets):
-            client = stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20))
-            client.sendall(PREFACE + calls)
-        time.sleep(choices.random())
+    sockets, deadline = choices.choice([1, 10, 1_000]), choices.choice([[], [], [(b"grpc-timeout", b"1S")]])
+    calls = calls_of(path, framed(request.SerializeToString()), min(20_000, choices.randrange(size // 10) // sockets), *deadline,
+                     is_last="Observe" in path or "Health" in path)
+    with flood(server, calls, sockets, choices) as client:
         # Each watcher or observer gets a message.
         call(server, "Put", pb.PutRequest(key=b"idle"))
         call(server, "Put", pb.PutRequest(key=b"office/1"))
@@ -229,8 +340,9 @@ def snapshot(server, size, choices):
             pass
 
 
-ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, open_streams, gets,
-           puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
+ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, tiny_calls,
+           tiny_gets, compressed_calls, repeated_headers, tiny_messages, many_watchers, lease_lists, roles, websockets, tiny_posts,
+           open_streams, gets, puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
 
 
 def perform(action, server, size, seed):
@@ -254,29 +366,43 @@ def milliseconds(duration):
     return float(duration[:-2]) if duration.endswith("ms") else 1000 * float(duration[:-1]) if duration[-2] not in "nµ" else 0
 
 
+def play_round(server, keys, choices):
+    """Performs up to three actions at once, and replaces the keys if most are deleted. Returns the names of the actions."""
+    chosen = [(choices.choice(ACTIONS), choices.randrange(1 << 30)) for _ in range(choices.randrange(1, 4))]
+    threads = [threading.Thread(target=perform, args=(action, server, keys, seed), daemon=True) for action, seed in chosen]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(30)
+    if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count < keys / 2:
+        perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, keys, 0)
+    return " + ".join(action.__name__ for action, _ in chosen)
+
+
+def long_turns(log):
+    """The processor time and the work of the turns that were reported since the last call."""
+    while line := log.readline():
+        if not line.endswith("\n"):
+            time.sleep(0.5)  # The server is writing this line.
+            line += log.readline()
+        if "apply request took" in line:
+            yield milliseconds(json.loads(line)["processor-time"]), json.loads(line)["commands"]
+
+
 def main():
     seconds, keys = (float(sys.argv[1]), int(sys.argv[2])) if len(sys.argv) > 2 else (10, 20_000)
     choices, found = random.Random(time.time()), []
-    server = Server("ours", flags=["--quota-backend-bytes=8000000000", "--max-txn-ops=200", SLOW]).start()
+    server = Server("ours", flags=["--quota-backend-bytes=8000000000", "--max-txn-ops=200", REPORTED]).start()
     try:
         check_half_closed(server)
         call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))
         fill(server, b"k", keys, lease=1)
-        rounds, end, seen = 0, time.monotonic() + seconds, 0
-        while time.monotonic() < end:
-            chosen = [(choices.choice(ACTIONS), choices.randrange(1 << 30)) for _ in range(choices.randrange(1, 4))]
-            threads = [threading.Thread(target=perform, args=(action, server, keys, seed), daemon=True) for action, seed in chosen]
-            for thread in threads:
-                thread.start()
-            for thread in threads:
-                thread.join(30)
-            rounds += 1
-            lines = [line for line in server.tail(1_000_000).splitlines() if "apply request took" in line]
-            names = " + ".join(action.__name__ for action, _ in chosen)
-            found += [(milliseconds(json.loads(line)["processor-time"]), names, json.loads(line)["commands"]) for line in lines[seen:]]
-            seen = len(lines)
-            if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count < keys / 2:
-                fill(server, b"k", keys, lease=1)
+        with open(server.log, errors="replace") as log:
+            rounds, end = 0, time.monotonic() + seconds
+            while time.monotonic() < end:
+                names = play_round(server, keys, choices)
+                rounds += 1
+                found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
     finally:
         server.stop()
     found.sort(reverse=True)
@@ -284,7 +410,7 @@ def main():
         print(f"      {time_used:.0f} ms: {names}: {', '.join(commands)}")
     longest = found[0][0] if found else 0
     results.check((longest <= LIMIT or not IS_JUDGED) and rounds > 0,
-                 f"{rounds} rounds of expensive requests: {len(found)} turns longer than {LIMIT} ms, the longest with {longest:.0f} ms of processor time")
+                 f"{rounds} rounds of expensive requests: {sum(turn[0] > LIMIT for turn in found)} turns above {LIMIT} ms, the longest reported with {longest:.0f} ms of processor time")
     results.finish()
 
 

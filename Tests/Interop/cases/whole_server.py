@@ -42,6 +42,7 @@ def seeds():
         try:
             return run(seed)[:-1] + ["1 seeds"]
         except results.Wrong as error:
+            print(error, flush=True)  # A long search takes half an hour.
             violations.append(str(error))
             return []
 
