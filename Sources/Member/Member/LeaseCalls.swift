@@ -138,9 +138,8 @@ extension Member {
     mutating func serveLeaseCalls(into output: inout Output) {
         if !leaseCalls.hasWork {
             guard !leaseCalls.waiting.isEmpty, now >= leaseCalls.nextAttempt else { return }
-            (leaseCalls.unexamined, leaseCalls.nextAttempt) = (
-                leaseCalls.waiting.count, now + LeaseCalls.retryMilliseconds
-            )
+            leaseCalls.unexamined = leaseCalls.waiting.count
+            leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds
         }
         let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, 2_000)))
         leaseCalls.waiting.removeFirst(requests.count)
@@ -194,13 +193,13 @@ extension Member {
             let left = (leaseClock.deadline(of: call.lease) ?? now) - now - 1
             var response = LeaseTimeToLiveResponse(id: call.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
             guard let keys = wantsKeys ? state.leases.keys(of: call.lease, limit: LeaseKeys.shortCount) : [] else {
-                turn.count(LeaseKeys.shortCount / 4)
+                turn.count(2 * LeaseKeys.shortCount)
                 response.header = responseHeader
                 let keys = LeaseKeys(of: call.lease, after: response, for: call.identity)
                 read(.leaseKeys(keys), call.request, call.name, because: call.name)
                 return true
             }
-            turn.count(4 * keys.count)
+            turn.count(8 * keys.count)
             response.keys = keys.map { ByteSlice(copying: state.store.key($0)) }.sorted { $0.view < $1.view }
             reply(to: call, response, into: &output)
             return true

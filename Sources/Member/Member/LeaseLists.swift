@@ -121,10 +121,10 @@ extension Member {
         var error = state.auth.rejectionUnlessUser(identity.caller)
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
             guard let keys = state.leases.keys(of: call.lease, limit: isOverworked ? 16 : LeaseKeys.shortCount) else {
-                turn.count(isOverworked ? 0 : LeaseKeys.shortCount)
+                turn.count(isOverworked ? 0 : 2 * LeaseKeys.shortCount)
                 return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.name, because: call.name)
             }
-            turn.count(keys.count)
+            turn.count(2 * keys.count)
             for key in keys {
                 error = error ?? state.auth.rejection(of: identity.caller, .write, state.store.key(key))
             }

@@ -86,7 +86,7 @@ struct LinearizableReads {
 
     private static let byteLimit = 64 << 20
     /// A hundred thousand reads can wait for one ReadIndex, which is too many to answer in one turn.
-    fileprivate static let answersPerTurn = 2_000
+    fileprivate static let answersPerTurn = 500
     /// The time between two attempts.
     fileprivate static let retryMilliseconds: Int64 = 500
 

@@ -84,6 +84,8 @@ struct LongReads {
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// Streams that wait for their clients.
     fileprivate var paused: Set<RequestID> = []
+    /// Cancelled ranges that have collected many keys. Each turn frees one, because a client can cancel hundreds at once.
+    fileprivate var discarded: [RangeCursor] = []
     /// Since when a compaction has waited for them.
     fileprivate var delaysSince: Int64?
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
@@ -97,7 +99,7 @@ struct LongReads {
     /// Longer responses are not copied into the turn's output.
     fileprivate static let longReplyBytes = 1 << 20
 
-    var hasWork: Bool { !queue.isEmpty || comparison != nil }
+    var hasWork: Bool { !queue.isEmpty || comparison != nil || !discarded.isEmpty }
     var hasPausedStreams: Bool { !paused.isEmpty }
     var isComparing: Bool { comparison != nil }
 
@@ -229,6 +231,7 @@ extension Member {
     /// every connection makes progress, and a pass does not take longer when more reads wait.
     mutating func stepLongReads(into output: inout Output) {
         stepComparison(into: &output)
+        _ = longReads.discarded.popLast()
         var (slices, removals) = (0, 0)
         while slices < LongReads.slicesPerTurn, slices == 0 || workLeft > 0, removals < LongReads.removalsPerTurn,
             failure == nil, let (owner, id) = longReads.queue.popFirst()
@@ -366,6 +369,7 @@ extension Member {
     mutating func abandon(_ read: LongRead, _ id: RequestID) {
         longReads.paused.remove(id)
         release(read.operation)
+        if case .range(let cursor) = read.operation, cursor.count > 10_000 { longReads.discarded.append(cursor) }
     }
 
     /// Releases the revisions or pages that were kept for a read.

@@ -9,7 +9,7 @@
 //     a transaction or deletion in an entry    between two keys (MVCC/Transactions)     later entries, but not reads
 //     a range, a hash, a long response         between two keys (LongReads.swift)       its client
 //     events for watchers                      between two changes (Watching.swift)     its client
-//     reads and renewals that waited together  after 2,000 of them                      their clients
+//     reads and renewals that waited together  after some hundreds or thousands         their clients
 //     a compaction, a defragmentation          between two revisions or pages           its client, if it wants to
 //
 // The work is counted, not timed, because a member has no clock. One unit is what it takes to visit a key, about 0.1 to

@@ -66,7 +66,7 @@ struct ReadTests {
             leader.turn()
             shares.append(leader.responses().count)
         } while leader.member.hasWork
-        #expect(shares.allSatisfy { $0 <= 4_000 } && shares.reduce(0, +) == 5_000, "\(shares)")
+        #expect(shares.allSatisfy { $0 <= 2_500 } && shares.reduce(0, +) == 5_000, "\(shares)")
     }
 
     @Test("a linearizable read on a follower waits until earlier writes are applied there")
