@@ -84,7 +84,7 @@ struct LongReads {
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// Streams that wait for their clients.
     fileprivate var paused: Set<RequestID> = []
-    /// Cancelled ranges that have collected many keys. Each turn frees one, because a client can cancel hundreds at once.
+    /// Cancelled ranges with many keys. Each turn frees one, because a client can cancel hundreds at once.
     fileprivate var discarded: [RangeCursor] = []
     /// Since when a compaction has waited for them.
     fileprivate var delaysSince: Int64?

@@ -233,7 +233,7 @@ package final class EventLoop {
     private func finishTurn() {
         var later: [Socket] = []
         processCollectedWork()
-        // A write can ask for more work, and that work for the next write, until a hundred thousand watchers are served.
+        // A write can cause work, and that work the next write. Only the limits end such a chain.
         while !dirtySockets.isEmpty || !participants.isEmpty && share.mayWork {
             var sockets = dirtySockets
             dirtySockets.removeAll()

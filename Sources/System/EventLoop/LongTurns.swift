@@ -8,7 +8,7 @@
 //     turn 1     read A B C D | 256 KB are read                E F left out
 //     turn 2     timers       | read E F, then A B C D ...     each socket gets its turn
 //
-// Bytes can stand for much more than themselves: a kilobyte of gzip is a megabyte, and thirty bytes are a whole request.
+// Bytes can stand for much more than themselves: a kilobyte of gzip is a megabyte, and thirty bytes are a request.
 // The protocols count the difference, and stop in the middle of a read if it is too much (`Socket.postpone`).
 //
 // The output at the end of a turn has a limit, too: after 4 MB or 1,000 writes, the other connections continue in the
