@@ -85,7 +85,7 @@ struct CancellingTests {
             if number <= 256 { shell.member.cancel(RequestID(rawValue: number)) }
         }
         shell.runUntilIdle()
-        #expect(shell.responses().count == 44 && shell.errors.values.count { $0 == .tooManyRequests } == 44)
+        #expect(Array(shell.errors.values) == Array(repeating: .tooManyRequests, count: 44))
     }
 
     @Test("they expire 2,000 per turn, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])

@@ -285,7 +285,13 @@ struct DeadlineTests {
                 gone.insert(id.rawValue)
             }
         }
-        leader.wait(milliseconds: 7100)
+        leader.wait(milliseconds: 6900)
+        leader.now += 200
+        // A turn rejects at most 2,000.
+        for _ in 0..<2 {
+            leader.member.advance(toMilliseconds: leader.now, into: &leader.output)
+            leader.turn()
+        }
         let remaining = (1...5000 as ClosedRange<UInt64>).filter { !gone.contains($0) }
         #expect(leader.responses() == remaining.map { "#\($0) rejected: context deadline exceeded" })
         group.isolated = []
