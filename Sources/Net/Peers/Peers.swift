@@ -260,7 +260,8 @@ package final class Peers {
             timer = nil
             if let self { action(self) }
         }
-        timer?.start(after: nanoseconds)
+        // Timers count from the beginning of the turn, which can be long ago on a busy machine.
+        timer?.start(after: nanoseconds + (EventLoop.preciseNow - loop.now))
     }
 
     // MARK: Reports

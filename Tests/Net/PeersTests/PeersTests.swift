@@ -239,6 +239,19 @@ struct PeersTests {
         #expect(cluster.loop.run { first.received.count == 4 && second.received.count == 3 })
     }
 
+    @Test("a delay is not shortened by the time that the turn has already taken")
+    func delayInLongTurn() throws {
+        let cluster = try Cluster(2)
+        let faults = Faults()
+        cluster[1].peers.faults = faults
+        _ = faults.begin(Fault(.delay, amount: 100, peers: [2], direction: .to))
+        while EventLoop.preciseNow < cluster.loop.now + 80_000_000 {}
+        let start = EventLoop.preciseNow
+        cluster[1].peers.send(message(.heartbeat, from: 1, to: 2))
+        #expect(cluster.loop.run { cluster[2].received.count == 1 })
+        #expect(EventLoop.preciseNow - start >= 100_000_000)
+    }
+
     @Test("a peer that does not read costs a limited amount of memory")
     func slowReader() throws {
         var options = TestMember.quick
