@@ -64,7 +64,7 @@ package struct WatchReply: Hashable, Sendable {
 /// history examines about 4,096 changes, so a watcher that matches few of them receives several small responses, where
 /// etcd reads the whole history at once and sends one.
 ///
-/// An idle watcher takes 48 bytes, and about 10 in a hash table. A watched range takes 48 bytes and its keys. A change
+/// An idle watcher takes 48 bytes, and about 10 in a hash table. A watched range takes 56 bytes and its keys. A change
 /// costs one hash lookup, one search of a tree, and its responses.
 package struct WatchHub: ~Copyable {
     private let place = InPlace()
@@ -98,7 +98,7 @@ package struct WatchHub: ~Copyable {
     package var trace = Tracer.off
 
     /// All watchers. Free rows are reused.
-    var watchers: [Watcher] = []
+    var watchers = Slab<Watcher>()
     var freeWatchers = WatchList.none
     /// Finds a watcher by its stream and ID.
     var names = WatchTable()
@@ -130,7 +130,7 @@ package struct WatchHub: ~Copyable {
 
     /// The memory allocated for watchers and ranges. The system may not have provided all of it yet.
     package var memoryBytes: Int {
-        watchers.capacity * MemoryLayout<Watcher>.stride + names.memoryBytes + ranges.memoryBytes
+        watchers.byteCount + names.memoryBytes + ranges.memoryBytes
             + streams.capacity * MemoryLayout<WatchStream>.stride
     }
 
@@ -240,7 +240,7 @@ package struct WatchHub: ~Copyable {
     package mutating func storeReplaced(_ store: borrowing Store) {
         (sending, scanning) = (nil, nil)
         endLongRevision()
-        for slot in watchers.indices where watchers[slot].state == .synced {
+        for slot in 0..<watchers.count where watchers[slot].state == .synced {
             watchers[slot].next = max(watchers[slot].next, notified.next)
             if watchers[slot].next <= store.revision { fallBehind(UInt32(slot), next: watchers[slot].next) }
         }

@@ -34,15 +34,15 @@ extension WatchRanges {
     }
 
     private func endsBefore(_ left: UInt32, _ right: UInt32) -> Bool {
-        if rows[left].endCount == WatchRange.openEnd { return false }
-        if rows[right].endCount == WatchRange.openEnd { return true }
+        if rows[left].isOpen { return false }
+        if rows[right].isOpen { return true }
         return end(left) < end(right)
     }
 
     /// Whether a range ends after `key`.
     @inline(__always)
     private func reaches(_ row: UInt32, _ key: ByteView) -> Bool {
-        rows[row].endCount == WatchRange.openEnd || key < end(row)
+        rows[row].isOpen || key < end(row)
     }
 
     /// Finds the ranges below a node that contain `key`, in tree order.

@@ -7,6 +7,7 @@
 // COST     Examines every watcher, stream and range, so it is only for tests.
 // This is the last file of the module. Member/Watching.swift calls the hub.
 
+import Bytes
 import Identifiers
 
 extension WatchHub {
@@ -15,7 +16,7 @@ extension WatchHub {
         var alive = 0
         var lagging = 0
         var reading = 0
-        for slot in watchers.indices where watchers[slot].state != .free {
+        for slot in 0..<watchers.count where watchers[slot].state != .free {
             let watcher = watchers[slot]
             precondition(
                 self.watcher(watcher.id, on: watcher.stream) == UInt32(slot), "Watch-H1: a watcher is not found")
@@ -59,7 +60,9 @@ extension WatchHub {
                 stream.isWaiting || !shouldWait, "Watch-W1: stream \(stream.name.rawValue) is not in the queue")
         }
         precondition(bytes == outstandingBytes, "\(bytes) bytes are outstanding, counted \(outstandingBytes)")
-        precondition(siblings == watchers.count(where: { $0.state != .free }), "Watch-W3: a watcher without a stream")
+        precondition(
+            siblings == (0..<watchers.count).count(where: { watchers[$0].state != .free }),
+            "Watch-W3: a watcher without a stream")
     }
 
     private func countOfLagging(_ stream: WatchStream) -> Int {
@@ -78,7 +81,7 @@ extension WatchHub {
     private func checkRanges(_ reading: Int) {
         var intervals = 0
         var synced = 0
-        for row in ranges.rows.indices where ranges.rows[row].users > 0 {
+        for row in 0..<ranges.rows.count where ranges.rows[row].users > 0 {
             if !ranges.rows[row].isPoint { intervals += 1 }
             precondition(
                 long != nil || ranges.rows[row].reading.first == WatchList.none, "Watch-W3: a range still has readers")
@@ -96,6 +99,7 @@ extension WatchHub {
             "Watch-W3: \(synced) synced watchers are in the lists of ranges")
         precondition(ranges.checkIntervals() == intervals, "Watch-I1: a range is missing in the tree")
         precondition(
-            ranges.rows.count(where: { $0.users > 0 }) == ranges.count, "Watch-H1: \(ranges.count) ranges in the table")
+            (0..<ranges.rows.count).count(where: { ranges.rows[$0].users > 0 }) == ranges.count,
+            "Watch-H1: \(ranges.count) ranges in the table")
     }
 }

@@ -17,10 +17,11 @@
 // watcher receives the ID before. In this state a watcher is still among the siblings of its stream, but in no other
 // list.
 //
-// COST     48 bytes per watcher. Rows are reused; the array never shrinks.
+// COST     48 bytes per watcher. Rows are reused; their number never shrinks.
 // READ NEXT  WatchTable.swift: finding a watcher by its ID. It and the two files after it make the search for watchers
 //            fast; at first you can skip to WatchRequests.swift.
 
+import Bytes
 import Identifiers
 import Trace
 
@@ -91,7 +92,7 @@ struct WatchList {
 }
 
 extension Array {
-    /// Rows of watchers, streams and ranges are numbered with four bytes.
+    /// Rows of streams are numbered with four bytes.
     @inline(__always)
     subscript(row: UInt32) -> Element {
         get { self[Int(row)] }
@@ -99,7 +100,7 @@ extension Array {
     }
 }
 
-extension [Watcher] {
+extension Slab<Watcher> {
     /// Adds a watcher at the end of a list.
     mutating func append(_ slot: UInt32, to list: inout WatchList) {
         self[slot].before = list.last
@@ -158,12 +159,11 @@ extension WatchHub {
             freeWatchers = watchers[slot].after
             watchers[slot] = watcher
         } else {
-            slot = UInt32(watchers.count)
-            watchers.append(watcher)
+            slot = UInt32(watchers.append(watcher))
         }
         if older != WatchList.none { watchers[older].newer = slot }
         streams[stream].newest = slot
-        names.insert(slot) { [watchers] in Self.hash(watchers[$0]) }
+        names.insert(slot) { Self.hash(watchers[$0]) }
         watcherCount += 1
         streams[stream].activeCount += 1
         if watchers[slot].options.contains(.startsInFuture) {
@@ -191,7 +191,7 @@ extension WatchHub {
         if watcher.state == .reading { long?.remove(reader: watcher.reader) }
         leaveList(slot)
         if watcher.state != .ended { forget(slot) }
-        names.remove(slot) { [watchers] in Self.hash(watchers[$0]) }
+        names.remove(slot) { Self.hash(watchers[$0]) }
         if watcher.newer == WatchList.none {
             streams[watcher.stream].newest = watcher.older
         } else {

@@ -50,6 +50,7 @@ extension WatchHub {
         case emptyRange = "mvcc: watcher range is empty"
         case duplicateID = "mvcc: duplicate watch ID provided on the WatchStream"
         case compacted = "etcdserver: mvcc: required revision has been compacted"
+        case tooLarge = "etcdserver: request is too large"
     }
 
     private mutating func create(
@@ -97,6 +98,7 @@ extension WatchHub {
         of request: WatchCreateRequest, _ first: ByteSlice, _ end: RangeEnd, on stream: UInt32
     ) -> Rejection? {
         if request.startRevision < .zero { return .compacted }
+        if max(first.count, request.rangeEnd.count) > KeyArena.maximumLength { return .tooLarge }
         if case .before(let end) = end, end <= first.view { return .emptyRange }
         if request.watchID != 0, watcher(request.watchID, on: stream) != nil { return .duplicateID }
         return nil

@@ -13,6 +13,9 @@
 // REMOVING a row leaves no deletion mark. Instead, a later row that a search would no longer reach moves into the
 // free slot, and so on up to the next free one. Searches stay fast after many removals.
 //
+// RESIZING is gradual, because moving a million rows takes 50 ms. The old slots stay until they are empty. Each insertion
+// and removal moves a few rows out of them, and a search looks in both places.
+//
 // RULES    Watch-H1  There is no free slot between the slot that a row's hash selects and the slot that contains the
 //                    row.
 //          Watch-H2  At most three quarters of the slots are used, so every search ends.
@@ -20,16 +23,68 @@
 // READ NEXT  WatchRanges.swift: finding the watchers of a key.
 
 struct WatchTable {
-    /// Marks a free slot.
-    private static let gap = UInt32.max
-    private var places: [UInt32] = [UInt32](repeating: gap, count: 16)
-    private(set) var count = 0
+    private var slots = Slots(size: 16)
+    private var old = Slots(size: 1)
+    /// A free slot of `old`. The rows before it move next: a search cannot continue past the last row of a run, so
+    /// taking that one away keeps Watch-H1.
+    private var boundary = 0
 
-    private var mask: Int { places.count - 1 }
-    var memoryBytes: Int { places.capacity * 4 }
+    /// Enough to empty `old` before the next resizing is due.
+    private static let slotsPerStep = 32
+
+    var count: Int { slots.count + old.count }
+    var memoryBytes: Int { (slots.places.capacity + old.places.capacity) * 4 }
 
     /// Calls `matches` for each row that may have this hash, and returns the first one for which it is true. `matches`
     /// must compare the contents of the row, because a search also passes rows with other hashes.
+    @inline(__always)
+    func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
+        slots.find(hash, where: matches) ?? old.find(hash, where: matches)
+    }
+
+    /// Adds a row. `hash` must return the hash of any row in the table.
+    mutating func insert(_ row: UInt32, hash: (UInt32) -> UInt32) {
+        if (count + 1) * 4 > slots.size * 3 { resize(to: slots.size * 2) }
+        slots.insert(row, hash(row))
+        moveOldRows(hash)
+    }
+
+    /// Removes a row. It must be in the table.
+    mutating func remove(_ row: UInt32, hash: (UInt32) -> UInt32) {
+        let wasFound = slots.remove(row, hash) || old.remove(row, hash)
+        precondition(wasFound, "Watch-H1: row \(row) is not in the table")
+        if slots.size > 1024, count * 8 < slots.size { resize(to: slots.size / 2) }
+        moveOldRows(hash)
+    }
+
+    private mutating func resize(to size: Int) {
+        precondition(old.count == 0, "Watch-H2: the last resizing has not ended")
+        old = exchange(&slots, with: Slots(size: size))
+        boundary = old.places.firstIndex(of: Slots.gap)!
+    }
+
+    private mutating func moveOldRows(_ hash: (UInt32) -> UInt32) {
+        guard old.size > 1 else { return }
+        for _ in 0..<Self.slotsPerStep {
+            boundary = (boundary - 1) & old.mask
+            if let row = old.take(at: boundary) { slots.insert(row, hash(row)) }
+        }
+        if old.count == 0 { old = Slots(size: 1) }
+    }
+}
+
+/// A table of a fixed size, which is a power of two.
+private struct Slots {
+    /// Marks a free slot.
+    static let gap = UInt32.max
+    private(set) var places: [UInt32]
+    private(set) var count = 0
+
+    init(size: Int) { places = [UInt32](repeating: Self.gap, count: size) }
+
+    var size: Int { places.count }
+    var mask: Int { size - 1 }
+
     @inline(__always)
     func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
         var place = Int(hash) & mask
@@ -40,29 +95,30 @@ struct WatchTable {
         return nil
     }
 
-    /// Adds a row. `hash` must return the hash of any row in the table.
-    mutating func insert(_ row: UInt32, hash: (UInt32) -> UInt32) {
-        if (count + 1) * 4 > places.count * 3 { resize(to: places.count * 2, hash) }
-        place(row, hash(row))
-        count += 1
-    }
-
-    private mutating func place(_ row: UInt32, _ hash: UInt32) {
+    mutating func insert(_ row: UInt32, _ hash: UInt32) {
         var place = Int(hash) & mask
         while places[place] != Self.gap { place = (place + 1) & mask }
         places[place] = row
+        count += 1
     }
 
-    /// Removes a row. It must be in the table.
-    mutating func remove(_ row: UInt32, hash: (UInt32) -> UInt32) {
+    /// Returns false if the row is not here.
+    mutating func remove(_ row: UInt32, _ hash: (UInt32) -> UInt32) -> Bool {
         var place = Int(hash(row)) & mask
         while places[place] != row {
-            precondition(places[place] != Self.gap, "Watch-H1: row \(row) is not in the table")
+            if places[place] == Self.gap { return false }
             place = (place + 1) & mask
         }
         closeGap(at: place, hash)
         count -= 1
-        if places.count > 1024, count * 8 < places.count { resize(to: places.count / 2, hash) }
+        return true
+    }
+
+    /// Empties a slot. The one after it must be free.
+    mutating func take(at place: Int) -> UInt32? {
+        guard places[place] != Self.gap else { return nil }
+        count -= 1
+        return exchange(&places[place], with: Self.gap)
     }
 
     /// Moves later rows into the free slot if searches would no longer find them (Watch-H1).
@@ -81,11 +137,5 @@ struct WatchTable {
             }
         }
         places[gap] = Self.gap
-    }
-
-    private mutating func resize(to size: Int, _ hash: (UInt32) -> UInt32) {
-        let rows = places
-        places = [UInt32](repeating: Self.gap, count: size)
-        for row in rows where row != Self.gap { place(row, hash(row)) }
     }
 }

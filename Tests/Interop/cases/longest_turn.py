@@ -36,6 +36,7 @@ from expensive_requests import call, fill, nested
 
 #: The processor time of a turn, in milliseconds.
 LIMIT = 50
+FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
 REPORTED = "--experimental-warning-apply-duration=20ms"
 #: Like other times, it is judged only on request. Otherwise long turns are printed, and the server only has to survive.
 IS_JUDGED = bool(os.environ.get("ETCD_BENCH")) or len(sys.argv) > 2
@@ -201,15 +202,21 @@ def tiny_messages(server, size, choices):
 
 def many_watchers(server, size, choices):
     """One stream with up to half as many watchers as there are keys, requests for its progress, and an event."""
-    creates = [pb.WatchCreateRequest(key=b"idle"), pb.WatchCreateRequest(key=b"idle", start_revision=1 << 40)]
-    bodies = [framed(pb.WatchRequest(create_request=create).SerializeToString()) for create in creates]
+    def create(**fields):
+        return framed(pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields)).SerializeToString())
+    options = choices.choice([{}, {"progress_notify": True}, {"range_end": b"idlf"}])
+    first, body = create(key=b"idle", start_revision=choices.choice([0, 1 << 40])), create(key=b"idle0000000", **options)
+    spacing = choices.choice([0, 1])
     # Setting 4 and a WINDOW_UPDATE let the server send without a limit.
     windows = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
-    with flood(server, [windows + calls_of(METHODS["Watch"].path, choices.choice(bodies), 1, is_last=False)[0]], 1, choices) as client:
-        for body in [bodies[0]] * choices.randrange(size // 2_000) + [framed(b"\x1a\0")]:
-            client.sendall(frame(DATA, 0, 1, body * 1_000))
+    with flood(server, [windows + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, choices) as client:
+        for start in range(0, choices.randrange(size // 2), 500):
+            bodies = (body.replace(b"0000000", b"%07d" % (number * spacing)) for number in range(start, start + 500))
+            client.sendall(frame(DATA, 0, 1, b"".join(bodies)))
             client.recv(1 << 20)
-        call(server, "Put", pb.PutRequest(key=b"idle"))
+        client.sendall(frame(DATA, 0, 1, framed(b"\x1a\0") * 1_000))
+        call(server, "Put", pb.PutRequest(key=b"idle0000000"))
+        time.sleep(choices.choice([0, 2]))
 
 
 def lease_lists(server, size, choices):
@@ -392,7 +399,7 @@ def long_turns(log):
 def main():
     seconds, keys = (float(sys.argv[1]), int(sys.argv[2])) if len(sys.argv) > 2 else (10, 20_000)
     choices, found = random.Random(time.time()), []
-    server = Server("ours", flags=["--quota-backend-bytes=8000000000", "--max-txn-ops=200", REPORTED]).start()
+    server = Server("ours", flags=[*FLAGS, REPORTED]).start()
     try:
         check_half_closed(server)
         call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))

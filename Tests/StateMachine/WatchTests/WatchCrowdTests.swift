@@ -179,6 +179,34 @@ struct WatchCrowdTests {
         #expect(new.take().map(\.compactRevision) == [15])
     }
 
+    @Test("watchers and their keys are found while the tables grow and shrink")
+    func resizing() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        func send(_ request: WatchRequest.RequestUnion) throws -> WatchResponse? {
+            var bytes = ByteBuffer()
+            let message = WatchRequest(requestUnion: request).encoded()
+            try rig.hub.request(message.view, on: 1, rig.store, rig.header, into: &bytes)
+            rig.hub.drained(1)
+            defer { rig.hub.replies.removeAll() }
+            return bytes.isEmpty ? nil : try WatchResponse(decoding: bytes.view)
+        }
+        func create(_ id: Int64) throws -> Bool {
+            var request = watching(ByteSlice(utf8: "key\(id)"))
+            request.watchID = id
+            return try send(.createRequest(request))?.canceled == false
+        }
+        for id in 1...5_000 as ClosedRange<Int64> {
+            try #require(try create(id))
+            try #require(try !create(id / 2 + id % 2), "the ID of an existing watcher was accepted")
+        }
+        for id in 1...5_000 as ClosedRange<Int64> {
+            try #require(try send(.cancelRequest(WatchCancelRequest(watchID: id)))?.canceled == true)
+        }
+        rig.hub.checkRules()
+        #expect(rig.hub.watcherCount == 0)
+    }
+
     @Test("memory per watcher with 100,000 watchers, and the time to send a change to one of them")
     func hundredThousand() throws {
         let count = 100_000
