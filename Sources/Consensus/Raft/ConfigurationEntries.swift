@@ -69,7 +69,8 @@ extension Raft {
 
     /// Replaces each change that the leader cannot accept now by an empty entry.
     mutating func screenChanges(in entries: inout [Entry], from: MemberID?, into output: inout Output) {
-        for place in entries.indices where entries[place].type != .normal {
+        for place in entries.indices {
+            if case .normal = entries[place].type { continue }
             let change = Change(entries[place])?.meaning
             if let rejection = rejection(of: change) {
                 reject([entries[place]], rejection, from: from, into: &output)

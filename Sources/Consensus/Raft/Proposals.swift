@@ -74,7 +74,7 @@ extension Raft {
         } else if role == .leader {
             var entries = entries
             screenChanges(in: &entries, from: from, into: &output)
-            appendOwn(entries)
+            appendOwn(consume entries)
             broadcastAppends(into: &output)
         } else {
             let sender = from ?? id

@@ -74,11 +74,13 @@ extension Member {
     mutating func endApplying() { applying = Applying() }
 
     private mutating func apply(_ entry: Entry, into output: inout Output) {
-        if entry.type == .confChangeV2, options.appliesJointChanges { return applyJointChange(entry, into: &output) }
+        if case .confChangeV2 = entry.type, options.appliesJointChanges {
+            return applyJointChange(entry, into: &output)
+        }
         do throws(StopReason) {
             let command = try Command(entry)
             // A compaction removes history, so watchers must receive it first.
-            if command.kind == .compaction {
+            if case .compaction = command.kind {
                 notifyWatchers(into: &output)
                 applying.waitsForWatchers = hub.notified < state.store.revision
                 if applying.waitsForWatchers { return }
@@ -194,10 +196,11 @@ extension Member {
         if let error { return reject(request.id, error, name: request.name, into: &output) }
         switch request.entry.purpose {
         case .client:
-            if command.kind == .txn || command.kind == .deleteRange {
-                return answer(request.id, request.name, toWriteIn: entry.data, because: event, into: &output)
+            switch command.kind {
+            case .txn, .deleteRange:
+                answer(request.id, request.name, toWriteIn: entry.data, because: event, into: &output)
+            default: reply(request.id, since: start, name: request.name, because: event, into: &output)
             }
-            reply(request.id, since: start, name: request.name, because: event, into: &output)
         case .login(let call): finishLogin(call, since: start, because: event, into: &output)
         case .outOfSpace:
             output.bytes.truncate(to: start)

@@ -233,7 +233,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         // Even the smallest frame can be half of a request.
         loop.count(input: 160)
         if !loop.admitsInput { session.isPausing = true }
-        if frame.kind == .data, frame.length > 0 { return }
+        if case .data = frame.kind, frame.length > 0 { return }
         let now = loop.now
         switch frame.kind {
         case .headers:

@@ -99,10 +99,8 @@ extension EventLoop {
     package func count(work: Int) { share.work += work }
 
     /// Counts work that cannot be postponed, as if so many bytes had been read or written. Other sockets wait instead.
-    package func count(input: Int = 0, output: Int = 0) {
-        share.input += input
-        share.output += output
-    }
+    package func count(input: Int) { share.input += input }
+    package func count(output: Int) { share.output += output }
 
     /// Serves what the last turn has left out.
     func serveLeftOut() {

@@ -29,7 +29,10 @@ import Disk
 import Glibc
 
 /// How the last pages of one file are written.
-struct DirectWrites {
+///
+/// SAFETY (`@safe`): `block` is allocated and freed only here, and no view of it outlives a write.
+@safe
+struct DirectWrites: ~Copyable {
     /// Devices require that the memory, the offset and the length of a direct write are multiples of their sector size.
     private static let alignment = 4096
     private static let smallBytes = 32 << 10
@@ -40,6 +43,10 @@ struct DirectWrites {
     private var isDirect = false
     private var isRefused = false
     private var writtenEnd = 0
+    /// Aligned memory for a write is cut from this block. All of it after the first `smallBytes` always contains zeroes.
+    private var block: UnsafeMutableRawPointer?
+
+    deinit { unsafe free(block) }
 
     mutating func write(_ pages: ByteView, at offset: Int, to file: OpenFile) throws(DiskError) {
         if pages.count <= Self.smallBytes, !isRefused {
@@ -63,17 +70,24 @@ struct DirectWrites {
             end = max(end, min(end + Self.zeroBytes, try file.size() / Self.alignment * Self.alignment))
             writtenEnd = end
         }
-        // SAFETY: the memory is at least as long as `pages`, all of it is initialized, and it is freed at the end.
-        let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: end - offset, alignment: Self.alignment)
-        defer { unsafe memory.deallocate() }
+        let memory = unsafe alignedMemory()
+        // SAFETY: `pages` has at most `smallBytes`, and at most `zeroBytes` follow it.
         unsafe pages.withUnsafeBytes { unsafe memory.copyMemory(from: $0) }
-        unsafe memory[pages.count...].initializeMemory(as: UInt8.self, repeating: 0)
+        unsafe memory[pages.count..<min(end - offset, Self.smallBytes)].initializeMemory(as: UInt8.self, repeating: 0)
         do {
-            try file.write(unsafe ByteView(unsafeStart: memory.baseAddress!, count: memory.count), at: offset)
+            try file.write(unsafe ByteView(unsafeStart: memory.baseAddress!, count: end - offset), at: offset)
         } catch {
             guard error.code == EINVAL else { throw error }
             return false
         }
         return true
+    }
+
+    private mutating func alignedMemory() -> UnsafeMutableRawBufferPointer {
+        let count = Self.smallBytes + Self.zeroBytes
+        if unsafe block == nil { unsafe block = calloc(1, count + Self.alignment) }
+        guard let block = unsafe block else { preconditionFailure("out of memory for a direct write") }
+        // SAFETY: the block is `alignment` bytes longer than the part that is returned.
+        return unsafe .init(start: block + (-Int(bitPattern: block) & (Self.alignment - 1)), count: count)
     }
 }

@@ -10,7 +10,7 @@ struct DirectWriteTests {
     /// Like a log, each write repeats the last page of the one before. 8 pages are the most that are written directly.
     @Test(
         "small and large writes alternate up to the end of the file, and beyond it",
-        arguments: [[1, 1, 2, 8], [2, 9, 1, 70, 2, 8, 9, 3], [90, 2, 2], [95, 2, 3, 4, 8]])
+        arguments: [[1, 1, 2, 8], [2, 9, 1, 70, 2, 8, 9, 3], [8, 70, 1], [90, 2, 2], [95, 2, 3, 4, 8]])
     func sameBytes(pageCounts: [Int]) throws {
         try check(pageCounts.map { $0 * 4096 }, overlap: 4096)
     }
