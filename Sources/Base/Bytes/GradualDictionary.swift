@@ -39,8 +39,8 @@ public struct GradualDictionary<Key: NumericKey, Value> {
     @inlinable public init() {}
 
     @inlinable public var count: Int { size }
-    @inlinable public var keys: [Key] { parts.flatMap(\.keys) }
-    @inlinable public var values: [Value] { parts.flatMap(\.values) }
+    @inlinable public var keys: [Key] { parts.flatMap { $0.keys } }
+    @inlinable public var values: [Value] { parts.flatMap { $0.values } }
 
     @inlinable
     func part(of key: Key) -> Int {

@@ -141,7 +141,7 @@ extension Member {
             leaseCalls.unexamined = leaseCalls.waiting.count
             leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds
         }
-        let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, 2_000)))
+        let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, Self.requestsPerSlice)))
         leaseCalls.waiting.removeFirst(requests.count)
         leaseCalls.unexamined -= requests.count
         for id in requests {

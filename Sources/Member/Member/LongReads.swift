@@ -98,6 +98,8 @@ struct LongReads {
     fileprivate static let streamedBytes = 256 << 10
     /// Longer responses are not copied into the turn's output.
     fileprivate static let longReplyBytes = 1 << 20
+    /// A cancelled range that has collected more keys frees them in slices.
+    fileprivate static let keysFreedAtOnce = 10_000
 
     var hasWork: Bool { !queue.isEmpty || comparison != nil || !discarded.isEmpty }
     var hasPausedStreams: Bool { !paused.isEmpty }
@@ -369,7 +371,9 @@ extension Member {
     mutating func abandon(_ read: LongRead, _ id: RequestID) {
         longReads.paused.remove(id)
         release(read.operation)
-        if case .range(let cursor) = read.operation, cursor.count > 10_000 { longReads.discarded.append(cursor) }
+        if case .range(let cursor) = read.operation, cursor.count > LongReads.keysFreedAtOnce {
+            longReads.discarded.append(cursor)
+        }
     }
 
     /// Releases the revisions or pages that were kept for a read.

@@ -86,10 +86,13 @@ extension Member {
         snapshots.offersInFlight == 0 && min(snapshots.mayCompact, raft.log.applied) > raft.log.base.index
     }
 
-    /// Removes the next entries from memory. Freeing a hundred thousand at once would take 30 ms.
+    /// Freeing a hundred thousand entries at once would take 30 ms.
+    private static let entriesPerCompaction: UInt64 = 10_000
+
+    /// Removes the next entries from memory.
     mutating func compactLog(into output: inout Output) {
         guard mayCompactLog else { return }
-        let sliceEnd = LogIndex(rawValue: raft.log.base.index.rawValue + 10_000)
+        let sliceEnd = LogIndex(rawValue: raft.log.base.index.rawValue + Self.entriesPerCompaction)
         raft.step(.compact(through: min(snapshots.mayCompact, raft.log.applied, sliceEnd)), into: &output.raft)
         executeRaftEffects(&output)
     }

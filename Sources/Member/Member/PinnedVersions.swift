@@ -28,9 +28,13 @@ extension Member {
     /// The number of readers of pinned versions.
     package var pinnedVersionCount: Int { pins.current.count + pins.replaced.count }
 
-    /// Whether further backups, hashes and defragmentations are rejected. Each backup costs 256 KB, and the clients of
-    /// a defragmentation are all answered in one turn.
-    var isBusyWithFile: Bool { pinnedVersionCount + pages.waitingCount + defragmenting.clients.count >= 256 }
+    /// Each backup costs 256 KB, and the clients of a defragmentation are all answered in one turn.
+    private static let fileRequestLimit = 256
+
+    /// Whether further backups, hashes and defragmentations are rejected.
+    var isBusyWithFile: Bool {
+        pinnedVersionCount + pages.waitingCount + defragmenting.clients.count >= Self.fileRequestLimit
+    }
 
     /// Requests a version of the database that contains everything applied so far. The effect `.pinned` follows when it
     /// is durable. Balance it with `unpin`.

@@ -29,9 +29,12 @@ import StateMachine
 import Trace
 
 extension Member {
-    /// Rejects the requests that have waited too long, at most 2,000 in a turn.
+    /// The most waiting requests that one step examines or rejects.
+    static let requestsPerSlice = 2_000
+
+    /// Rejects a slice of the requests that have waited too long.
     mutating func expireRequests(into output: inout Output) {
-        for _ in 0..<2_000 {
+        for _ in 0..<Self.requestsPerSlice {
             guard let request = waiting.takeOldest(since: now - options.requestMilliseconds) else { return }
             reject(request.id, error(for: request), name: request.name, into: &output)
         }
