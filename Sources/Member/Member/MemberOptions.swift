@@ -33,8 +33,8 @@ extension Member {
         package var waitingRequests = 100_000
         /// How many keys a long read visits in one slice.
         package var sliceKeys = 1_000
-        /// How much work one turn may do: about 5 ms (TurnWork.swift).
-        package var turnWork = 10_000
+        /// How much work one turn may do: at most about 5 ms (TurnWork.swift).
+        package var turnWork = 5_000
         /// The size that the database file should not exceed: 2 GiB (Quota.swift).
         package var quotaBytes = 2 << 30
         /// Whether only the pages in use count for the quota, and not the size of the file.

@@ -12,8 +12,9 @@
 //     reads and renewals that waited together  after some hundreds or thousands         their clients
 //     a compaction, a defragmentation          between two revisions or pages           its client, if it wants to
 //
-// The work is counted, not timed, because a member has no clock. One unit is what it takes to visit a key, about 0.1 to
-// 0.5 us. With counts, the simulator finds a turn without a limit on any machine, and repeats it from its seed.
+// The work is counted, not timed, because a member has no clock. One unit is what it takes to visit a key, from 0.1 us
+// in the index to 1 us in a large file. With counts, the simulator finds a turn without a limit on any machine, and
+// repeats it from its seed.
 //
 // READ NEXT  LinearizableReads.swift
 

@@ -84,10 +84,10 @@ extension Auth {
                 let permissions = user.roles.flatMap { roles[$0.view]?.permissions ?? [] }
                 user.allow(permissions.sorted { $0.key < $1.key })
                 merged[user.roles] = user
-                work += 4 * permissions.count
+                work += 8 * permissions.count
             }
             users.insert(user)
-            work += 4
+            work += 8
         }
     }
 }

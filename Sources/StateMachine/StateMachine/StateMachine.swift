@@ -182,7 +182,7 @@ package struct StateMachine: ~Copyable {
         case .nothing, .range: break
         case .authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList:
             let start = bytes.count
-            defer { auth.work += (bytes.count - start) / 8 }
+            defer { auth.work += (bytes.count - start) / 2 }
             return try readUsers(command, header.response(at: store.revision), into: &bytes)
         case let kind where kind.isAuth:
             return try changeUsers(command, header.response(at: store.revision), into: &bytes)

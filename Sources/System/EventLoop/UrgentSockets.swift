@@ -1,8 +1,8 @@
 // UrgentSockets.swift: serves reads quickly while a thousand clients write.
 //
-// A turn reads all sockets that have data, and writes all output at its end. If a thousand clients write, it can take
-// 50 ms. A linearizable read waits for two or three turns, because the leader first asks its followers whether it still
-// leads: 100 ms for a response that needs only 50 us of work.
+// A turn reads the sockets that have data, and writes its output at the end. If a thousand clients write, that takes
+// many milliseconds. A linearizable read waits for two or three turns, because the leader first asks its followers
+// whether it still leads, although the response needs only 50 us of work.
 //
 // To shorten this wait, some sockets are URGENT: the connections to other members, and those of clients that are
 // reading keys. While there are reads, the loop interrupts a long turn once per millisecond and serves these sockets:
@@ -12,11 +12,12 @@
 //     urgent sockets                   [served]              [served]                [served]
 //
 // To serve them means to read those with data, to process what was collected in this turn so far, and to write their
-// output. With 1,000 writers, this reduced the 99th percentile of the reads from 60 ms to 15 ms.
+// output.
 //
 // NO SOCKET STARVES. The urgent sockets get at most half of the time: if serving them took 5 ms, the next interruption
 // comes after 5 ms. And only 64 sockets are urgent at the same time. Others are then served in the usual order. Urgent
-// sockets are still read when a turn has had enough input (LongTurns.swift), but only up to a second limit.
+// sockets are still read when a turn has had enough input (LongTurns.swift), but only up to a second limit. A turn that
+// has done twice its work is not interrupted any more, and ends sooner.
 //
 // WITHOUT READS there are no interruptions, because they divide the writes into smaller batches, which costs more for
 // each write. `setUrgency` is called for each read, and its effect ends after a second without any.
@@ -118,7 +119,7 @@ struct UrgentSockets {
 extension EventLoop {
     /// Call this after a read or a write of a socket that is not urgent.
     func serveUrgentIfDue() {
-        guard urgent.beginServing(now: now) else { return }
+        guard share.mayInterrupt, urgent.beginServing(now: now) else { return }
         for socket in urgent.readable() { socket.readNow() }
         processCollectedWork()
         for socket in urgent.writable where socket.flush() { socket.wantsFlush() }

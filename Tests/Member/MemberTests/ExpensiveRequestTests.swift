@@ -386,7 +386,7 @@ struct ExpensiveRequestTests {
     private static let seconds = environment["ETCD_SEARCH_SECONDS"].flatMap(Double.init)
     private static let keys = environment["ETCD_SEARCH_KEYS"].flatMap(Int.init) ?? 20_000
     /// The work of a turn, with the shares that do not depend on its length: four slices, and the events for watchers.
-    private static let limit = 3 * Member.Options().turnWork
+    private static let limit = Member.Options().turnWork + 20 * Member.Options().sliceKeys
     private static let firstSeed = environment["ETCD_TEST_FIRST_SEED"].flatMap(UInt64.init) ?? 1
 
     /// What earlier searches have found: the first choices of each request.

@@ -48,7 +48,7 @@ private final class BusyServer {
     init(
         isUrgent: Bool, requestBytes: Int = 1, requestNanoseconds: UInt64 = 250_000,
         taking urgentNanoseconds: UInt64 = 0,
-        repeats: Bool = false
+        repeats: Bool = false, requestWork: Int = 0
     ) throws {
         let reader = Partner()
         var readerSocket: Socket!
@@ -57,6 +57,7 @@ private final class BusyServer {
         let others = Partner { [unowned self] _ in
             if served == 0 { reader.sendByte(on: readerSocket) }
             served += 1
+            loop.count(work: requestWork)
             nanoseconds += Self.work(for: requestNanoseconds)
             clients.runTurn()
         }
@@ -116,6 +117,11 @@ struct UrgentSocketTests {
         let server = try BusyServer(isUrgent: true)
         #expect(server.responses.count == 1 && server.responses[0] < 30, "\(server.responses)")
         #expect(try BusyServer(isUrgent: false).responses == [])
+    }
+
+    @Test("a turn that has done much work is not interrupted, because each interruption can cause as much again")
+    func muchWork() throws {
+        #expect(try BusyServer(isUrgent: true, requestWork: 1_000).responses == [])
     }
 
     @Test("a turn reads 256 KB at most, and the next one continues with the other sockets")

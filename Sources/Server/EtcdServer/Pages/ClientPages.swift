@@ -64,6 +64,7 @@ final class ClientPages: HTTPService {
         guard let page = Page(exchange.path) else { return missing(exchange) }
         if case .call(let call) = page {
             guard server.settings.hasGateway else { return missing(exchange) }
+            server.loop.count(work: page.work)
             if GatewaySocket.isRequested(by: exchange) { return openSocket(exchange, for: call) }
             guard exchange.method.equals("POST") else { return reject(exchange, 405, "Method Not Allowed\n") }
             exchange.receiver = GatewayCall(call, exchange, of: server, fields: crossOrigin(exchange))
@@ -315,8 +316,8 @@ private enum Page {
         switch self {
         case .metrics: 500
         case .variables: 20
-        case .health, .probe: 2
-        case .version, .call: 0
+        case .health, .probe, .call: 2
+        case .version: 0
         }
     }
 

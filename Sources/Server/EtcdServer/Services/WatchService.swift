@@ -79,7 +79,7 @@ final class WatchCall: GRPCCallHandler {
     private func removeWatchers() {
         server.enter()
         if server.member.closeWatch(stream, limit: 100) { return }
-        server.loop.count(work: 5)
+        server.loop.count(work: 20)
         server.loop.admit(for: self) { [self] in removeWatchers() }
     }
 
