@@ -85,6 +85,10 @@ package struct WatchHub: ~Copyable {
         package var changesInSlice = 4_096
         /// How many bytes of events one slice collects. The last revision is always completed.
         package var bytesInSlice = 2 << 20
+        /// How many watchers and how many ranges one step visits for a new revision. If it concerns more, the watchers
+        /// read it from the history.
+        package var visitsInStep = 1 << 17
+        package var rangesInStep = 1 << 14
         /// The interval of progress notifications. Each stream adds up to a tenth of it (WatchProgress.swift).
         package var progressMilliseconds: Int64 = 600_000
 
@@ -143,7 +147,7 @@ package struct WatchHub: ~Copyable {
     package var longReplies: [ReplyParts] = []
     /// The state of `notify` between two steps.
     var sending: SendingRevision?
-    var scanning: KeyRevision?
+    var scanning: ScanPosition?
     /// The long revision that some lagging watchers are reading.
     var long: LongRevision?
 

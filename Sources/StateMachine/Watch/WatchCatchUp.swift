@@ -152,22 +152,33 @@ extension WatchHub {
                 batch.changes.removeSubrange(before.changes...)
                 return last
             }
-            looked += 1
-            work += 1
             let hits = batch.hits.count
+            let cost =
+                1 + findRanges(containing: change.key, readBy: batch.readers.lazy.map { $0.watcher }, &batch.found)
             try findReaders(of: change, &batch, store, backend)
+            looked += cost
+            work += cost
             let found = batch.hits.count - hits
             if found > 0, let kept = batch.changes.last { gathered += found * (kept.value.count + kept.previous.count) }
         }
         return notified.next
     }
 
-    /// Finds the readers that receive a change. Keeps the change only if there are any.
+    /// Finds the ranges that contain a key, or at least those that have readers. Returns the work for it.
+    func findRanges(containing key: ByteView, readBy readers: some Sequence<UInt32>, _ found: inout [UInt32]) -> Int {
+        if ranges.gather(containing: key, limit: limits.readersInSlice, into: &found) { return found.count / 8 }
+        // There are more ranges than readers. The first reader of each range adds it.
+        found = readers.compactMap { slot in
+            let range = watchers[slot].range
+            return ranges.rows[range].reading.first == slot && ranges.contains(range, key) ? range : nil
+        }
+        return limits.readersInSlice / 4
+    }
+
+    /// Finds the readers in the ranges `batch.found` that receive a change. Keeps the change only if there are any.
     private func findReaders(
         of change: WatchChange, _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend
     ) throws(StoreError) {
-        batch.found.removeAll(keepingCapacity: true)
-        ranges.gather(containing: change.key, into: &batch.found)
         var change = change
         let index = batch.changes.count
         let hits = batch.hits.count

@@ -77,6 +77,8 @@ struct EventBatch {
     var hits: [UInt64] = []
     /// The size of the pairs in `changes`.
     var byteCount = 0
+    /// The watchers that were visited for `changes`. A range counts as eight.
+    var visits = 0
     /// The ranges that contain the current key.
     var found: [UInt32] = []
     /// The watchers that are reading history.
@@ -85,7 +87,8 @@ struct EventBatch {
     /// Whether a revision with these events is too long for one step. A single change always fits.
     func isLong(_ limits: WatchHub.Limits) -> Bool {
         guard changes.count > 1 else { return false }
-        return changes.count > limits.changesInSlice || byteCount > 2 * limits.bytesInSlice || hits.count > 1 << 20
+        return changes.count > limits.changesInSlice || byteCount > 2 * limits.bytesInSlice
+            || visits > limits.visitsInStep
     }
 
     static func hit(_ receiver: UInt32, change: Int) -> UInt64 { UInt64(receiver) << 32 | UInt64(change) }
@@ -96,12 +99,12 @@ struct EventBatch {
     mutating func removeChanges() {
         changes.removeAll(keepingCapacity: true)
         hits.removeAll(keepingCapacity: true)
-        byteCount = 0
+        (byteCount, visits) = (0, 0)
     }
 
     /// Empties the batch, because it contains views. Keeps its capacity, unless it is unusually large.
     mutating func removeAll() {
-        byteCount = 0
+        (byteCount, visits) = (0, 0)
         let keeps = changes.capacity < 100_000 && hits.capacity < 1_000_000
         changes.removeAll(keepingCapacity: keeps)
         hits.removeAll(keepingCapacity: keeps)

@@ -45,13 +45,19 @@ extension WatchRanges {
         rows[row].isOpen || key < end(row)
     }
 
-    /// Finds the ranges below a node that contain `key`, in tree order.
-    func gatherIntervals(under node: UInt32, containing key: ByteView, into found: inout [UInt32]) {
+    /// Whether the range in a row contains `key`. False for a free row.
+    func contains(_ row: UInt32, _ key: ByteView) -> Bool {
+        guard rows[row].users > 0 else { return false }
+        return rows[row].isPoint ? self.key(row) == key : self.key(row) <= key && reaches(row, key)
+    }
+
+    /// Finds the ranges below a node that contain `key`, in tree order, until `found` has more than `limit`.
+    func gatherIntervals(under node: UInt32, containing key: ByteView, limit: Int, into found: inout [UInt32]) {
         guard node != WatchList.none, reaches(rows[node].farthest, key) else { return }
-        gatherIntervals(under: rows[node].left, containing: key, into: &found)
-        guard self.key(node) <= key else { return }
+        gatherIntervals(under: rows[node].left, containing: key, limit: limit, into: &found)
+        guard found.count <= limit, self.key(node) <= key else { return }
         if reaches(node, key) { found.append(node) }
-        gatherIntervals(under: rows[node].right, containing: key, into: &found)
+        gatherIntervals(under: rows[node].right, containing: key, limit: limit, into: &found)
     }
 
     mutating func addInterval(_ row: UInt32) {

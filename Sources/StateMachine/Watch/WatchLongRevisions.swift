@@ -98,8 +98,7 @@ extension WatchHub {
         _ change: inout WatchChange, to long: inout LongRevision, _ batch: inout EventBatch, _ store: borrowing Store,
         _ backend: borrowing Backend
     ) throws(StoreError) {
-        batch.found.removeAll(keepingCapacity: true)
-        ranges.gather(containing: change.key, into: &batch.found)
+        work += findRanges(containing: change.key, readBy: long.readers.lazy.compactMap { $0.watcher }, &batch.found)
         for range in batch.found {
             var slot = ranges.rows[range].reading.first
             while slot != WatchList.none {

@@ -18,6 +18,9 @@
 //     between two watchers         `sending` contains the events that are left to send
 //     between two changes          if the revision has more changes than one step may examine. Its watchers become
 //                                  lagging and read it from the history (WatchLongRevisions.swift)
+//     inside a change              if it has more watchers than one step may visit. Those that were found become
+//                                  lagging and leave the lists, so the next step finds the others. If its key is in too
+//                                  many ranges, all ranges are examined in steps, in the order of their rows
 //
 // COST     One comparison if there are no watchers. Otherwise a scan of the new changes, a lookup for each of them
 //          (WatchRanges.swift), and for each response a few dozen bytes and a copy of its events.
@@ -40,6 +43,13 @@ struct SendingRevision {
         while end < hits.count, EventBatch.receiver(hits[end]) == EventBatch.receiver(hits[end - 1]) { end += 1 }
         return hits[..<end]
     }
+}
+
+/// Where the search for the watchers of a long revision continues.
+struct ScanPosition {
+    let change: KeyRevision
+    /// The first range to examine, if the key is in too many for a search of the tree.
+    var row: Int?
 }
 
 extension WatchHub {
@@ -74,14 +84,14 @@ extension WatchHub {
         _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields,
         until limit: Int, into bytes: inout ByteBuffer
     ) throws(StoreError) {
-        var history = try History(of: backend, from: scanning ?? KeyRevision(main: notified.next, sub: 0))
+        var history = try History(of: backend, from: scanning?.change ?? KeyRevision(main: notified.next, sub: 0))
         while true {
             let next = history.isValid && history.stored.revision.main <= store.revision ? history.stored.revision : nil
             if let last = batch.changes.last, last.revision != next?.main {
                 sendToSynced(&batch, last.revision, header, until: limit, into: &bytes)
                 if sending != nil { return }
             }
-            if let long = scanning, long.main != next?.main {
+            if let long = scanning?.change, long.main != next?.main {
                 scanning = nil
                 notified = long.main
             }
@@ -93,35 +103,57 @@ extension WatchHub {
             work += 1
             guard let change = try history.nextChange(upTo: store.revision) else { return }
             batch.changes.append(change)
-            try findSynced(&batch, store, backend)
+            let rows = findRanges(containing: change.key, from: scanning?.row, &batch)
+            let hasAllWatchers = try findSynced(&batch, store, backend)
             batch.byteCount += change.value.count + (batch.changes.last?.previous.count ?? 0)
-            if scanning != nil || batch.isLong(limits) {
+            if !hasAllWatchers || rows?.upperBound ?? .max < ranges.rows.count {
                 leaveToHistory(&batch, next.main)
-                scanning = KeyRevision(main: next.main, sub: next.sub + 1)
+                scanning = ScanPosition(change: next, row: hasAllWatchers ? rows?.upperBound : rows?.lowerBound)
+                history = try History(of: backend, from: next)
+            } else if scanning != nil || batch.isLong(limits) {
+                leaveToHistory(&batch, next.main)
+                scanning = ScanPosition(change: KeyRevision(main: next.main, sub: next.sub + 1))
             }
         }
     }
 
-    /// Finds the watchers that receive the last change in `batch`.
-    private func findSynced(
+    /// Finds the ranges that contain a key. If they are too many, it examines only the next rows, and returns which.
+    private mutating func findRanges(containing key: ByteView, from row: Int?, _ batch: inout EventBatch) -> Range<Int>?
+    {
+        if row == nil, ranges.gather(containing: key, limit: limits.rangesInStep, into: &batch.found) { return nil }
+        let rows = (row ?? 0)..<min((row ?? 0) + limits.rangesInStep, ranges.rows.count)
+        batch.found = rows.map { UInt32($0) }.filter { ranges.contains($0, key) }
+        work += rows.count / 2
+        return rows
+    }
+
+    /// Finds the watchers in the ranges `batch.found` that receive the last change. Returns false if they are too many
+    /// for one step.
+    private mutating func findSynced(
         _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend
-    ) throws(StoreError) {
+    ) throws(StoreError) -> Bool {
         let index = batch.changes.count - 1
         let revision = batch.changes[index].revision
         let isDelete = batch.changes[index].isDelete
-        batch.found.removeAll(keepingCapacity: true)
-        ranges.gather(containing: batch.changes[index].key, into: &batch.found)
+        var visits = batch.found.count * 8
+        defer {
+            batch.visits += visits
+            work += visits / 32
+        }
         for range in batch.found {
             var slot = ranges.rows[range].synced.first
             while slot != WatchList.none {
                 let watcher = watchers[slot]
                 if revision >= watcher.next, !watcher.options.drops(isDelete: isDelete) {
+                    guard batch.hits.count < limits.visitsInStep else { return false }
                     batch.hits.append(EventBatch.hit(slot, change: index))
                     if watcher.options.contains(.previous) { try batch.changes[index].lookBack(store, backend) }
                 }
+                visits += 1
                 slot = watcher.after
             }
         }
+        return true
     }
 
     /// Lets the watchers of a long revision read it from the history.

@@ -125,10 +125,13 @@ struct WatchRanges: ~Copyable {
         freeRows.append(row)
     }
 
-    /// Finds all ranges that contain `key`: first the single key, then the others in the order of the tree.
+    /// Finds all ranges that contain `key`: first the single key, then the others in the order of the tree. Returns
+    /// false if they are more than `limit`; `found` is then incomplete.
     @inline(__always)
-    func gather(containing key: ByteView, into found: inout [UInt32]) {
+    func gather(containing key: ByteView, limit: Int, into found: inout [UInt32]) -> Bool {
+        found.removeAll(keepingCapacity: true)
         if let point = find(key, .point, hash(key, .point)) { found.append(point) }
-        gatherIntervals(under: root, containing: key, into: &found)
+        gatherIntervals(under: root, containing: key, limit: limit, into: &found)
+        return found.count <= limit
     }
 }

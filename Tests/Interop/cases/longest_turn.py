@@ -215,7 +215,7 @@ def many_watchers(server, size, choices):
             client.sendall(frame(DATA, 0, 1, b"".join(bodies)))
             client.recv(1 << 20)
         client.sendall(frame(DATA, 0, 1, framed(b"\x1a\0") * 1_000))
-        call(server, "Put", pb.PutRequest(key=b"idle0000000"))
+        call(server, "Put", pb.PutRequest(key=b"idle%07d" % choices.choice([0, size])))
         time.sleep(choices.choice([0, 2]))
 
 

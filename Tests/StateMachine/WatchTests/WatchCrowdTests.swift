@@ -179,6 +179,53 @@ struct WatchCrowdTests {
         #expect(new.take().map(\.compactRevision) == [15])
     }
 
+    @Test("a change with too many watchers for one step reaches each of them once")
+    func manyWatchersOfOneKey() throws {
+        var limits = WatchHub.Limits()
+        limits.visitsInStep = 100
+        let rig = try WatchRig(limits)
+        rig.open(1)
+        for _ in 0..<1_000 { try rig.watch(watching("a")) }
+        rig.received[1] = []
+        try rig.write([.put("a", "v")], isQuiet: true)
+        var bytes = ByteBuffer()
+        try rig.hub.notify(rig.store, rig.backend, rig.header, budget: 10, into: &bytes)
+        #expect(rig.hub.laggingCount == 100 && rig.hub.notified < rig.store.revision)
+        try rig.catchUp()
+        let responses = rig.take()
+        #expect(responses.map(\.watchID).sorted() == Array(0..<1_000) && responses.allSatisfy { $0.events.count == 1 })
+    }
+
+    @Test("a change whose key is in too many ranges for one step reaches each watcher once")
+    func manyRangesOfOneKey() throws {
+        var limits = WatchHub.Limits()
+        limits.rangesInStep = 100
+        let rig = try WatchRig(limits)
+        rig.open(1)
+        for number in 0..<1_050 {
+            try rig.watch(watching(ByteSlice(utf8: "a\(number)"), to: number % 2 == 0 ? "c" : "b"))
+        }
+        rig.received[1] = []
+        try rig.write([.put("b", "v")], isQuiet: true)
+        var bytes = ByteBuffer()
+        try rig.hub.notify(rig.store, rig.backend, rig.header, budget: 10, into: &bytes)
+        #expect(rig.hub.laggingCount == 50 && rig.hub.notified < rig.store.revision)
+        try rig.catchUp()
+        #expect(rig.take().map(\.watchID).sorted() == Array(stride(from: 0, to: 1_050, by: 2)))
+    }
+
+    @Test("a slice of history is shorter if its keys are in thousands of watched ranges")
+    func overlappingRanges() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        for _ in 0..<500 { try rig.put("b") }
+        for number in 0..<1_000 { try rig.watch(watching(ByteSlice(utf8: "a\(number)"), to: "c")) }
+        try rig.watch(watching("b", from: 2))
+        rig.received[1] = []
+        try rig.catchUpOnce()
+        #expect((1..<50).contains(rig.take().flatMap(\.events).count))
+    }
+
     @Test("watchers and their keys are found while the tables grow and shrink")
     func resizing() throws {
         let rig = try WatchRig()

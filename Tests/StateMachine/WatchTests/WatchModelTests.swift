@@ -89,6 +89,8 @@ private final class Model {
         limits.readersInSlice = 1 + random.below(5)
         limits.changesInSlice = 1 + random.below(12)
         limits.bytesInSlice = 20 + random.below(1000)
+        limits.visitsInStep = 1 + random.below(4) * random.below(40)
+        limits.rangesInStep = 1 + random.below(8)
         limits.progressMilliseconds = 100
         rig = try WatchRig(limits)
         rig.budget = random.pick([1, 3, 30, 300, .max])
