@@ -54,6 +54,7 @@ extension EtcdServer {
         }
         loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply)))) { [unowned self] in
             reportIfLong($0)
+            FreeMemory.mergeSmallBlocks()
         }
         peers.reportRoundTrip = { [unowned self] peer, time, reply in
             metrics.roundTrips[peer, default: Histogram(from: 100, buckets: 16)].add(time)

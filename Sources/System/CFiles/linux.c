@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
@@ -53,10 +54,17 @@ void files_set_heap_shrinks(bool shrinks, int mapped_bytes) {
     mallopt(M_MMAP_THRESHOLD, mapped_bytes);
     mallopt(M_TRIM_THRESHOLD, shrinks ? mapped_bytes : -1);
 }
+
+// glibc does this before it searches for a large block. `volatile` keeps the compiler from removing the calls.
+void files_merge_free_blocks(void) {
+    void *volatile block = malloc(4096);
+    free(block);
+}
 #else
 size_t files_heap_bytes(void) { return 0; }
 bool files_heap_contains(const void *block) { return false; }
 void files_set_heap_shrinks(bool shrinks, int mapped_bytes) {}
+void files_merge_free_blocks(void) {}
 #endif
 
 int files_wait_until(sem_t *semaphore, struct timespec end) {

@@ -28,6 +28,10 @@ package struct FreeMemory: Sendable {
     /// Their addresses. They are allocated from `take` until `release`, so nothing else uses them.
     private var blocks: [Range<Int>] = []
 
+    /// Call this on the main thread every few milliseconds while it works. glibc collects small freed blocks and merges
+    /// them at the next large allocation, which takes 40 ms after ten thousand connections have ended.
+    package static func mergeSmallBlocks() { files_merge_free_blocks() }
+
     /// Call this regularly on the main thread. Returns nil if there is nothing to do.
     package static func take() -> FreeMemory? {
         guard files_heap_bytes() >= largeHeapBytes else { return nil }

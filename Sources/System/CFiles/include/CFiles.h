@@ -31,6 +31,9 @@ bool files_heap_contains(const void *block);
 /// makes the heap larger: it is mapped by itself if no free part is large enough.
 void files_set_heap_shrinks(bool shrinks, int mapped_bytes);
 
+/// Merges the small blocks that were freed in that heap with their free neighbours.
+void files_merge_free_blocks(void);
+
 /// Protects [start, start + length) against bus errors, see bus.c. Returns a number for the next two functions, or -1
 /// if too many ranges are protected.
 int files_guard(const void *start, size_t length);
