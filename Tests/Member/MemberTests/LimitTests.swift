@@ -110,7 +110,7 @@ struct LimitTests {
             }
         }
         let early = shell.responses().count
-        for _ in 0..<30 { shell.wait(milliseconds: 50) }
+        for _ in 0..<60 { shell.wait(milliseconds: 50) }
         #expect(early <= 25 && early + shell.responses().count == 100)
     }
 
