@@ -134,7 +134,7 @@ extension Member {
     /// Examines the waiting requests in the next turn, because something that they wait for may have changed.
     mutating func retryLeaseCalls() { leaseCalls.nextAttempt = now }
 
-    /// Tries again to serve the waiting requests, at most 2,000 in a turn.
+    /// Tries again to serve a slice of the waiting requests.
     mutating func serveLeaseCalls(into output: inout Output) {
         if !leaseCalls.hasWork {
             guard !leaseCalls.waiting.isEmpty, now >= leaseCalls.nextAttempt else { return }

@@ -106,7 +106,8 @@ extension WatchHub {
             let rows = findRanges(containing: change.key, from: scanning?.row, &batch)
             let hasAllWatchers = try findSynced(&batch, store, backend)
             batch.byteCount += change.value.count + (batch.changes.last?.previous.count ?? 0)
-            if !hasAllWatchers || rows?.upperBound ?? .max < ranges.rows.count {
+            let hasAllRanges = rows == nil || rows?.upperBound == ranges.rows.count
+            if !hasAllWatchers || !hasAllRanges {
                 leaveToHistory(&batch, next.main)
                 scanning = ScanPosition(change: next, row: hasAllWatchers ? rows?.upperBound : rows?.lowerBound)
                 history = try History(of: backend, from: next)

@@ -13,7 +13,7 @@
 // REMOVING a row leaves no deletion mark. Instead, a later row that a search would no longer reach moves into the
 // free slot, and so on up to the next free one. Searches stay fast after many removals.
 //
-// RESIZING is gradual, because moving a million rows takes 50 ms. The old slots stay until they are empty. Each insertion
+// RESIZING is gradual, so that no step moves a million rows. The old slots stay until they are empty. Each insertion
 // and removal moves a few rows out of them, and a search looks in both places.
 //
 // RULES    Watch-H1  There is no free slot between the slot that a row's hash selects and the slot that contains the

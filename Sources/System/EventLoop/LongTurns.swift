@@ -54,7 +54,7 @@ struct TurnShare {
     var mayContinueRead: Bool { input < Self.inputLimit + 128 * 1024 }
     var mayWrite: Bool { output < Self.outputLimit }
     var mayWork: Bool { work < Self.workLimit }
-    /// Each interruption for urgent sockets processes the collected work, which can be as much as a turn is meant to do.
+    /// Each interruption for urgent sockets processes the collected work, which can be a whole turn's worth.
     var mayInterrupt: Bool { work < 2 * Self.workLimit }
     var hasLeftOut: Bool { !sockets.isEmpty || !listeners.isEmpty || !postponed.isEmpty }
 }

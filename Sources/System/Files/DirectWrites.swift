@@ -43,7 +43,7 @@ struct DirectWrites: ~Copyable {
     private var isDirect = false
     private var isRefused = false
     private var writtenEnd = 0
-    /// Aligned memory for a write is cut from this block. All of it after the first `smallBytes` always contains zeroes.
+    /// Provides the aligned memory for a write. After its first `smallBytes`, that memory always contains zeroes.
     private var block: UnsafeMutableRawPointer?
 
     deinit { unsafe free(block) }

@@ -20,6 +20,8 @@ import Glibc
 package struct FreeMemory: Sendable {
     /// A smaller heap is left to glibc, because even all of it is returned in 15 ms.
     private static let largeHeapBytes = 128 << 20
+    /// A smaller heap has too few blocks for a long merge.
+    private static let smallHeapBytes = 8 << 20
     /// Smaller free parts are kept for later allocations.
     private static let blockBytes = 32 << 20
     /// While the kernel drops pages, other threads of this process may have to wait with their own mappings.
@@ -30,7 +32,9 @@ package struct FreeMemory: Sendable {
 
     /// Call this on the main thread every few milliseconds while it works. glibc collects small freed blocks and merges
     /// them at the next large allocation, which takes 40 ms after ten thousand connections have ended.
-    package static func mergeSmallBlocks() { files_merge_free_blocks() }
+    package static func mergeSmallBlocks() {
+        if files_heap_bytes() >= smallHeapBytes { files_merge_free_blocks() }
+    }
 
     /// Call this regularly on the main thread. Returns nil if there is nothing to do.
     package static func take() -> FreeMemory? {
