@@ -52,7 +52,8 @@ extension EtcdServer {
             let (method, peer) = (call.method, call.exchange.connection.peer)
             loop.admit(for: grpc) { [unowned self] in report(method, from: peer, time) }
         }
-        loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply)))) { [unowned self] in
+        // The processor time of a turn can include that of the interval before it.
+        loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply / 10)))) { [unowned self] in
             reportIfLong($0)
             FreeMemory.mergeSmallBlocks()
         }

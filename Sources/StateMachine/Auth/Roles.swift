@@ -5,7 +5,7 @@
 //
 // READ NEXT  Permissions.swift
 
-internal import Bytes
+package import Bytes
 package import EtcdAPI
 internal import Protobuf
 
@@ -86,7 +86,7 @@ extension Auth {
         try role(request.role).permissions
     }
 
-    package var roleNames: [String] { roles.all.map { String(wire: $0.name.view) } }
+    package var roleNames: [ByteSlice] { roles.all.map { $0.name } }
 
     private func role(_ name: String) throws(APIError) -> Role {
         let name = ByteSlice(wire: name)

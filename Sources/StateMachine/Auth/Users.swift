@@ -128,7 +128,7 @@ extension Auth {
         try user(request.name).record.roles
     }
 
-    package var userNames: [String] { users.all.map { String(wire: $0.name.view) } }
+    package var userNames: [ByteSlice] { users.all.map { $0.name } }
 
     private func user(_ name: String) throws(APIError) -> User {
         let name = ByteSlice(wire: name)

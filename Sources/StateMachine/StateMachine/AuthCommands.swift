@@ -109,8 +109,8 @@ extension StateMachine {
             return try respond(to: command, into: &bytes) { (auth, request: AuthRoleGetRequest) throws(APIError) in
                 AuthRoleGetResponse(header: header, perm: try auth.permissions(of: request))
             }
-        case .authUserList: AuthUserListResponse(header: header, users: auth.userNames).encode(into: &bytes)
-        case .authRoleList: AuthRoleListResponse(header: header, roles: auth.roleNames).encode(into: &bytes)
+        case .authUserList: NameList(header: header, names: auth.userNames).encode(into: &bytes)
+        case .authRoleList: NameList(header: header, names: auth.roleNames).encode(into: &bytes)
         default:
             AuthStatusResponse(header: header, enabled: auth.isEnabled, authRevision: auth.revision)
                 .encode(into: &bytes)
@@ -127,5 +127,21 @@ extension StateMachine {
         do throws(APIError) { try body(&auth, request).encode(into: &bytes) } catch { return error }
         try onDatabase { () throws(BoltError) in try auth.save(to: &backend) }
         return nil
+    }
+}
+
+/// An `AuthUserListResponse` or `AuthRoleListResponse`. They would need a `String` for each of thousands of names.
+private struct NameList: WireEncodable {
+    let header: ResponseHeader
+    let names: [ByteSlice]
+
+    func measure(into size: inout WireSize) {
+        size.required(1, header)
+        size.repeated(2, names)
+    }
+
+    func write(to writer: inout WireWriter) {
+        writer.repeated(2, names)
+        writer.required(1, header)
     }
 }

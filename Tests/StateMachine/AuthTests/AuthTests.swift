@@ -65,8 +65,12 @@ struct AuthTests {
     /// Everything that clients can see of users and roles.
     private static func text(_ auth: Auth) throws -> [String] {
         try ["\(auth.revision) \(auth.isEnabled)"]
-            + auth.userNames.map { "\($0) \(try auth.roles(of: AuthUserGetRequest(name: $0)))" }
-            + auth.roleNames.map { "\($0) \(try auth.permissions(of: AuthRoleGetRequest(role: $0)))" }
+            + auth.userNames.map { String(wire: $0.view) }.map {
+                "\($0) \(try auth.roles(of: AuthUserGetRequest(name: $0)))"
+            }
+            + auth.roleNames.map { String(wire: $0.view) }.map {
+                "\($0) \(try auth.permissions(of: AuthRoleGetRequest(role: $0)))"
+            }
     }
 
     @Test("Auth-P1, Auth-P2: each change increases the revision and is in the database")
