@@ -175,7 +175,7 @@ extension BoltFile {
         let branch = found.branch
         let isLoose = try canSavePages(below: branch)
         // In a file with large pages, a branch can have thousands of leaves. Something must be left to move them.
-        budget -= min(branch.count / 2, Defragmentation.pagesPerStep / 4)
+        budget -= min(branch.count / 4, Defragmentation.pagesPerStep / 4)
         let isBeyond = found.isBeyond || (0..<branch.count).contains { branch.child($0) >= end }
         guard isLoose || isBeyond && freePages.find(1) ?? .max < end else { return found.next }
 
