@@ -46,6 +46,7 @@ struct DirectWrites: ~Copyable {
     /// Provides the aligned memory for a write. After its first `smallBytes`, that memory always contains zeroes.
     private var block: UnsafeMutableRawPointer?
 
+    // SAFETY: `block` is nil or comes from calloc, and nothing else frees it.
     deinit { unsafe free(block) }
 
     mutating func write(_ pages: ByteView, at offset: Int, to file: OpenFile) throws(DiskError) {
