@@ -18,7 +18,7 @@ package struct TraceFileWriter<D: Disk> {
     private let disk: D
     private let names: TraceNames
     private let epoch: BootEpoch
-    private let settings: TraceSettings
+    let settings: TraceSettings
     private var number = 1
     private var file: D.File
     private var size = 0

@@ -21,13 +21,14 @@ struct TraceLoop<D: Disk>: ~Copyable {
     /// Events that were read from the ring but are in no file, because writing failed.
     private var lost: ClosedRange<EventSequence>?
     /// How many bytes of the ring are converted at once. The JSON lines are about four times as long. Together they
-    /// should fit into the cache of one processor.
-    private let batchBytes = 64 << 10
+    /// should fit into the cache of one processor, and the lines must fit into one file.
+    private let batchBytes: Int
 
     init(_ ring: TraceRing, _ writer: TraceFileWriter<D>, _ origin: TraceOrigin) {
         self.ring = ring
         self.writer = writer
         self.origin = origin
+        batchBytes = max(1, min(64 << 10, writer.settings.fileLimitBytes / 8))
         lines = LineTranscoder(origin, into: ByteBuffer(capacity: 1 << 18))
     }
 

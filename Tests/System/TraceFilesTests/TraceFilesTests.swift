@@ -92,13 +92,16 @@ struct TraceFilesTests {
         #expect(given.rawValue == 5 && judged > 60)
     }
 
-    @Test("files do not exceed their size limit, and the oldest are deleted at the total limit")
-    func rotation() throws {
+    /// With the large ring, the thread finds more events than fit into one file.
+    @Test(
+        "files do not exceed their size limit, and the oldest are deleted at the total limit",
+        arguments: [4096, 1 << 20])
+    func rotation(ringBytes: Int) throws {
         let directory = try TraceDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.fileLimitBytes = 20_000
         settings.totalLimitBytes = 100_000
-        settings.ringBytes = 4096
+        settings.ringBytes = ringBytes
         let files = try TraceFiles(settings, member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         for number in 0..<20_000 {
