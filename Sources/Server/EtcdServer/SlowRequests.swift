@@ -52,7 +52,7 @@ extension EtcdServer {
             let (method, peer) = (call.method, call.exchange.connection.peer)
             loop.admit(for: grpc) { [unowned self] in report(method, from: peer, time) }
         }
-        // The processor time of a turn can include that of the interval before it.
+        // The processor time of a turn can include that of the interval before it, which is therefore short beside the limit.
         loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply / 10)))) { [unowned self] in
             reportIfLong($0)
             FreeMemory.mergeSmallBlocks()
@@ -88,6 +88,7 @@ extension EtcdServer {
         let path = method.path.view.lossyText
         // A stream stays open as long as its client wants.
         guard EtcdAPISchema.calls.first(where: { $0.path == path })?.kind == .unary else { return }
+        loop.count(work: 3)
         log.warn("request stats") {
             $0.text("time spent", GoText.duration(Int64(clamping: time)))
             $0.text("remote", "\(peer)")
