@@ -229,7 +229,7 @@ package struct Member: ~Copyable {
         guard failure == nil else { return false }
         return mayApply || !leaseClock.isComplete || longReads.hasWork || mayCompact || mayCompactLog || hasAppliedReads
             || leaseCalls.hasWork
-            || hub.hasWork || hub.notified < state.store.revision
+            || hub.hasWork || hub.isSendingProgress || hub.notified < state.store.revision
             || (defragmenting.hasWork && mayIssuePages && !pages.isClosing)
     }
 

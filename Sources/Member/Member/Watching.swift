@@ -86,7 +86,7 @@ extension Member {
             } catch { watchingFailed(error, into: &output) }
         }
         guard failure == nil else { return }
-        hub.advance(toMilliseconds: now, header, into: &output.bytes)
+        hub.advance(toMilliseconds: now, header, budget: workLeft, into: &output.bytes)
         orderReplies(into: &output)
     }
 

@@ -28,7 +28,7 @@
 //              its range from the start revision on is sent exactly once, unless a filter drops it. The events of one
 //              revision are sent in one response, which may be split into fragments if it is large.
 //          Watch-W2  A synced watcher has received all events up to `notified`. After each call of `notify`, `next` of
-//              a lagging watcher is at most `notified`.
+//              a lagging watcher is at most `notified`, unless it starts later.
 //          Watch-W3  A synced watcher is in the list of its range, a lagging one in the list of its stream.
 //          Watch-W4  If a response has no events (progress), all later events of this watcher, or of this stream, have
 //              greater revisions than its header.
@@ -97,6 +97,8 @@ package struct WatchHub: ~Copyable {
     }
 
     let limits: Limits
+    /// Clients do not know it, so they cannot choose watch IDs whose hashes collide.
+    let seed: UInt64
     /// All events up to this revision have been sent to the synced watchers (Watch-W2).
     package internal(set) var notified: Revision
     package var trace = Tracer.off
@@ -118,6 +120,8 @@ package struct WatchHub: ~Copyable {
     var outstandingBytes = 0
     /// When the next progress notifications are due.
     var nextProgress: Int64?
+    /// Nil unless they are being sent.
+    var progress: ProgressPosition?
     /// The latest time passed to `open` or `advance`.
     var now: Int64 = 0
 
@@ -148,6 +152,8 @@ package struct WatchHub: ~Copyable {
     /// The state of `notify` between two steps.
     var sending: SendingRevision?
     var scanning: ScanPosition?
+    /// After the store was replaced: its revision then, and the rows of the watchers that `notify` has not visited yet.
+    var replacement: (revision: Revision, slots: Range<Int>)?
     /// The long revision that some lagging watchers are reading.
     var long: LongRevision?
 
@@ -156,6 +162,7 @@ package struct WatchHub: ~Copyable {
     package init(notified: Revision, limits: Limits = Limits(), seed: UInt64) {
         self.notified = notified
         self.limits = limits
+        self.seed = seed
         ranges = WatchRanges(seed: seed)
     }
 
@@ -236,19 +243,19 @@ package struct WatchHub: ~Copyable {
     /// Whether to call `catchUp`.
     package var hasWork: Bool { long != nil || !waiting.isEmpty && outstandingBytes <= limits.totalBytes }
 
+    /// Whether to call `advance` again at once.
+    package var isSendingProgress: Bool { progress != nil }
+
     /// When to call `advance`, if nothing else happens before.
     package var nextWakeMilliseconds: Int64? { nextProgress }
 
     /// Call this after the store was replaced by a snapshot from the leader. Each watcher continues in the new
-    /// store at its `next`. It is cancelled if the new history does not go back that far.
+    /// store at its `next`. It is cancelled if the new history does not go back that far. `notify` visits them in
+    /// steps.
     package mutating func storeReplaced(_ store: borrowing Store) {
         (sending, scanning) = (nil, nil)
         endLongRevision()
-        for slot in 0..<watchers.count where watchers[slot].state == .synced {
-            watchers[slot].next = max(watchers[slot].next, notified.next)
-            if watchers[slot].next <= store.revision { fallBehind(UInt32(slot), next: watchers[slot].next) }
-        }
-        notified = max(notified, store.revision)
+        replacement = store.revision > notified ? (store.revision, 0..<watchers.count) : nil
     }
 }
 

@@ -104,6 +104,9 @@ extension WatchHub {
                 let watcher = watchers[slot]
                 if watcher.next < store.compacted {
                     cancelCompacted(slot, store, header, into: &bytes)
+                } else if watcher.next > notified {
+                    leaveList(slot)
+                    finishReading(slot)
                 } else {
                     let first = start ?? watcher.next
                     if watcher.next >= first, watcher.next.rawValue - first.rawValue < Int64(limits.changesInSlice) {

@@ -18,7 +18,7 @@
 //     between two watchers         `sending` contains the events that are left to send
 //     between two changes          if the revision has more changes than one step may examine. Its watchers become
 //                                  lagging and read it from the history (WatchLongRevisions.swift)
-//     inside a change              if it has more watchers than one step may visit. Those that were found become
+//     inside a change              if it has more watchers than one step may visit. Those that were visited become
 //                                  lagging and leave the lists, so the next step finds the others. If its key is in too
 //                                  many ranges, all ranges are examined in steps, in the order of their rows
 //
@@ -61,10 +61,11 @@ extension WatchHub {
     ) throws(StoreError) {
         guard store.revision > notified else { return }
         guard watcherCount > laggingCount else {
-            (notified, sending, scanning) = (store.revision, nil, nil)
+            (notified, sending, scanning, replacement) = (store.revision, nil, nil, nil)
             return
         }
         let limit = limit(after: budget)
+        guard leaveReplacedStore(until: limit) else { return }
         var batch = EventBatch()
         swap(&batch, &self.batch)
         if let left = sending.take() {
@@ -75,6 +76,21 @@ extension WatchHub {
         if sending == nil { try sendNext(&batch, store, backend, header, until: limit, into: &bytes) }
         batch.removeAll()
         swap(&batch, &self.batch)
+    }
+
+    /// After the store was replaced, makes the next synced watchers lagging. Returns true if none is left to visit.
+    private mutating func leaveReplacedStore(until limit: Int) -> Bool {
+        guard let revision = replacement?.revision else { return true }
+        while work < limit {
+            guard let slot = replacement?.slots.popFirst() else {
+                (notified, replacement) = (revision, nil)
+                return true
+            }
+            work += 1
+            let next = max(watchers[slot].next, notified.next)
+            if watchers[slot].state == .synced, next <= revision { fallBehind(UInt32(slot), next: next) }
+        }
+        return false
     }
 
     /// The value of `work` at which a step with this budget ends.
@@ -103,11 +119,12 @@ extension WatchHub {
             work += 1
             guard let change = try history.nextChange(upTo: store.revision) else { return }
             batch.changes.append(change)
-            let rows = findRanges(containing: change.key, from: scanning?.row, &batch)
+            let rows = scanRanges(containing: change.key, from: scanning?.row, &batch)
             let hasAllWatchers = try findSynced(&batch, store, backend)
             batch.byteCount += change.value.count + (batch.changes.last?.previous.count ?? 0)
             let hasAllRanges = rows == nil || rows?.upperBound == ranges.rows.count
             if !hasAllWatchers || !hasAllRanges {
+                if !hasAllWatchers { shortenLists(of: batch.found, at: next.main) }
                 leaveToHistory(&batch, next.main)
                 scanning = ScanPosition(change: next, row: hasAllWatchers ? rows?.upperBound : rows?.lowerBound)
                 history = try History(of: backend, from: next)
@@ -119,7 +136,7 @@ extension WatchHub {
     }
 
     /// Finds the ranges that contain a key. If they are too many, it examines only the next rows, and returns which.
-    private mutating func findRanges(containing key: ByteView, from row: Int?, _ batch: inout EventBatch) -> Range<Int>?
+    private mutating func scanRanges(containing key: ByteView, from row: Int?, _ batch: inout EventBatch) -> Range<Int>?
     {
         if row == nil, ranges.gather(containing: key, limit: limits.rangesInStep, into: &batch.found) { return nil }
         let rows = (row ?? 0)..<min((row ?? 0) + limits.rangesInStep, ranges.rows.count)
@@ -136,25 +153,39 @@ extension WatchHub {
         let index = batch.changes.count - 1
         let revision = batch.changes[index].revision
         let isDelete = batch.changes[index].isDelete
-        var visits = batch.found.count * 8
+        var visited = 0
         defer {
+            let visits = batch.found.count * 8 + visited
             batch.visits += visits
             work += visits / 32
         }
         for range in batch.found {
             var slot = ranges.rows[range].synced.first
             while slot != WatchList.none {
+                guard max(visited, batch.hits.count) < limits.visitsInStep else { return false }
                 let watcher = watchers[slot]
                 if revision >= watcher.next, !watcher.options.drops(isDelete: isDelete) {
-                    guard batch.hits.count < limits.visitsInStep else { return false }
                     batch.hits.append(EventBatch.hit(slot, change: index))
                     if watcher.options.contains(.previous) { try batch.changes[index].lookBack(store, backend) }
                 }
-                visits += 1
+                visited += 1
                 slot = watcher.after
             }
         }
         return true
+    }
+
+    /// Makes the first watchers of these ranges lagging, also those that skip the change because of a filter or a later
+    /// start. If they stayed, the next step would have to visit them again.
+    private mutating func shortenLists(of found: [UInt32], at revision: Revision) {
+        var left = limits.visitsInStep
+        for range in found {
+            while left > 0, case let slot = ranges.rows[range].synced.first, slot != WatchList.none {
+                fallBehind(slot, next: max(revision, watchers[slot].next))
+                left -= 1
+            }
+        }
+        work += limits.visitsInStep - left
     }
 
     /// Lets the watchers of a long revision read it from the history.

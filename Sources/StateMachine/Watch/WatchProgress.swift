@@ -24,6 +24,14 @@ import Identifiers
 package import MVCC
 import Trace
 
+/// Where the sending of notifications continues.
+struct ProgressPosition {
+    /// The streams that are left.
+    fileprivate var streams: Range<Int>
+    /// The next watcher of the stream before them.
+    var slot = WatchList.none
+}
+
 extension WatchHub {
     /// Whether a watcher has received all events up to `notified`, and its start revision is not in the future.
     private func isUpToDate(_ watcher: Watcher) -> Bool {
@@ -34,8 +42,8 @@ extension WatchHub {
 
     /// Responds with the progress of the whole stream. Sends nothing if a watcher of it is not up to date.
     ///
-    /// Only a start in the future makes it visit the watchers. If `budget` is used up, it assumes that the start is
-    /// still to come.
+    /// Only a start in the future makes it visit the watchers. If `budget` is used up, or they are too many for
+    /// one step, it assumes that the start is still to come.
     mutating func sendProgress(
         on stream: UInt32, _ header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
     ) {
@@ -51,14 +59,16 @@ extension WatchHub {
     }
 
     private mutating func updateLatestStart(of stream: UInt32) {
-        var (latest, slot) = (Revision.zero, streams[stream].newest)
+        var (latest, slot, visits) = (Revision.zero, streams[stream].newest, 0)
+        defer { work += visits / 16 }
         while slot != WatchList.none {
+            guard visits < limits.visitsInStep else { return }
+            visits += 1
             let watcher = watchers[slot]
             if watcher.state != .ended, !isUpToDate(watcher) { latest = max(latest, watcher.next) }
             slot = watcher.older
         }
         streams[stream].latestStart = latest
-        work += streams[stream].activeCount / 16
     }
 
     // MARK: At intervals
@@ -79,41 +89,51 @@ extension WatchHub {
         nextProgress = min(nextProgress ?? next, next)
     }
 
-    /// Sends the notifications that are due. Call it once per iteration of the event loop. Usually it only compares
-    /// two numbers.
+    /// Sends the notifications that are due, and stops after about `budget` work. Call it once per iteration of the event
+    /// loop. Usually it only compares two numbers.
     package mutating func advance(
-        toMilliseconds now: Int64, _ header: HeaderFields, into bytes: inout ByteBuffer
+        toMilliseconds now: Int64, _ header: HeaderFields, budget: Int = .max, into bytes: inout ByteBuffer
     ) {
         self.now = max(self.now, now)
-        guard let due = nextProgress, due <= self.now else { return }
-        nextProgress = nil
-        for place in streams.indices where streams[place].isOpen && streams[place].progressCount > 0 {
-            if streams[place].nextProgress <= self.now {
-                tick(UInt32(place), header, into: &bytes)
-                schedule(UInt32(place))
-            } else {
-                nextProgress = min(nextProgress ?? .max, streams[place].nextProgress)
-            }
+        if progress == nil {
+            guard let due = nextProgress, due <= self.now else { return }
+            (nextProgress, progress) = (nil, ProgressPosition(streams: streams.indices))
+        }
+        // Even a busy member does a little, so that the notifications are sent in the end.
+        let limit = limit(after: max(budget, 1))
+        while work < limit, progress != nil {
+            // Most visits find nothing to send, so 16 of them are one unit of work.
+            for _ in 0..<16 { visitNext(header, into: &bytes) }
+            work += 1
         }
     }
 
-    private mutating func tick(
-        _ stream: UInt32, _ header: HeaderFields, into bytes: inout ByteBuffer
-    ) {
-        var slot = streams[stream].newest
-        while slot != WatchList.none {
-            let watcher = watchers[slot]
-            let current = slot
-            slot = watcher.older
-            guard watcher.options.contains(.progress), watcher.state != .ended else { continue }
-            watchers[current].options.remove(.hasResponse)
-            guard !watcher.options.contains(.hasResponse), isUpToDate(watcher), hasCapacity(stream) else { continue }
-            reply(
-                WatchResponse(header: header.response(at: notified), watchID: watcher.id), to: stream,
-                into: &bytes)
-            trace.emit(
-                WatchProgressSent(
-                    stream: streams[stream].name.rawValue, watcher: Int(watcher.id), revision: notified))
+    /// Visits the next watcher of a stream whose notifications are due, or the next stream.
+    private mutating func visitNext(_ header: HeaderFields, into bytes: inout ByteBuffer) {
+        if let slot = progress?.slot, slot != WatchList.none {
+            progress?.slot = watchers[slot].older
+            return sendProgress(to: slot, header, into: &bytes)
         }
+        guard let place = progress?.streams.popFirst() else { return progress = nil }
+        guard streams[place].isOpen, streams[place].progressCount > 0 else { return }
+        if streams[place].nextProgress <= now {
+            progress?.slot = streams[place].newest
+            schedule(UInt32(place))
+        } else {
+            nextProgress = min(nextProgress ?? .max, streams[place].nextProgress)
+        }
+    }
+
+    private mutating func sendProgress(to slot: UInt32, _ header: HeaderFields, into bytes: inout ByteBuffer) {
+        let watcher = watchers[slot]
+        guard watcher.options.contains(.progress), watcher.state != .ended else { return }
+        watchers[slot].options.remove(.hasResponse)
+        guard !watcher.options.contains(.hasResponse), isUpToDate(watcher), hasCapacity(watcher.stream) else { return }
+        reply(
+            WatchResponse(header: header.response(at: notified), watchID: watcher.id), to: watcher.stream, into: &bytes)
+        work += 2
+        trace.emit(
+            WatchProgressSent(
+                stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: notified))
     }
 }

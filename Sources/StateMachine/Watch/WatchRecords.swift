@@ -163,7 +163,7 @@ extension WatchHub {
         }
         if older != WatchList.none { watchers[older].newer = slot }
         streams[stream].newest = slot
-        names.insert(slot) { Self.hash(watchers[$0]) }
+        names.insert(slot) { Self.hash(watchers[$0], seed) }
         watcherCount += 1
         streams[stream].activeCount += 1
         if watchers[slot].options.contains(.startsInFuture) {
@@ -173,14 +173,14 @@ extension WatchHub {
     }
 
     func watcher(_ id: Int64, on stream: UInt32) -> UInt32? {
-        names.find(Self.hash(id, stream)) { watchers[$0].id == id && watchers[$0].stream == stream }
+        names.find(Self.hash(id, stream, seed)) { watchers[$0].id == id && watchers[$0].stream == stream }
     }
 
-    static func hash(_ watcher: Watcher) -> UInt32 { hash(watcher.id, watcher.stream) }
+    static func hash(_ watcher: Watcher, _ seed: UInt64) -> UInt32 { hash(watcher.id, watcher.stream, seed) }
 
     /// IDs are small consecutive numbers and repeat on every stream. Two multiplications distribute them.
-    static func hash(_ id: Int64, _ stream: UInt32) -> UInt32 {
-        var mixed = UInt64(bitPattern: id) &* 0x9E37_79B9_7F4A_7C15
+    static func hash(_ id: Int64, _ stream: UInt32, _ seed: UInt64) -> UInt32 {
+        var mixed = (UInt64(bitPattern: id) ^ seed) &* 0x9E37_79B9_7F4A_7C15
         mixed = (mixed ^ (mixed >> 29) ^ UInt64(stream)) &* 0xBF58_476D_1CE4_E5B9
         return UInt32(truncatingIfNeeded: mixed >> 32)
     }
@@ -191,7 +191,8 @@ extension WatchHub {
         if watcher.state == .reading { long?.remove(reader: watcher.reader) }
         leaveList(slot)
         if watcher.state != .ended { forget(slot) }
-        names.remove(slot) { Self.hash(watchers[$0]) }
+        names.remove(slot) { Self.hash(watchers[$0], seed) }
+        if progress?.slot == slot { progress?.slot = watcher.older }
         if watcher.newer == WatchList.none {
             streams[watcher.stream].newest = watcher.older
         } else {

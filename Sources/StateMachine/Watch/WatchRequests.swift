@@ -116,9 +116,16 @@ extension WatchHub {
         return options
     }
 
-    /// The next ID that is not in use on the stream.
+    /// The next ID that is not in use on the stream. If the client has chosen hundreds of the next ones itself, the search
+    /// continues at an ID that the client cannot predict.
     private mutating func freeID(on stream: UInt32) -> Int64 {
-        while watcher(streams[stream].nextID, on: stream) != nil { streams[stream].nextID += 1 }
+        var attempts = 0
+        while case let id = streams[stream].nextID, watcher(id, on: stream) != nil {
+            attempts += 1
+            let distance = attempts % 256 == 0 ? Int64(Self.hash(id, stream, seed)) : 1
+            streams[stream].nextID = (id + distance) % (1 << 62)
+        }
+        work += attempts
         defer { streams[stream].nextID += 1 }
         return streams[stream].nextID
     }

@@ -165,7 +165,7 @@ struct WatchCrowdTests {
         try new.hub.request(create.view, on: 1, old.store, new.header, into: &bytes)
         new.hub.replies = []
         new.hub.storeReplaced(new.store)
-        new.hub.checkRules()
+        try new.notifyAll()
         try new.catchUp()
         #expect(new.take().flatMap(\.events).map { $0.kv!.modRevision.rawValue } == Array(12...21))
 
@@ -175,21 +175,27 @@ struct WatchCrowdTests {
         new.hub.replies = []
         try new.compactStore(15)
         new.hub.storeReplaced(new.store)
+        try new.notifyAll()
         try new.catchUp()
         #expect(new.take().map(\.compactRevision) == [15])
     }
 
-    @Test("a change with too many watchers for one step reaches each of them once")
-    func manyWatchersOfOneKey() throws {
+    /// A stream with these watchers, and a hub that visits 100 watchers or ranges in a step.
+    private func crowd(_ count: Int, _ request: (Int) -> WatchCreateRequest) throws -> WatchRig {
         var limits = WatchHub.Limits()
-        limits.visitsInStep = 100
+        (limits.visitsInStep, limits.rangesInStep, limits.progressMilliseconds) = (100, 100, 1_000)
         let rig = try WatchRig(limits)
         rig.open(1)
-        for _ in 0..<1_000 { try rig.watch(watching("a")) }
+        for number in 0..<count { try rig.watch(request(number)) }
         rig.received[1] = []
-        try rig.write([.put("a", "v")], isQuiet: true)
-        var bytes = ByteBuffer()
-        try rig.hub.notify(rig.store, rig.backend, rig.header, budget: 10, into: &bytes)
+        rig.budget = 10
+        return rig
+    }
+
+    @Test("a change with too many watchers for one step reaches each of them once")
+    func manyWatchersOfOneKey() throws {
+        let rig = try crowd(1_000) { _ in watching("a") }
+        try rig.put("a")
         #expect(rig.hub.laggingCount == 100 && rig.hub.notified < rig.store.revision)
         try rig.catchUp()
         let responses = rig.take()
@@ -198,20 +204,64 @@ struct WatchCrowdTests {
 
     @Test("a change whose key is in too many ranges for one step reaches each watcher once")
     func manyRangesOfOneKey() throws {
-        var limits = WatchHub.Limits()
-        limits.rangesInStep = 100
-        let rig = try WatchRig(limits)
-        rig.open(1)
-        for number in 0..<1_050 {
-            try rig.watch(watching(ByteSlice(utf8: "a\(number)"), to: number % 2 == 0 ? "c" : "b"))
-        }
-        rig.received[1] = []
-        try rig.write([.put("b", "v")], isQuiet: true)
-        var bytes = ByteBuffer()
-        try rig.hub.notify(rig.store, rig.backend, rig.header, budget: 10, into: &bytes)
+        let rig = try crowd(1_050) { watching(ByteSlice(utf8: "a\($0)"), to: $0 % 2 == 0 ? "c" : "b") }
+        try rig.put("b")
         #expect(rig.hub.laggingCount == 50 && rig.hub.notified < rig.store.revision)
         try rig.catchUp()
         #expect(rig.take().map(\.watchID).sorted() == Array(stride(from: 0, to: 1_050, by: 2)))
+    }
+
+    @Test(
+        "watchers that skip a change count for the limit of a step, and receive later ones", arguments: [false, true])
+    func manySkippingWatchers(filters: Bool) throws {
+        let rig = try crowd(1_000) { _ in filters ? watching("a", filters: [.noput]) : watching("a", from: 4) }
+        try rig.put("a")
+        #expect(rig.hub.laggingCount == 100 && rig.hub.notified < rig.store.revision)
+        try rig.put("a")
+        try rig.delete("a")
+        try rig.catchUp()
+        let responses = rig.take()
+        #expect(responses.map(\.watchID).sorted() == Array(0..<1_000))
+        #expect(responses.allSatisfy { $0.events.map(\.type) == [.delete] })
+    }
+
+    @Test("watchers that start at different revisions in the future catch up together")
+    func distantStarts() throws {
+        let rig = try crowd(200) { watching("a", from: Revision(rawValue: Int64($0 + 1) << 20)) }
+        try rig.put("a")
+        #expect(try rig.catchUp() < 5 && rig.hub.laggingCount == 0)
+    }
+
+    @Test("progress notifications are sent in steps, between which watchers can be cancelled")
+    func manyNotifications() throws {
+        let rig = try crowd(1_000) { _ in watching("a", progress: true) }
+        try rig.advance(2_000)
+        let first = rig.take().map(\.watchID)
+        try #require((1..<100).contains(first.count))
+        // This watcher would be the next one.
+        let cancelled = first.last! - 1
+        try rig.cancel(cancelled)
+        rig.received[1] = []
+        while rig.hub.isSendingProgress { try rig.advance(2_000) }
+        #expect((first + [cancelled] + rig.take().map(\.watchID)).sorted() == Array(0..<1_000))
+    }
+
+    @Test("after the store is replaced, the watchers are visited in steps")
+    func manyReplaced() throws {
+        let rig = try crowd(1_000) { _ in watching("a") }
+        try rig.write([.put("a", "v")], isQuiet: true)
+        rig.hub.storeReplaced(rig.store)
+        try rig.put("a")
+        #expect(rig.hub.laggingCount == 10)
+        try rig.catchUp()
+        #expect(rig.take().map(\.events.count) == Array(repeating: 2, count: 1_000))
+    }
+
+    @Test("the search for a free ID does not try all that the client has chosen")
+    func chosenIDs() throws {
+        let rig = try crowd(1_000) { watching("a", id: Int64($0)) }
+        let before = rig.hub.work
+        #expect(try rig.watch(watching("a")).watchID >= 1_000 && rig.hub.work - before < 300)
     }
 
     @Test("a slice of history is shorter if its keys are in thousands of watched ranges")

@@ -123,7 +123,7 @@ final class WatchRig {
     }
 
     func advance(_ milliseconds: Int64) throws {
-        try call { $0.hub.advance(toMilliseconds: milliseconds, $0.header, into: &$1) }
+        try call { $0.hub.advance(toMilliseconds: milliseconds, $0.header, budget: $0.budget, into: &$1) }
     }
 
     var nextWake: Int64? { hub.nextWakeMilliseconds }
