@@ -10,7 +10,7 @@
 //
 // READ NEXT  Queue.swift.
 
-/// A key that is a number. Its hash has no random seed, so that a simulation can be repeated.
+/// A key that is a number, from which its part is computed.
 public protocol NumericKey: Hashable {
     var number: UInt64 { get }
 }
@@ -32,21 +32,29 @@ extension ObjectIdentifier: NumericKey {
 public struct GradualDictionary<Key: NumericKey, Value> {
     @usableFromInline var parts: [[Key: Value]] = [[:]]
     @usableFromInline var size = 0
+    @usableFromInline let seed: UInt64
 
     /// The average, beyond which a part is split.
     @inlinable static var elementsPerPart: Int { 512 }
 
-    @inlinable public init() {}
+    /// If clients choose the keys, pass a seed that they do not know. Otherwise they could put all keys into one part.
+    @inlinable public init(seed: UInt64 = 0) { self.seed = seed }
 
     @inlinable public var count: Int { size }
     @inlinable public var keys: [Key] { parts.flatMap { $0.keys } }
+    /// The keys at this moment, one part at a time. A later change copies only the part that it concerns.
+    @inlinable public var keysInParts: AnyIterator<[Key]> {
+        AnyIterator(parts.lazy.map { Array($0.keys) }.makeIterator())
+    }
     @inlinable public var values: [Value] { parts.flatMap { $0.values } }
 
     @inlinable
     func part(of key: Key) -> Int {
         let mask = 1 << (Int.bitWidth - (parts.count - 1).leadingZeroBitCount) - 1
         // A multiplication by the golden ratio distributes numbers that follow each other (Knuth).
-        let part = Int((key.number &* 0x9E37_79B9_7F4A_7C15) >> 32) & mask
+        // The upper half of the product is for those that differ only in their first bits.
+        let product = (key.number ^ seed).multipliedFullWidth(by: 0x9E37_79B9_7F4A_7C15)
+        let part = Int((product.high ^ product.low) >> 32) & mask
         return part < parts.count ? part : part & mask >> 1
     }
 

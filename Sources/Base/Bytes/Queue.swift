@@ -9,7 +9,7 @@
 //     appended    a1 a2 a3 a4 b1 c1 c2
 //     removed     a1 b1 c1 a2 c2 a3 a4
 //
-// READ NEXT  InPlace.swift.
+// READ NEXT  GradualMerge.swift.
 
 /// A list that grows at its end and shrinks at its beginning.
 public struct Queue<Element> {

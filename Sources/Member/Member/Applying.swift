@@ -17,6 +17,7 @@
 // COST     about 100 ns per entry, in addition to the work of the state machine.
 // READ NEXT  RequestNumbers.swift
 
+import Auth
 import Backend
 import Bytes
 import EtcdAPI
@@ -127,7 +128,7 @@ extension Member {
             if case .applied = outcome { try checkQuota(after: command) }
         case .deleteRange, .compaction: break
         case .alarm: reportAlarm(into: &output)
-        case let kind where kind.isAuth: break
+        case let kind where kind.isAuth: grants.noteApplied(kind, byteCount: entry.data.count)
         case .leaseGrant: noteGrant(outcome)
         case .leaseCheckpoint: noteLeases()
         case .leaseRevoke: try noteRevocation(command, outcome)
@@ -199,6 +200,9 @@ extension Member {
             switch command.kind {
             case .txn, .deleteRange:
                 answer(request.id, request.name, toWriteIn: entry.data, because: event, into: &output)
+            case .authUserList, .authRoleList:
+                let names = command.kind == .authUserList ? state.auth.userNames : state.auth.roleNames
+                read(.names(NameList(names, responseHeader)), request.id, request.name, because: event)
             default: reply(request.id, since: start, name: request.name, because: event, into: &output)
             }
         case .login(let call): finishLogin(call, since: start, because: event, into: &output)

@@ -28,6 +28,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Leases
+import MVCC
 import Protobuf
 import Raft
 import RaftMessages
@@ -87,8 +88,9 @@ struct LeaseClock {
     init() {}
 
     /// Starts the clock of a new leader.
-    init(term: Term, at now: Int64) {
+    init(term: Term, at now: Int64, seed: UInt64) {
         self.term = term
+        times = GradualDictionary(seed: seed)
         start = LeaseWalk()
         step = now / Self.stepMilliseconds
     }
@@ -213,7 +215,7 @@ extension Member {
         }
         if leaseClock.term != raft.term {
             guard raft.log.term(at: applied) == raft.term else { return }
-            leaseClock = LeaseClock(term: raft.term, at: now)
+            leaseClock = LeaseClock(term: raft.term, at: now, seed: state.store.seed)
             if options.checkpointsLeases { leaseClock.nextCheckpoint = now + Self.checkpointMilliseconds }
         }
         if !leaseClock.isComplete { addLeases(into: &output) }

@@ -39,15 +39,31 @@ struct LeaseCheck {
 final class LeaseList {
     /// Nil when it is finished.
     fileprivate var check: LeaseCheck?
-    /// The leases that are not in `sorted` yet. Nil before the first slice.
-    fileprivate var rest: [LeaseID]?
-    /// Deadlines and leases, in the order in which they expire.
-    fileprivate var sorted: [(Int64, LeaseID)] = []
+    /// The leases that are not in `merge` yet.
+    fileprivate let rest: AnyIterator<[LeaseID]>
+    /// Deadlines and leases.
+    fileprivate var merge = GradualMerge<(Int64, LeaseID)>()
+    let reply = ReplyParts()
 
-    init(_ check: LeaseCheck?) { self.check = check }
+    fileprivate init(of leases: Leases, _ check: LeaseCheck?, _ header: ResponseHeader) {
+        (rest, self.check) = (leases.idsInParts, check)
+        LeaseLeasesResponse(header: header).encode(into: &reply.bytes)
+    }
 
-    func response(_ header: ResponseHeader) -> LeaseLeasesResponse {
-        LeaseLeasesResponse(header: header, leases: sorted.map { LeaseStatus(id: $0.1) })
+    /// Continues the merge, and adds the leases that it returns to the response. Returns the number of steps.
+    fileprivate func continueMerge(steps limit: Int) -> Int {
+        var (steps, next) = (0, [LeaseStatus]())
+        merging: while steps < limit {
+            switch merge.step(by: <) {
+            case .moved: break
+            case .next((_, let lease)): next.append(LeaseStatus(id: lease))
+            case .finished: break merging
+            }
+            steps += 1
+        }
+        LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
+        reply.endPart()
+        return steps
     }
 }
 
@@ -106,12 +122,12 @@ extension Member {
             return reject(id, error, name: name, into: &output)
         }
         let check = checksUsers ? LeaseCheck(nil, .read, for: identity) : nil
-        let list = LeaseList(check)
+        let list = LeaseList(of: state.leases, check, responseHeader)
         do throws(StoreError) {
             let isShort = workLeft > 0 && state.leases.count <= options.sliceKeys
             guard isShort, try step(list) else { return read(.leases(list), id, name, because: name) }
             let start = output.bytes.count
-            list.response(responseHeader).encode(into: &output.bytes)
+            list.reply.takeAll(into: &output.bytes)
             reply(id, since: start, name: name, because: name, into: &output)
         } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
     }
@@ -148,22 +164,22 @@ extension Member {
         return next == nil
     }
 
-    /// Adds the next leases to a list. Returns true when it contains all of them. Only the leader knows their
+    /// Sorts the next leases by their deadlines. Returns true when the response contains all of them. Only the leader knows their
     /// deadlines; the other members list them in the order of their IDs.
     mutating func step(_ list: LeaseList) throws(StoreError) -> Bool {
         if var check = list.check {
             list.check = try step(&check) ? nil : check
             if list.check != nil { return false }
         }
-        var rest = list.rest.take() ?? state.leases.unsortedIDs
-        let next = Array(rest.suffix(4 * options.sliceKeys))
-        rest.removeLast(next.count)
-        list.rest = rest
-        turn.count(next.count + (rest.count + list.sorted.count) / 8)
-        list.sorted += next.map { (leaseClock.deadline(of: $0) ?? 0, $0) }.sorted(by: <)
-        // This only has to merge two sorted parts.
-        list.sorted.sort(by: <)
-        return rest.isEmpty
+        let limit = turnWork + 2 * options.sliceKeys
+        while let part = list.rest.next() {
+            list.merge.add(part.map { (leaseClock.deadline(of: $0) ?? 0, $0) }.sorted(by: <))
+            turn.count(part.count)
+            if turnWork > limit { return false }
+        }
+        let steps = list.continueMerge(steps: 8 * options.sliceKeys)
+        turn.count(steps / 4)
+        return steps < 8 * options.sliceKeys
     }
 
     /// Adds the next keys to the response. Returns true when it contains all of them.

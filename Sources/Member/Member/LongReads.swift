@@ -52,6 +52,8 @@ struct LongRead {
         case leaseKeys(LeaseKeys)
         /// Whether a user may renew such a lease.
         case renewal(LeaseRenewal)
+        /// A list of all users or roles.
+        case names(NameList)
     }
 
     let operation: Operation
@@ -84,8 +86,9 @@ struct LongReads {
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// Streams that wait for their clients.
     fileprivate var paused: Set<RequestID> = []
-    /// Cancelled ranges with many keys. Each turn frees one, because a client can cancel hundreds at once.
-    fileprivate var discarded: [RangeCursor] = []
+    /// What takes too long to free at once: cancelled ranges with many keys, and the users of a replaced database. Each
+    /// turn frees one element.
+    var discarded: [Any] = []
     /// Since when a compaction has waited for them.
     fileprivate var delaysSince: Int64?
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
@@ -285,9 +288,12 @@ extension Member {
                 unpin(file.version)
             case .leases(let list):
                 guard try step(list) else { return .continues }
-                list.response(responseHeader).encode(into: &output.bytes)
+                if finish(request, read, list.reply, into: &output) { return .ended }
             case .leaseKeys(let list):
                 guard try step(list) else { return .continues }
+                if finish(request, read, list.reply, into: &output) { return .ended }
+            case .names(let list):
+                guard step(list) else { return .continues }
                 if finish(request, read, list.reply, into: &output) { return .ended }
             case .renewal(let renewal):
                 guard try step(&renewal.check) else { return .continues }
@@ -302,6 +308,16 @@ extension Member {
             readFailed(error, request.id, since: start, name: request.name, into: &output)
         }
         return .ended
+    }
+
+    /// Adds the next names to a list. Returns true when it contains all of them.
+    private mutating func step(_ list: NameList) -> Bool {
+        let limit = turnWork + options.sliceKeys
+        repeat {
+            guard let work = list.step() else { return true }
+            turn.count(work)
+        } while turnWork < limit
+        return false
     }
 
     /// Sends a long response. A shorter one is only copied to the output. Returns whether it was sent.
@@ -383,7 +399,7 @@ extension Member {
         case .txn(let cursor): state.store.abandon(cursor)
         case .keys(let cursor): state.store.abandon(cursor)
         case .file(let file): unpin(file.version)
-        case .leases, .leaseKeys, .renewal: break
+        case .leases, .leaseKeys, .renewal, .names: break
         }
     }
 

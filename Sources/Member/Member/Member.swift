@@ -121,6 +121,7 @@ package struct Member: ~Copyable {
     var connection: UInt64 = 0
     var early = EarlyRequests()
     var passwords = Passwords()
+    var grants = Grants()
 
     var leaseClock = LeaseClock()
     var leaseCalls = LeaseCalls()

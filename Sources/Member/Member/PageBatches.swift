@@ -95,7 +95,7 @@ extension Member {
     /// database (`adopt`), so the old one must not be written any more. And no batch ends within an entry.
     var mayIssuePages: Bool {
         pages.inFlight < state.backend.limits.batchesInFlight && applied >= raft.log.base.index
-            && !state.store.isWriting
+            && !state.isWriting
     }
 
     /// Closes the current batch if it is due, or if an operation waits for it.

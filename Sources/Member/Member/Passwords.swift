@@ -16,7 +16,7 @@
 //
 // The number of passwords in progress is limited, because computing a hash costs much more than sending a request.
 //
-// READ NEXT  AlarmCalls.swift
+// READ NEXT  Grants.swift
 
 import Auth
 package import Bytes

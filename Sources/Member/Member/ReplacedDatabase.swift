@@ -82,6 +82,7 @@ extension Member {
 
     private mutating func replaceState(by restored: consuming RestoredState) {
         let (authRevision, tokens) = (state.auth.revision, state.auth.tokens)
+        longReads.discarded += state.auth.memoryInParts
         state = restored.state
         state.report(to: trace)
         trace.emit(

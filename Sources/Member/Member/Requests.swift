@@ -93,6 +93,8 @@ extension Member {
                 case .authRoleAdd:
                     let error = Auth.check(newName: try AuthRoleAddRequest(decoding: message).name)
                     try propose(kind, message, id, name, unless: error, into: &output)
+                case .authRoleGrantPermission, .authUserGrantRole:
+                    try propose(kind, message, id, name, unless: try admitGrant(kind, message), into: &output)
                 case .authStatus:
                     // Members with etcd 3.4 would crash when they apply this command.
                     let error: APIError? = hasOlderMembers ? .notCapable : nil

@@ -7,6 +7,7 @@
 //     what                                     where it can stop                        who waits
 //     committed entries                        after each entry                         the next entries
 //     a transaction or deletion in an entry    between two keys (MVCC/Transactions)     later entries, but not reads
+//     a change of a role in an entry           between two users (Auth/UserUpdates)     later entries, but not reads
 //     a range, a hash, a long response         between two keys (LongReads.swift)       its client
 //     events for watchers                      between two changes (Watching.swift)     its client
 //     reads and renewals that waited together  after some hundreds or thousands         their clients

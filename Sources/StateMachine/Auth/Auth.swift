@@ -52,6 +52,7 @@ package struct Auth {
     package internal(set) var revision: UInt64 = 1
     var users = Records<User>()
     var roles = Records<Role>()
+    var shared = SharedRanges()
     /// The tokens that this member accepts. They are kept in memory only.
     package var tokens = Tokens()
 
@@ -61,16 +62,16 @@ package struct Auth {
     /// Hashes a password that is in the log as plain text (Users.swift). The default makes such a password unusable.
     package var hashPassword: (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
 
-    /// What `save` has to write to the database.
-    var unsaved: [Unsaved] = []
+    /// The change that `save` has to finish.
+    private var update: UserUpdate?
     /// Whether the database contains the revision.
     private var hasRevision = false
     package var trace: Tracer
 
-    enum Unsaved {
+    enum Change: Equatable {
         case user(ByteSlice)
-        case role(ByteSlice)
-        case isEnabled
+        case newRole(ByteSlice), permissions(of: ByteSlice), deletedRole(ByteSlice)
+        case enabled, disabled
     }
 
     /// The name of the user and of the role that may do everything.
@@ -103,34 +104,48 @@ package struct Auth {
             roles.insert(Role(role))
             try cursor.next()
         }
-        for user in users.all { updateRanges(after: .user(user.name)) }
+        var update = UserUpdate(after: nil, of: users)
+        _ = step(&update, budget: .max)
     }
+
+    /// Keeps the users and roles allocated after this value is gone, so that they can be freed one part at a time.
+    package var memoryInParts: [Any] { users.chunks.map { $0 } + roles.chunks.map { $0 } }
 
     /// Writes the first revision to a new database, as etcd does.
     package mutating func prepare(_ backend: inout Backend) throws(BoltError) {
         if !hasRevision { try saveRevision(to: &backend) }
     }
 
-    /// Writes the last change to the database.
-    package mutating func save(to backend: inout Backend) throws(BoltError) {
-        guard !unsaved.isEmpty else { return }
-        for change in unsaved {
-            switch change {
-            case .user(let name): try save(users[name.view]?.record.encoded(), as: name, in: .authUsers, &backend)
-            case .role(let name): try save(roles[name.view]?.record.encoded(), as: name, in: .authRoles, &backend)
-            case .isEnabled: try save([isEnabled ? 1 : 0], as: Self.enabledKey, in: .auth, &backend)
-            }
-        }
-        unsaved = []
+    /// Whether `save` has not finished the last change yet. Until then, nothing else may be changed, and no page batch may
+    /// end.
+    package var isChanging: Bool { update != nil }
+
+    /// Updates the users that the last change concerns (UserUpdates.swift), and writes it to the database. Stops after
+    /// about `budget` work.
+    package mutating func save(to backend: inout Backend, budget: Int = .max) throws(BoltError) {
+        guard var update = update.take(), let change = update.change else { return }
+        for name in step(&update, budget: budget) { try save(.user(name), to: &backend) }
+        guard update.isFinished else { return self.update = update }
+        try save(change, to: &backend)
+        if change != .enabled { revision += 1 }
         try saveRevision(to: &backend)
         trace.emit(AuthChanged(revision: Int(revision), enabled: isEnabled))
+    }
+
+    private mutating func save(_ change: Change, to backend: inout Backend) throws(BoltError) {
+        switch change {
+        case .user(let name): try save(users[name.view]?.record.encoded(), as: name, in: .authUsers, &backend)
+        case .newRole(let name), .permissions(let name), .deletedRole(let name):
+            try save(roles[name.view]?.record.encoded(), as: name, in: .authRoles, &backend)
+        case .enabled, .disabled: try save([isEnabled ? 1 : 0], as: Self.enabledKey, in: .auth, &backend)
+        }
     }
 
     private mutating func save(
         _ record: ByteSlice?, as name: ByteSlice, in bucket: BackendBucket, _ backend: inout Backend
     ) throws(BoltError) {
         if let record {
-            work += record.count / 16
+            work += record.count / 8
             try backend.put(name.view, record.view, in: bucket)
         } else {
             try backend.delete(name.view, in: bucket)
@@ -143,6 +158,17 @@ package struct Auth {
         bytes.append(bigEndian: revision)
         try backend.put(Self.revisionKey.view, bytes.view, in: .auth)
     }
+
+    // MARK: Limits
+
+    /// The size that grants may give a role or a user (Member/Grants.swift).
+    package static let largestRecord = 8 << 20
+
+    /// What a permission or a role adds to that size. Copying and encoding one takes time, however short it is.
+    package static func sizeOfGrant(_ byteCount: Int) -> Int { 128 + byteCount }
+
+    package func size(ofUser name: String) -> Int { (try? user(name))?.size ?? 0 }
+    package func size(ofRole name: String) -> Int { (try? role(name))?.size ?? 0 }
 
     /// The error for a new user or role whose name cannot be a key of the database. Such a request must not enter the
     /// log: every member would stop when it applies the entry, and again at each start. That is also true for etcd.
@@ -159,7 +185,7 @@ package struct Auth {
         guard let root = users[Self.root.view] else { throw .rootUserNotExist }
         guard root.isRoot else { throw .rootRoleNotGranted }
         isEnabled = true
-        unsaved.append(.isEnabled)
+        changed(.enabled)
     }
 
     /// All tokens become invalid.
@@ -167,52 +193,16 @@ package struct Auth {
         guard isEnabled else { return }
         isEnabled = false
         tokens.removeAll()
-        changed(.isEnabled)
+        changed(.disabled)
     }
 
-    /// Records a change (Auth-P2).
-    mutating func changed(_ changes: Unsaved...) {
-        revision += 1
-        unsaved += changes
-        work += 10 * changes.count + users.all.count / 4 + roles.all.count / 16
-        for change in changes { updateRanges(after: change) }
-    }
-}
-
-/// A user or a role.
-protocol AuthRecord {
-    var name: ByteSlice { get }
-}
-
-/// Records in ascending order of their names.
-struct Records<Record: AuthRecord> {
-    private(set) var all: [Record] = []
-
-    /// The position of the record with this name, or the position at which to insert it.
-    private func position(of name: ByteView) -> Int {
-        var (low, high) = (0, all.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if all[middle].name.view < name { low = middle + 1 } else { high = middle }
+    mutating func changed(_ change: Change) {
+        precondition(update == nil, "Auth-P2: a change begins before the last one is saved")
+        switch change {
+        case .permissions, .deletedRole: shared = SharedRanges()
+        default: break
         }
-        return low
+        update = UserUpdate(after: change, of: users)
+        work += 10
     }
-
-    func find(_ name: ByteView) -> Int? {
-        let place = position(of: name)
-        return place < all.count && all[place].name.view == name ? place : nil
-    }
-
-    subscript(name: ByteView) -> Record? { find(name).map { all[$0] } }
-
-    /// Adds a record, or replaces the one with the same name.
-    mutating func insert(_ record: Record) {
-        if let place = find(record.name.view) {
-            all[place] = record
-        } else {
-            all.insert(record, at: position(of: record.name.view))
-        }
-    }
-
-    mutating func remove(_ name: ByteView) { if let place = find(name) { all.remove(at: place) } }
 }

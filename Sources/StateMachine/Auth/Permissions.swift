@@ -12,7 +12,7 @@
 // transaction can need 16,000 checks. As in etcd, the price is paid when root changes a role: the ranges of its users
 // are merged again.
 //
-// READ NEXT  Tokens.swift
+// READ NEXT  UserUpdates.swift
 
 package import Bytes
 package import EtcdAPI
@@ -46,8 +46,8 @@ extension Auth {
         if caller.revision == 0 { return .userEmpty }
         if caller.revision < revision { return .authOldRevision }
         guard let place = users.find(caller.name) else { return .permissionDenied }
-        if users.all[place].isRoot { return nil }
-        let ranges = access == .read ? users.all[place].readable : users.all[place].writable
+        if users[place].isRoot { return nil }
+        let ranges = access == .read ? users[place].ranges.readable : users[place].ranges.writable
         return ranges.contain(key, rangeEnd) ? nil : .permissionDenied
     }
 
@@ -64,32 +64,28 @@ extension Auth {
     }
 
     package func has(_ caller: Caller, role: String) -> Bool {
-        users[caller.name]?.roles.contains(ByteSlice(wire: role)) ?? false
+        users[caller.name]?.has(ByteSlice(wire: role)) ?? false
     }
+}
 
-    /// Merges the ranges of the users that a change concerns.
-    mutating func updateRanges(after change: Unsaved) {
-        let concerned: [User] =
-            switch change {
-            case .user(let name): users[name.view].map { [$0] } ?? []
-            case .role(let name): users.all.filter { $0.roles.contains(name) }
-            case .isEnabled: []
-            }
-        // A thousand users often have the same roles, and then share their ranges.
-        var merged: [[ByteSlice]: User] = [:]
-        for var user in concerned {
-            if let other = merged[user.roles] {
-                user.allow(sameAs: other)
-            } else {
-                let permissions = user.roles.flatMap { roles[$0.view]?.permissions ?? [] }
-                user.allow(permissions.sorted { $0.key < $1.key })
-                merged[user.roles] = user
-                work += 8 * permissions.count
-            }
-            users.insert(user)
-            work += 8
-        }
+/// The keys that a user's roles together may read, and those that they may write.
+struct UserRanges {
+    private(set) var readable = KeyRanges()
+    private(set) var writable = KeyRanges()
+
+    var count: Int { readable.count + writable.count }
+
+    /// Permissions must be added in the order of their keys.
+    mutating func add(_ permission: AuthPermission) {
+        guard permission.containsKeys else { return }
+        if permission.permType == .read || permission.permType == .readwrite { readable.add(permission) }
+        if permission.permType == .write || permission.permType == .readwrite { writable.add(permission) }
     }
+}
+
+extension AuthPermission {
+    /// False without a key, or with an empty range.
+    var containsKeys: Bool { !key.isEmpty && (rangeEnd.isEmpty || rangeEnd == [0] || key < rangeEnd) }
 }
 
 /// The keys of some permissions: ranges that neither overlap nor touch, in ascending order.
@@ -103,17 +99,13 @@ struct KeyRanges {
 
     private var ranges: [(first: ByteSlice, end: End)] = []
 
-    init() {}
+    fileprivate var count: Int { ranges.count }
 
-    /// The permissions must be ordered by key. Those without a key or with an empty range are left out.
-    init(_ permissions: [AuthPermission]) {
-        for permission in permissions where !permission.key.isEmpty {
-            var end = End.before(permission.rangeEnd)
-            if permission.rangeEnd.isEmpty { end = .before(ByteSlice(permission.key.array + [0])) }
-            if permission.rangeEnd == [0] { end = .open }
-            if case .before(let limit) = end, limit <= permission.key { continue }
-            add(permission.key, end)
-        }
+    fileprivate mutating func add(_ permission: AuthPermission) {
+        var end = End.before(permission.rangeEnd)
+        if permission.rangeEnd.isEmpty { end = .before(ByteSlice(permission.key.array + [0])) }
+        if permission.rangeEnd == [0] { end = .open }
+        add(permission.key, end)
     }
 
     private mutating func add(_ first: ByteSlice, _ end: End) {
@@ -124,17 +116,11 @@ struct KeyRanges {
         ranges[ranges.count - 1].end = end
     }
 
-    var isEmpty: Bool { ranges.isEmpty }
-
     /// Whether one range contains all these keys. `rangeEnd` is encoded as in a `RangeRequest`.
     func contain(_ key: ByteView, _ rangeEnd: ByteView) -> Bool {
-        var (low, high) = (0, ranges.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if ranges[middle].first.view <= key { low = middle + 1 } else { high = middle }
-        }
-        guard low > 0 else { return false }
-        guard case .before(let limit) = ranges[low - 1].end else { return true }
+        let count = ranges.countLeading { $0.first.view <= key }
+        guard count > 0 else { return false }
+        guard case .before(let limit) = ranges[count - 1].end else { return true }
         let isOpen = rangeEnd.count == 1 && rangeEnd[0] == 0
         return !isOpen && key < limit.view && rangeEnd <= limit.view
     }

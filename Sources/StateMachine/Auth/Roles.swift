@@ -14,31 +14,40 @@ struct Role: AuthRecord {
     let name: ByteSlice
     /// In ascending order of the first key.
     private(set) var permissions: [AuthPermission]
+    /// As `Auth.largestRecord` counts it.
+    private(set) var size: Int
 
-    init(_ record: AuthRole) { (name, permissions) = (record.name, record.keyPermission) }
+    init(_ record: AuthRole) {
+        (name, permissions) = (record.name, record.keyPermission)
+        size = permissions.reduce(0) { $0 + $1.size }
+    }
 
     var record: AuthRole { AuthRole(name: name, keyPermission: permissions) }
 
     /// Adds a permission, or replaces the one for the same range. As in etcd, this compares only the first permission
     /// that begins at the same key, so if a role has several of those, it can get two permissions for one range.
     mutating func grant(_ permission: AuthPermission) {
-        let first = permissions.firstIndex { $0.key >= permission.key } ?? permissions.count
+        let first = permissions.countLeading { $0.key < permission.key }
         if first < permissions.count, permissions[first].hasSameRange(as: permission) {
             permissions[first].permType = permission.permType
         } else {
-            permissions.insert(permission, at: permissions.firstIndex { permission.key < $0.key } ?? permissions.count)
+            permissions.insert(permission, at: permissions.countLeading { $0.key <= permission.key })
+            size += permission.size
         }
     }
 
     /// Returns false if the role has no permission for exactly this range.
     mutating func revoke(_ range: AuthPermission) -> Bool {
-        guard permissions.contains(where: { $0.hasSameRange(as: range) }) else { return false }
+        let before = permissions.count
         permissions.removeAll { $0.hasSameRange(as: range) }
-        return true
+        size -= (before - permissions.count) * range.size
+        return permissions.count < before
     }
 }
 
 extension AuthPermission {
+    var size: Int { Auth.sizeOfGrant(key.count + rangeEnd.count) }
+
     fileprivate func hasSameRange(as other: AuthPermission) -> Bool { key == other.key && rangeEnd == other.rangeEnd }
 }
 
@@ -48,7 +57,8 @@ extension Auth {
         if name.isEmpty { throw .roleEmpty }
         if roles[name.view] != nil { throw .roleExists }
         roles.insert(Role(AuthRole(name: name)))
-        changed(.role(name))
+        // The role root can be granted before it is added, but a new role has no permissions.
+        changed(.newRole(name))
     }
 
     package mutating func delete(_ request: AuthRoleDeleteRequest) throws(APIError) {
@@ -56,39 +66,35 @@ extension Auth {
         if isEnabled, name == Self.root { throw .invalidAuthManagement }
         guard roles[name.view] != nil else { throw .roleNotFound }
         roles.remove(name.view)
-        for var user in users.all where user.revoke(name) {
-            users.insert(user)
-            updateRanges(after: .user(user.name))
-            unsaved.append(.user(user.name))
-        }
-        changed(.role(name))
+        changed(.deletedRole(name))
     }
 
     package mutating func grantPermission(_ request: AuthRoleGrantPermissionRequest) throws(APIError) {
         guard let permission = request.perm else { throw .permissionNotGiven }
-        if KeyRanges([permission]).isEmpty { throw .invalidAuthManagement }
+        if !permission.containsKeys { throw .invalidAuthManagement }
         var role = try role(request.name)
         role.grant(permission)
         roles.insert(role)
-        changed(.role(role.name))
+        changed(.permissions(of: role.name))
     }
 
     package mutating func revokePermission(_ request: AuthRoleRevokePermissionRequest) throws(APIError) {
         var role = try role(request.role)
+        work += role.permissions.count
         guard role.revoke(AuthPermission(key: request.key, rangeEnd: request.rangeEnd)) else {
             throw .permissionNotGranted
         }
         roles.insert(role)
-        changed(.role(role.name))
+        changed(.permissions(of: role.name))
     }
 
     package func permissions(of request: AuthRoleGetRequest) throws(APIError) -> [AuthPermission] {
         try role(request.role).permissions
     }
 
-    package var roleNames: [ByteSlice] { roles.all.map { $0.name } }
+    package var roleNames: AnyIterator<[ByteSlice]> { roles.names }
 
-    private func role(_ name: String) throws(APIError) -> Role {
+    func role(_ name: String) throws(APIError) -> Role {
         let name = ByteSlice(wire: name)
         guard let role = roles[name.view] else { throw .roleNotFound }
         return role

@@ -41,7 +41,7 @@ package struct Tokens {
         now = time
         guard now >= nextSweep else { return }
         nextSweep = now + 1000
-        if !known.isEmpty { known = known.filter { $0.value.expires > now } }
+        remove { $0.expires <= time }
     }
 
     mutating func add(_ token: ByteSlice, for user: ByteSlice) {
@@ -62,7 +62,12 @@ package struct Tokens {
         return parts.count == 2 ? UInt64(parts[1]).map { LogIndex(rawValue: $0 &+ 1) } : nil
     }
 
-    mutating func remove(of user: ByteSlice) { known = known.filter { $0.value.user != user } }
+    mutating func remove(of user: ByteSlice) { remove { $0.user == user } }
+
+    /// `filter` would hash all remaining tokens again.
+    private mutating func remove(where isRemoved: (Token) -> Bool) {
+        for token in known.compactMap({ isRemoved($0.value) ? $0.key : nil }) { known[token] = nil }
+    }
 
     package mutating func removeAll() { known = [:] }
 }

@@ -34,40 +34,40 @@ struct User: AuthRecord {
     private(set) var roles: [ByteSlice]
     /// Whether the user has the role root.
     private(set) var isRoot: Bool
-    /// The keys that the user's roles together may read, and those that they may write (Permissions.swift).
-    private(set) var readable = KeyRanges()
-    private(set) var writable = KeyRanges()
+    var ranges = UserRanges()
+    /// As `Auth.largestRecord` counts it.
+    private(set) var size: Int
 
     init(_ record: AuthUser) {
         (name, password, options) = (record.name, record.password, record.options)
-        roles = record.roles.map { ByteSlice(wire: $0) }
+        roles = record.roles.map { ByteSlice(wire: $0) }.sorted()
         isRoot = roles.contains(Auth.root)
+        size = roles.reduce(0) { $0 + Auth.sizeOfGrant($1.count) }
     }
 
     var record: AuthUser {
         AuthUser(name: name, password: password, roles: roles.map { String(wire: $0.view) }, options: options)
     }
 
-    /// Replaces the user's ranges. The permissions must be ordered by key.
-    mutating func allow(_ permissions: [AuthPermission]) {
-        readable = KeyRanges(permissions.filter { $0.permType == .read || $0.permType == .readwrite })
-        writable = KeyRanges(permissions.filter { $0.permType == .write || $0.permType == .readwrite })
+    func has(_ role: ByteSlice) -> Bool {
+        let place = roles.countLeading { $0 < role }
+        return place < roles.count && roles[place] == role
     }
-
-    mutating func allow(sameAs other: User) { (readable, writable) = (other.readable, other.writable) }
 
     /// Returns false if the user has this role already.
     mutating func grant(_ role: ByteSlice) -> Bool {
-        guard !roles.contains(role) else { return false }
-        roles.insert(role, at: roles.firstIndex { role < $0 } ?? roles.count)
+        guard !has(role) else { return false }
+        roles.insert(role, at: roles.countLeading { $0 < role })
+        size += Auth.sizeOfGrant(role.count)
         isRoot = isRoot || role == Auth.root
         return true
     }
 
     /// Returns false if the user does not have this role.
     mutating func revoke(_ role: ByteSlice) -> Bool {
-        guard let place = roles.firstIndex(of: role) else { return false }
-        roles.remove(at: place)
+        guard has(role) else { return false }
+        roles.remove(at: roles.countLeading { $0 < role })
+        size -= Auth.sizeOfGrant(role.count)
         if role == Auth.root { isRoot = false }
         return true
     }
@@ -128,9 +128,9 @@ extension Auth {
         try user(request.name).record.roles
     }
 
-    package var userNames: [ByteSlice] { users.all.map { $0.name } }
+    package var userNames: AnyIterator<[ByteSlice]> { users.names }
 
-    private func user(_ name: String) throws(APIError) -> User {
+    func user(_ name: String) throws(APIError) -> User {
         let name = ByteSlice(wire: name)
         guard let user = users[name.view] else { throw .userNotFound }
         return user

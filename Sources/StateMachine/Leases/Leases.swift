@@ -66,7 +66,7 @@ package struct Leases {
     /// About 285 years. The limit of etcd.
     private static let maximumTTL: Int64 = 9_000_000_000
 
-    private var leases = GradualDictionary<LeaseID, Lease>()
+    private var leases: GradualDictionary<LeaseID, Lease>
     private var links = GradualDictionary<UInt32, Link>()
     private let options: Options
     package var trace: Tracer
@@ -79,7 +79,10 @@ package struct Leases {
     /// The bucket `lease`, a named tree in the database file, contains each lease with its TTL. It does not contain the
     /// attached keys, because the ID of the lease is stored with the value of each key. The lists are built again at
     /// each start.
-    package init?(restoring backend: borrowing Backend, _ options: Options, trace: Tracer) throws(BoltError) {
+    package init?(restoring backend: borrowing Backend, _ options: Options, seed: UInt64, trace: Tracer)
+        throws(BoltError)
+    {
+        leases = GradualDictionary(seed: seed)
         self.options = options
         self.trace = trace
         var cursor = try backend.tree(.lease).cursor()
@@ -99,8 +102,8 @@ package struct Leases {
     package var attachedCount: Int { links.count }
     /// The IDs of all leases, in ascending order.
     package var ids: [LeaseID] { leases.keys.sorted() }
-    /// The same in any order. Sorting 100,000 of them takes several milliseconds.
-    package var unsortedIDs: [LeaseID] { leases.keys }
+    /// The same in any order, a few hundred at a time.
+    package var idsInParts: AnyIterator<[LeaseID]> { leases.keysInParts }
 
     /// The IDs of the next leases after this one, or of the first ones, in the order of the database.
     package func ids(

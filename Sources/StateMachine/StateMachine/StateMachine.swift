@@ -58,6 +58,9 @@ package struct StateMachine: ~Copyable {
     /// The keys that were visited so far, and similar steps.
     package var work: Int { store.work + leaseChecks.work + auth.work }
 
+    /// Whether the database contains a part of an entry's changes. No page batch may end then.
+    package var isWriting: Bool { store.isWriting || auth.isChanging }
+
     /// The result of a command.
     package enum Outcome {
         /// The command was applied. Its reply, if it has one, was appended to the buffer.
@@ -103,6 +106,8 @@ package struct StateMachine: ~Copyable {
         var rejection: APIError?
         if store.isWriting {
             rejection = try continueWriting(command, header, budget, into: &bytes)
+        } else if auth.isChanging {
+            try continueChange(header, budget, into: &bytes)
         } else {
             rejection = checkLeases(for: command, budget: budget)
             if rejection == nil, leaseChecks.areFinished {
@@ -115,7 +120,7 @@ package struct StateMachine: ~Copyable {
     private mutating func end(
         _ command: Command, _ isNew: Bool, _ rejection: APIError?, since start: Int, _ bytes: inout ByteBuffer
     ) -> Outcome {
-        if store.isWriting || !leaseChecks.areFinished { return .unfinished }
+        if isWriting || !leaseChecks.areFinished { return .unfinished }
         if isNew { backend.setApplied(command.index, term: command.term) }
         guard let rejection else { return .applied }
         bytes.truncate(to: start)
@@ -185,7 +190,7 @@ package struct StateMachine: ~Copyable {
             defer { auth.work += (bytes.count - start) / 2 }
             return try readUsers(command, header.response(at: store.revision), into: &bytes)
         case let kind where kind.isAuth:
-            return try changeUsers(command, header.response(at: store.revision), into: &bytes)
+            return try changeUsers(command, header, budget, into: &bytes)
         default: throw command.unsupported
         }
         return nil

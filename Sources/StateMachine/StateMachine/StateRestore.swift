@@ -85,7 +85,7 @@ extension StateMachine {
         of store: borrowing Store, in backend: borrowing Backend, _ options: Leases.Options, _ trace: Tracer
     ) throws(StopReason) -> Leases {
         let stored = try onDatabase { () throws(BoltError) in
-            try Leases(restoring: backend, options, trace: trace)
+            try Leases(restoring: backend, options, seed: store.seed, trace: trace)
         }
         guard var leases = stored else {
             throw StopReason(

@@ -33,4 +33,11 @@ struct GradualDictionaryTests {
         #expect(gradual.count == model.count && Set(gradual.keys) == Set(model.keys))
         for (key, value) in model { #expect(gradual[key] == value) }
     }
+
+    @Test("no part is much larger than the others, whichever bits of the keys differ", arguments: 0...48)
+    func parts(shift: Int) {
+        var gradual = GradualDictionary<Wide, Int>(seed: 0x1234_5678_9ABC_DEF1)
+        for number in 0..<20_000 as Range<UInt64> { gradual[Wide(number: number << shift)] = 0 }
+        #expect(gradual.keysInParts.allSatisfy { $0.count < 2_000 })
+    }
 }

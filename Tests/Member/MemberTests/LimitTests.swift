@@ -93,6 +93,23 @@ struct LimitTests {
         #expect(shell.responses().count { $0.contains("100 keys") } == 2_000)
     }
 
+    @Test("a long list of leases is sorted in short turns")
+    func longLeaseList() throws {
+        var options = TestShell.options
+        (options.turnWork, options.sliceKeys) = (500, 50)
+        let shell = try FirstStepsTests.ready(options)
+        // Leases with greater IDs expire earlier.
+        for number in 1...8_000 as ClosedRange<Int64> {
+            shell.send(.leaseGrant, LeaseGrantRequest(ttl: 9_000 - number, id: LeaseID(rawValue: number)))
+            if number % 1_000 == 0 { shell.runUntilIdle() }
+        }
+        _ = shell.responses()
+        let id = shell.send(.leaseLeases, LeaseLeasesRequest())
+        #expect(shell.longestTurn() < 2_000)
+        let expected = (1...8_000 as ClosedRange<Int64>).reversed().map { "\(LeaseID(rawValue: $0))" }
+        #expect(shell.responses() == ["#\(id.rawValue) leases \(expected)"])
+    }
+
     @Test("many requests for all leases, or for the keys of one, take several turns", arguments: [false, true])
     func manyLeaseLists(wantsKeys: Bool) throws {
         let shell = try FirstStepsTests.ready()

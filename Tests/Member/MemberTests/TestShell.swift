@@ -247,6 +247,18 @@ final class TestShell {
             && (member.hasWork || !(writes.isEmpty || diskHangs) || !batches.isEmpty || !snapshots.isEmpty)
     }
 
+    /// Runs turns until the member has no work left, and returns the work of the longest one.
+    func longestTurn() -> Int {
+        turn()
+        syncLog()
+        var longest = member.lastTurnWork
+        while hasWork {
+            turn()
+            longest = max(longest, member.lastTurnWork)
+        }
+        return longest
+    }
+
     func syncLog() {
         guard !writes.isEmpty, !diskHangs else { return }
         let done = writes
@@ -395,6 +407,7 @@ final class TestShell {
                 return head + "hashKV \(hash.hash) compacted \(hash.compactRevision)"
             case .command(.authenticate):
                 return head + "token \(try AuthenticateResponse(decoding: bytes).token)"
+            case .command(.authUserList): return head + "names \(try AuthUserListResponse(decoding: bytes).users)"
             case .snapshot: return head + "an unexpected response"
             case .command: return head + "\(bytes.count) bytes"
             case .alarm:

@@ -34,7 +34,8 @@ struct PermissionTests {
         var outcomes = [0, 0]
         for _ in 0..<300 {
             let rig = try AuthRig()
-            for role in ["r1", "r2"] {
+            let roles = (1...Int.random(in: 1...5, using: &generator)).map { "r\($0)" }
+            for role in roles {
                 try rig.add(role: role)
                 for _ in 0..<Int.random(in: 0...4, using: &generator) {
                     let span = Span.random(&generator)
@@ -45,8 +46,8 @@ struct PermissionTests {
                         to: role)
                 }
             }
-            try rig.add(user: "alice", roles: ["r1", "r2"])
-            let granted = try ["r1", "r2"].flatMap { try rig.auth.permissions(of: AuthRoleGetRequest(role: $0)) }
+            try rig.add(user: "alice", roles: roles)
+            let granted = try roles.flatMap { try rig.auth.permissions(of: AuthRoleGetRequest(role: $0)) }
                 .filter { $0.permType != .write }
                 .map { Span(first: $0.key.lossyText, end: $0.rangeEnd.lossyText) }
             let name: ByteSlice = "alice"

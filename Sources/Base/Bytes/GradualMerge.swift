@@ -1,0 +1,48 @@
+// GradualMerge.swift: merging sorted lists, one element at a time.
+//
+// Sorting a million elements takes a tenth of a second, in which a server misses its heartbeats. This is a merge sort
+// that can pause after each element. It merges the first two lists of a queue, and appends the result to the queue. Only
+// the elements of the last merge are returned:
+//
+//     a, b, c, d   --->   c, d, a + b   --->   a + b, c + d   --->   all elements in order
+//
+// COST     With k lists, each element is moved about log2(k) times.
+// READ NEXT  InPlace.swift.
+
+/// Sorted lists that are merged into one. Equal elements can come in any order.
+@frozen
+public struct GradualMerge<Element> {
+    @frozen
+    public enum Step {
+        /// An earlier merge has advanced.
+        case moved(Element)
+        /// The next element of the result.
+        case next(Element)
+        case finished
+    }
+
+    @usableFromInline var lists = Queue<[Element]>()
+    /// The rest of the two lists that are being merged, and their result so far.
+    @usableFromInline var left: ArraySlice<Element> = []
+    @usableFromInline var right: ArraySlice<Element> = []
+    @usableFromInline var merged: [Element] = []
+
+    @inlinable public init() {}
+
+    /// Add all lists before the first step.
+    @inlinable public mutating func add(_ sorted: [Element]) { if !sorted.isEmpty { lists.append(sorted) } }
+
+    @inlinable
+    public mutating func step(by comesBefore: (Element, Element) -> Bool) -> Step {
+        if left.isEmpty, right.isEmpty {
+            guard let list = lists.popFirst() else { return .finished }
+            add(exchange(&merged, with: []))
+            (left, right) = (list[...], (lists.popFirst() ?? [])[...])
+        }
+        let takesRight = left.isEmpty || !right.isEmpty && comesBefore(right[right.startIndex], left[left.startIndex])
+        let element = takesRight ? right.removeFirst() : left.removeFirst()
+        if lists.isEmpty { return .next(element) }
+        merged.append(element)
+        return .moved(element)
+    }
+}

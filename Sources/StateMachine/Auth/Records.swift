@@ -1,0 +1,88 @@
+// Records.swift: users or roles in the order of their names.
+//
+// In one sorted array, an insertion would move all later records. They are kept in short arrays instead, called chunks.
+// A lookup finds the chunk by its first name, and then the record:
+//
+//     [ alice bob carol ]  [ dave erin ]  [ frank grace heidi ivan ]          a full chunk is split into two
+//
+// Swift copies an array only when it is changed. A copy of the records therefore shares all chunks that have not changed
+// since, and a long list of names can be written from such a copy, while later entries add and delete users.
+//
+// READ NEXT  Tokens.swift
+
+internal import Bytes
+
+/// A user or a role.
+protocol AuthRecord {
+    var name: ByteSlice { get }
+}
+
+struct Records<Record: AuthRecord> {
+    /// Valid until a record is added or removed.
+    struct Place {
+        fileprivate var chunk = 0
+        fileprivate var index = 0
+    }
+
+    private static var chunkSize: Int { 256 }
+    /// None of them is empty.
+    private(set) var chunks: [[Record]] = []
+
+    /// The place of the record with this name, or the place at which to insert it. There must be a chunk.
+    private func place(for name: ByteView) -> Place {
+        let chunk = max(0, chunks.countLeading { $0[0].name.view <= name } - 1)
+        return Place(chunk: chunk, index: chunks[chunk].countLeading { $0.name.view < name })
+    }
+
+    func find(_ name: ByteView) -> Place? {
+        guard !chunks.isEmpty else { return nil }
+        let place = place(for: name)
+        return place.index < chunks[place.chunk].count && self[place].name.view == name ? place : nil
+    }
+
+    subscript(name: ByteView) -> Record? { find(name).map { self[$0] } }
+
+    subscript(place: Place) -> Record {
+        _read { yield chunks[place.chunk][place.index] }
+        _modify { yield &chunks[place.chunk][place.index] }
+    }
+
+    var first: Place? { chunks.isEmpty ? nil : Place() }
+
+    func place(after place: Place) -> Place? {
+        if place.index + 1 < chunks[place.chunk].count { return Place(chunk: place.chunk, index: place.index + 1) }
+        return place.chunk + 1 < chunks.count ? Place(chunk: place.chunk + 1) : nil
+    }
+
+    /// The names at this moment, one chunk at a time.
+    var names: AnyIterator<[ByteSlice]> { AnyIterator(chunks.lazy.map { $0.map { $0.name } }.makeIterator()) }
+
+    /// Adds a record, or replaces the one with the same name.
+    mutating func insert(_ record: Record) {
+        guard !chunks.isEmpty else { return chunks.append([record]) }
+        if let place = find(record.name.view) { return self[place] = record }
+        let place = place(for: record.name.view)
+        chunks[place.chunk].insert(record, at: place.index)
+        guard chunks[place.chunk].count > Self.chunkSize else { return }
+        let (full, half) = (chunks[place.chunk], Self.chunkSize / 2)
+        chunks.replaceSubrange(place.chunk...place.chunk, with: [Array(full[..<half]), Array(full[half...])])
+    }
+
+    mutating func remove(_ name: ByteView) {
+        guard let place = find(name) else { return }
+        chunks[place.chunk].remove(at: place.index)
+        if chunks[place.chunk].isEmpty { chunks.remove(at: place.chunk) }
+    }
+}
+
+extension Array {
+    /// How many elements pass a test, found by a binary search. They must come before all others.
+    func countLeading(where passes: (Element) -> Bool) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if passes(self[middle]) { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}
