@@ -118,6 +118,8 @@ def pages(server, size, choices):
 
 DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+#: Setting 4 and a WINDOW_UPDATE let the server send without a limit.
+WINDOWS = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
 
 
 def streamed_pages(server, size, choices):
@@ -204,12 +206,10 @@ def many_watchers(server, size, choices):
     """One stream with up to half as many watchers as there are keys, requests for its progress, and an event."""
     def create(**fields):
         return framed(pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields)).SerializeToString())
-    options = choices.choice([{}, {"progress_notify": True}, {"range_end": b"idlf"}])
+    options = choices.choice([{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}])
     first, body = create(key=b"idle", start_revision=choices.choice([0, 1 << 40])), create(key=b"idle0000000", **options)
     spacing = choices.choice([0, 1])
-    # Setting 4 and a WINDOW_UPDATE let the server send without a limit.
-    windows = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
-    with flood(server, [windows + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, choices) as client:
+    with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, choices) as client:
         for start in range(0, choices.randrange(size // 2), 500):
             bodies = (body.replace(b"0000000", b"%07d" % (number * spacing)) for number in range(start, start + 500))
             client.sendall(frame(DATA, 0, 1, b"".join(bodies)))
@@ -227,14 +227,42 @@ def lease_lists(server, size, choices):
     tiny_calls(server, size, choices, name, framed(request.SerializeToString()))
 
 
+def numbered_calls(server, name, first, count, /, **fields):
+    """Sends a call for each number, which replaces NUMBER_ in the fields, and waits until the server is silent."""
+    body = framed(METHODS[name].request(**fields).SerializeToString())
+    with socket.create_connection(("127.0.0.1", server.client_port), timeout=20) as client:
+        calls = calls_of(METHODS[name].path, body, count)
+        client.sendall(PREFACE + WINDOWS + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + place)) for place, one in enumerate(calls)))
+        client.settimeout(0.2)
+        with contextlib.suppress(TimeoutError):
+            while client.recv(1 << 20):
+                pass
+
+
+def users(server, size, choices):
+    """Many users of one role, a change or the deletion of that role, and lists. Each round adds to the users."""
+    first, count = choices.randrange(size), size // 250
+    numbered_calls(server, "RoleAdd", 0, 1, name="all")
+    for start in range(first, first + 2 * count, count):
+        numbered_calls(server, "UserAdd", start, count, name="NUMBER_", options={"no_password": True})
+        numbered_calls(server, "UserGrantRole", start, count, user="NUMBER_", role="all")
+    numbered_calls(server, "RoleGrantPermission", first, 3, name="all", perm={"key": b"NUMBER_"})
+    numbered_calls(server, "UserList", 0, choices.choice([1, 20]))
+    if choices.random() < 0.1:
+        numbered_calls(server, "RoleDelete", 0, 1, role="all")
+
+
 def roles(server, size, choices):
-    """Many roles, and many users of one role with many permissions. Each round adds to them."""
-    names = [str(choices.randrange(size // 100)) for _ in range(size // 1_000)]
-    at_once(server, "RoleAdd", [METHODS["RoleAdd"].request(name=name) for name in ["all", *names]])
-    at_once(server, "UserAdd", [METHODS["UserAdd"].request(name=name[:3], options={"no_password": True}) for name in names])
-    at_once(server, "UserGrantRole", [METHODS["UserGrantRole"].request(user=name[:3], role="all") for name in names])
-    at_once(server, "RoleGrantPermission", [METHODS["RoleGrantPermission"].request(name="all", perm={"key": name[:3].encode()}) for name in names])
-    tiny_calls(server, size // 10, choices, "RoleList", framed(b""))
+    """Many roles, a user of hundreds of them, and a role with long permissions. Each round adds to them."""
+    first = choices.randrange(size)
+    numbered_calls(server, "RoleAdd", first, size // 250, name="NUMBER_")
+    numbered_calls(server, "RoleAdd", 0, 1, name="large")
+    numbered_calls(server, "UserAdd", 0, 1, name="one", options={"no_password": True})
+    numbered_calls(server, "UserGrantRole", 0, 1, user="one", role="large")
+    numbered_calls(server, "UserGrantRole", first, size // 10_000, user="one", role="NUMBER_")
+    key = b"NUMBER_" + bytes(choices.choice([0, 0, 10_000]))
+    numbered_calls(server, "RoleGrantPermission", first, size // 10_000, name="large", perm={"key": key})
+    numbered_calls(server, "RoleList", 0, choices.choice([1, 20]))
 
 
 def websockets(server, size, choices):
@@ -348,8 +376,8 @@ def snapshot(server, size, choices):
 
 
 ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, tiny_calls,
-           tiny_gets, compressed_calls, repeated_headers, tiny_messages, many_watchers, lease_lists, roles, websockets, tiny_posts,
-           open_streams, gets, puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
+           tiny_gets, compressed_calls, repeated_headers, tiny_messages, many_watchers, lease_lists, users, roles, websockets,
+           tiny_posts, open_streams, gets, puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
 
 
 def perform(action, server, size, seed):
