@@ -69,7 +69,11 @@ extension Raft {
 
     /// Replaces each change that the leader cannot accept now by an empty entry.
     mutating func screenChanges(in entries: inout [Entry], from: MemberID?, into output: inout Output) {
-        for place in entries.indices {
+        // The loop would copy the array, even if it changes no entry.
+        guard let first = entries.firstIndex(where: { if case .normal = $0.type { false } else { true } }) else {
+            return
+        }
+        for place in first..<entries.count {
             if case .normal = entries[place].type { continue }
             let change = Change(entries[place])?.meaning
             if let rejection = rejection(of: change) {

@@ -62,7 +62,10 @@ extension Member {
 
     /// How much work a new request may do at once. If the turn is long already, it is little, but enough for a short
     /// request, which then need not wait for the long ones of others.
-    var firstSlice: Int { isOverworked ? 1 : min(options.sliceKeys, max(workLeft, 50)) }
+    var firstSlice: Int {
+        let left = workLeft
+        return left == 0 && isOverworked ? 1 : min(options.sliceKeys, max(left, 50))
+    }
 
     mutating func beginTurnWork() {
         let last = turnWork

@@ -64,6 +64,9 @@ package struct Auth {
 
     /// The change that `save` has to finish.
     private var update: UserUpdate?
+    /// Whether `save` has not finished the last change yet. Until then, nothing else may be changed, and no page batch may
+    /// end.
+    package private(set) var isChanging = false
     /// Whether the database contains the revision.
     private var hasRevision = false
     package var trace: Tracer
@@ -116,16 +119,13 @@ package struct Auth {
         if !hasRevision { try saveRevision(to: &backend) }
     }
 
-    /// Whether `save` has not finished the last change yet. Until then, nothing else may be changed, and no page batch may
-    /// end.
-    package var isChanging: Bool { update != nil }
-
     /// Updates the users that the last change concerns (UserUpdates.swift), and writes it to the database. Stops after
     /// about `budget` work.
     package mutating func save(to backend: inout Backend, budget: Int = .max) throws(BoltError) {
         guard var update = update.take(), let change = update.change else { return }
         for name in step(&update, budget: budget) { try save(.user(name), to: &backend) }
         guard update.isFinished else { return self.update = update }
+        isChanging = false
         try save(change, to: &backend)
         if change != .enabled { revision += 1 }
         try saveRevision(to: &backend)
@@ -197,12 +197,13 @@ package struct Auth {
     }
 
     mutating func changed(_ change: Change) {
-        precondition(update == nil, "Auth-P2: a change begins before the last one is saved")
+        precondition(!isChanging, "Auth-P2: a change begins before the last one is saved")
         switch change {
         case .permissions, .deletedRole: shared = SharedRanges()
         default: break
         }
         update = UserUpdate(after: change, of: users)
+        isChanging = true
         work += 10
     }
 }

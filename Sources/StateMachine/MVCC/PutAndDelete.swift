@@ -66,7 +66,9 @@ extension Store {
 
     /// Clears the list of changes. Releases its memory if the last write was unusually large.
     mutating func clearChanges() {
-        if changes.capacity > 4096 { changes = [] } else { changes.removeAll(keepingCapacity: true) }
+        if changes.capacity > 4096 { changes = [] }
+        // Most writes have one change, for which `removeAll` takes four times as long.
+        while changes.popLast() != nil {}
         concernsLeases = false
     }
 
