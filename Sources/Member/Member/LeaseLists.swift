@@ -164,8 +164,8 @@ extension Member {
         return next == nil
     }
 
-    /// Sorts the next leases by their deadlines. Returns true when the response contains all of them. Only the leader knows their
-    /// deadlines; the other members list them in the order of their IDs.
+    /// Sorts the next leases by their deadlines. Returns true when the response contains all of them. Only the leader
+    /// knows the deadlines; the other members list them in the order of their IDs.
     mutating func step(_ list: LeaseList) throws(StoreError) -> Bool {
         if var check = list.check {
             list.check = try step(&check) ? nil : check

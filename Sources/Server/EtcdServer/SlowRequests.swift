@@ -52,7 +52,7 @@ extension EtcdServer {
             let (method, peer) = (call.method, call.exchange.connection.peer)
             loop.admit(for: grpc) { [unowned self] in report(method, from: peer, time) }
         }
-        // The processor time of a turn can include that of the interval before it, which is therefore short beside the limit.
+        // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the limit.
         loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply / 10)))) { [unowned self] in
             reportIfLong($0)
             FreeMemory.mergeSmallBlocks()

@@ -64,8 +64,8 @@ package struct Auth {
 
     /// The change that `save` has to finish.
     private var update: UserUpdate?
-    /// Whether `save` has not finished the last change yet. Until then, nothing else may be changed, and no page batch may
-    /// end.
+    /// Whether there is one. Until it is finished, nothing else may be changed, and no page batch may end. (Comparing
+    /// `update` with nil would copy it, for every entry of the log.)
     package private(set) var isChanging = false
     /// Whether the database contains the revision.
     private var hasRevision = false
@@ -199,6 +199,7 @@ package struct Auth {
     mutating func changed(_ change: Change) {
         precondition(!isChanging, "Auth-P2: a change begins before the last one is saved")
         switch change {
+        // The merges that contain this role are outdated.
         case .permissions, .deletedRole: shared = SharedRanges()
         default: break
         }

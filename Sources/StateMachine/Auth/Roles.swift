@@ -57,7 +57,6 @@ extension Auth {
         if name.isEmpty { throw .roleEmpty }
         if roles[name.view] != nil { throw .roleExists }
         roles.insert(Role(AuthRole(name: name)))
-        // The role root can be granted before it is added, but a new role has no permissions.
         changed(.newRole(name))
     }
 

@@ -7,8 +7,8 @@
 // ranges need (Permissions.swift).
 //
 // BETWEEN TWO STEPS, the member checks requests, and each user has either all of its old ranges or all of its new ones.
-// The auth revision increases only with the last step. A write that is proposed earlier may have been checked with the old
-// ranges, so it carries the old revision, and all members reject it.
+// The auth revision increases only with the last step. A write that is proposed before it may have been checked with the
+// old ranges, but it also carries the old revision, and all members reject it.
 //
 // READ NEXT  Records.swift
 
@@ -20,7 +20,7 @@ internal import Protobuf
 struct UserUpdate {
     /// Nil if all users need their ranges, because they were read from the database.
     let change: Auth.Change?
-    /// Nil at the end.
+    /// The next user to visit, or nil at the end.
     fileprivate var next: Records<User>.Place?
     /// The merge for that user, once it has begun.
     fileprivate var merge: Merge?
@@ -45,7 +45,7 @@ struct SharedRanges {
 
     fileprivate subscript(roles: [ByteSlice]) -> UserRanges? { ranges[roles] }
 
-    /// Keeps about a thousand results, or fewer if they are large.
+    /// Forgets all earlier results after about a thousand, or sooner if they are large.
     fileprivate mutating func add(_ new: UserRanges, for roles: [ByteSlice]) {
         if size > 100_000 { self = SharedRanges() }
         size += 100 + roles.count + new.count

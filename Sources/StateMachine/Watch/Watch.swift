@@ -120,7 +120,7 @@ package struct WatchHub: ~Copyable {
     var outstandingBytes = 0
     /// When the next progress notifications are due.
     var nextProgress: Int64?
-    /// Nil unless they are being sent.
+    /// The state of `advance` between two steps.
     var progress: ProgressPosition?
     /// The latest time passed to `open` or `advance`.
     var now: Int64 = 0

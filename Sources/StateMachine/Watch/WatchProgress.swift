@@ -28,7 +28,7 @@ import Trace
 struct ProgressPosition {
     /// The streams that are left.
     fileprivate var streams: Range<Int>
-    /// The next watcher of the stream before them.
+    /// The next watcher of the current stream.
     var slot = WatchList.none
 }
 

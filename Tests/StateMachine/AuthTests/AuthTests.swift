@@ -209,7 +209,7 @@ struct AuthTests {
         #expect(steps >= 10 && readers() == 0 && rig.auth.revision == revision + 1)
     }
 
-    @Test("a deleted role that is added again has none of its old permissions")
+    @Test("a deleted role that is added again does not get its old permissions back")
     func roleAgain() throws {
         let rig = try AuthRig()
         try rig.add(role: "web", [AuthPermission(key: "a")])
