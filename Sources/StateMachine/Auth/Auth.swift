@@ -162,7 +162,7 @@ package struct Auth {
     // MARK: Limits
 
     /// The size that grants may give a role or a user (Member/Grants.swift).
-    package static let largestRecord = 8 << 20
+    package static let largestRecord = 4 << 20
 
     /// What a permission or a role adds to that size. Copying and encoding one takes time, however short it is.
     package static func sizeOfGrant(_ byteCount: Int) -> Int { 128 + byteCount }

@@ -71,7 +71,7 @@ struct LargeAuthTests {
     func largestRole() throws {
         let shell = try FirstStepsTests.ready()
         shell.send(.command(.authRoleAdd), AuthRoleAddRequest(name: "web"))
-        let keys = (0..<10).map { ByteSlice([UInt8](repeating: $0, count: 1_000_000)) }
+        let keys = (0..<10).map { ByteSlice([UInt8](repeating: $0, count: 500_000)) }
         let ids = keys.map { shell.grant($0) }
         shell.runUntilIdle()
         #expect(ids.map { shell.errors[$0] } == Array(repeating: nil, count: 8) + [.tooManyRequests, .tooManyRequests])
