@@ -63,6 +63,7 @@ extension Member {
     /// How much work a new request may do at once. If the turn is long already, it is little, but enough for a short
     /// request, which then need not wait for the long ones of others.
     var firstSlice: Int {
+        // Every read asks this, so the usual case adds up the turn's work only once.
         let left = workLeft
         return left == 0 && isOverworked ? 1 : min(options.sliceKeys, max(left, 50))
     }

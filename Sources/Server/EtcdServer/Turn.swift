@@ -58,7 +58,7 @@ extension EtcdServer: TurnParticipant {
         member.finishTurn(into: &output)
         // The member has a new budget for each call, so the loop must know when its own turn has had enough.
         loop.count(work: 1 + member.lastTurnWork / 10)
-        // A unit of work takes about as long as reading and serving 16 bytes of requests.
+        // The work also counts as input, so that a busy member reads fewer new requests in this turn.
         loop.count(input: member.lastTurnWork * 16)
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }

@@ -67,7 +67,7 @@ extension Store {
     /// Clears the list of changes. Releases its memory if the last write was unusually large.
     mutating func clearChanges() {
         if changes.capacity > 4096 { changes = [] }
-        // Most writes have one change, for which `removeAll` takes four times as long.
+        // Most writes have one change, and `removeAll` needs about 80 instructions even for that.
         while changes.popLast() != nil {}
         concernsLeases = false
     }

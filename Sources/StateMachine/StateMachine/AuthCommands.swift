@@ -79,6 +79,7 @@ extension StateMachine {
             return try respond(to: command, into: &bytes) { (auth, request: AuthRoleGetRequest) throws(APIError) in
                 AuthRoleGetResponse(header: header, perm: try auth.permissions(of: request))
             }
+        // Member/Applying.swift creates a `NameList` if a client waits for it.
         case .authUserList, .authRoleList: break
         default:
             AuthStatusResponse(header: header, enabled: auth.isEnabled, authRevision: auth.revision)
