@@ -3,6 +3,7 @@
 // A server uses TraceFiles instead. It writes files on a separate thread and therefore has a module of its own.
 //
 // COST     these sinks decode each event on the thread that emits it, which would be too slow for a busy server.
+// READ NEXT  TraceBuffer.swift
 
 package import Bytes
 import Identifiers

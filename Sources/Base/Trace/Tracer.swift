@@ -140,7 +140,7 @@ public struct Tracer {
 ///
 /// All modules of a member share one recorder, because the member has one sequence of events. The recorder is used only
 /// on the thread that owns the member, and is not `Sendable`. Work on other threads is reported when the owner receives
-/// its result.
+/// its result (TraceBuffer.swift).
 public final class TraceRecorder {
     public let origin: TraceOrigin
     public var cause = EventSequence.none
@@ -186,6 +186,14 @@ public final class TraceRecorder {
             let sequence = end(cursor)
             if sequence != .none { return sequence }
         }
+    }
+
+    /// Skips the numbers of events that were dropped. The last one is that of the `Gap` itself.
+    func recordGap(of count: UInt64) {
+        let first = sequence.rawValue + 1
+        var gap = Gap(first: EventSequence(rawValue: first), last: EventSequence(rawValue: first + count - 1))
+        sequence = EventSequence(rawValue: gap.last.rawValue - 1)
+        _ = record(&gap, because: .none, message: nil)
     }
 
     /// Starts the next record and writes everything before its fields. If both causes are the same event, it is written

@@ -12,16 +12,13 @@
 import Alarms
 import Auth
 import Bytes
-package import EtcdAPI
+import EtcdAPI
 import Identifiers
 import Protobuf
 import StateMachine
 import Trace
 
-extension Member {
-    /// The active alarms, ordered by type and then by member.
-    package var alarms: [AlarmMember] { state.alarms.active }
-
+extension ServingHalf {
     mutating func alarm(
         _ message: ByteView, _ id: RequestID, name: EventSequence, into output: inout Output
     ) throws(WireError) {

@@ -1,20 +1,22 @@
 // Applying.swift: what happens to an entry after it is committed.
 //
-// Raft passes on committed entries in order, and the state machine applies each one. Every member computes the reply,
-// but only the member that proposed the entry has a request waiting for it; the others drop the reply.
+// Raft passes on committed entries in order, and the state machine applies each one. Only the member that proposed an
+// entry has a request waiting for it, and only that member turns the result into a response.
 //
 //     entry 41  put a         reply at revision 7      a request waits for it: the reply goes to its client
 //     entry 42  ConfChange    applied or rejected      Raft is informed; a rejected change has no effect
 //     entry 43  put b         reply at revision 8      no request waits: another member proposed it
 //
-// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied in several turns. The next entries wait for
-// it. Meanwhile this member continues to append entries, to vote, and to serve reads, which do not see its changes yet.
-// Only the member with the waiting client reads what the response contains (LongReads.swift).
+// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied on another thread (Errand.swift).
+//
+// BACKPRESSURE. When the database file cannot be written fast enough, applying pauses. The committed entries wait in
+// the log, which is on disk anyway. Once more than `backlogEntries` of them wait, new writes are rejected.
 //
 // Everything that decides what an entry does is in StateMachine.swift, because it must be the same on all members
 // (Member-M4).
 //
 // COST     about 100 ns per entry, in addition to the work of the state machine.
+// IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
 // READ NEXT  RequestNumbers.swift
 
 import Auth
@@ -30,159 +32,158 @@ import StateMachine
 import Trace
 import Watch
 
-/// The entry that is being applied in several turns.
-struct Applying {
-    fileprivate struct Unfinished {
-        /// `command` points into its memory.
-        let entry: Entry
-        let command: Command
-    }
-
-    fileprivate var unfinished: Unfinished?
-    /// Whether the next entry is a compaction, and some watchers have not received all events before it.
-    fileprivate var waitsForWatchers = false
+/// An entry that an errand has applied.
+struct AppliedEntry {
+    fileprivate let entry: Entry
+    /// The trace event that has committed it.
+    let cause: EventSequence
+    fileprivate let outcome: Result<StateMachine.Outcome, StopReason>
+    fileprivate let response: ReplyParts
 }
 
-extension Member {
+extension ServingHalf {
     /// Whether committed entries can be applied now. After a leader's snapshot has replaced the log, no entry can be
     /// applied until the shell has opened the database of that snapshot (`adopt`).
     var mayApply: Bool {
-        guard lastToApply > applied, applied >= raft.log.base.index else { return false }
-        // The pages that an unfinished entry has changed can be written only after it.
-        return applying.unfinished != nil || !state.backend.isCongested
+        raft.lastToApply > applied && applied >= raft.compacted && expensive.entry == nil && !state.backend.isCongested
     }
 
-    /// Applies committed entries up to the turn's limit and reports them to Raft. Returns false if there is nothing to
-    /// apply now.
-    mutating func applyCommitted(into output: inout Output) -> Bool {
-        guard mayApply, workLeft > 0 else { return false }
-        let before = applied
-        applying.waitsForWatchers = false
-        if let unfinished = applying.unfinished.take() {
-            apply(unfinished.entry, unfinished.command, isFirst: false, into: &output)
+    /// Applies committed entries until the turn's budget is spent, and reports them to Raft. Returns false if there was
+    /// nothing to report.
+    mutating func applyCommitted(_ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
+        if mayApply {
+            while applied < raft.lastToApply, !turn.budget.isSpent, !hasFailed {
+                guard apply(consensus.entry(at: applied.next), &consensus, into: &output) else { break }
+            }
         }
-        // An entry that is still not finished has used up the limit.
-        while applied < lastToApply, workLeft > 0, !applying.waitsForWatchers, failure == nil {
-            apply(raft.log[applied.next], into: &output)
-        }
-        guard failure == nil, applied > before else { return false }
-        raft.step(.applied(through: applied), into: &output.raft)
+        guard !hasFailed, consensus.report(applied: applied, into: &output) else { return false }
         serveAppliedReads(into: &output)
         return true
     }
 
-    /// Forgets the entry in progress, because the database is replaced.
-    mutating func endApplying() { applying = Applying() }
-
-    private mutating func apply(_ entry: Entry, into output: inout Output) {
+    /// Returns false if the entry has to wait.
+    private mutating func apply(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
         if case .confChangeV2 = entry.type, options.appliesJointChanges {
-            return applyJointChange(entry, into: &output)
+            applyJointChange(entry, &consensus, into: &output)
+            return true
         }
+        // `command` points into the entry's memory.
+        defer { withExtendedLifetime(entry) {} }
         do throws(StopReason) {
             let command = try Command(entry)
             // A compaction removes history, so watchers must receive it first.
-            if case .compaction = command.kind {
-                notifyWatchers(into: &output)
-                applying.waitsForWatchers = hub.notified < state.store.revision
-                if applying.waitsForWatchers { return }
+            if command.kind == .compaction, notifyWatchers(into: &output) != .finished { return false }
+            var cost = Budget(options.work.expensive)
+            try state.estimate(command, &cost)
+            guard !cost.isSpent else {
+                expensive.entry = (entry, trace.cause)
+                return false
             }
-            apply(entry, command, isFirst: true, into: &output)
-        } catch {
-            fail(error.description, into: &output)
-        }
-        // `command` points into the entry's memory.
-        withExtendedLifetime(entry) {}
+            turn.budget.spend(Self.costOfEntry + cost.spent, bytes: entry.data.count)
+            let (start, header) = (output.bytes.count, header)
+            let outcome = try state.apply(command, header: header, into: &output.bytes)
+            try noteEffects(of: command, entry, outcome, &consensus, into: &output)
+            respond(to: command, outcome, since: start, into: &output)
+        } catch { fail(error.description, into: &output) }
+        return true
     }
 
-    private mutating func apply(_ entry: borrowing Entry, _ command: Command, isFirst: Bool, into output: inout Output)
-    {
-        do throws(StopReason) {
-            turn.countEntry(bytes: entry.data.count)
-            let start = output.bytes.count
-            let header = header
-            let outcome =
-                isFirst
-                ? try state.apply(command, header: header, budget: workLeft, into: &output.bytes)
-                : try state.continueApplying(command, header: header, budget: workLeft, into: &output.bytes)
-            if case .unfinished = outcome {
-                applying.unfinished = .init(entry: copy entry, command: command)
-                return
-            }
-            output.note(command.kind, outcome)
-            try noteEffects(of: command, entry, outcome, into: &output)
-            applied = entry.index
-            finish(command, entry, outcome, since: start, into: &output)
-        } catch {
-            fail(error.description, into: &output)
+    /// Applying an entry and responding to it, in addition to the work of the state machine.
+    private static var costOfEntry: Int { 8 }
+
+    // MARK: On an errand
+
+    mutating func applyExpensiveEntry() -> AppliedEntry? {
+        guard let (entry, cause) = expensive.entry.take() else { return nil }
+        let header = header
+        var response = ByteBuffer()
+        let outcome = Result { () throws(StopReason) in
+            try state.apply(Command(entry), header: header, into: &response)
         }
+        return AppliedEntry(entry: entry, cause: cause, outcome: outcome, response: ReplyParts(copying: response.view))
     }
+
+    /// Continues with such an entry on the event loop.
+    mutating func finish(_ done: AppliedEntry, _ consensus: inout ConsensusHalf, into output: inout Output) {
+        do throws(StopReason) {
+            let (command, outcome, start) = (try Command(done.entry), try done.outcome.get(), output.bytes.count)
+            let long = done.response.isLong ? done.response : nil
+            if long == nil { done.response.takeAll(into: &output.bytes) }
+            try noteEffects(of: command, done.entry, outcome, &consensus, into: &output)
+            respond(to: command, outcome, since: start, or: long, into: &output)
+        } catch { fail(error.description, into: &output) }
+        withExtendedLifetime(done) {}
+    }
+
+    // MARK: After the state machine
 
     /// Updates the parts of this member that depend on the replicated state.
     @inline(__always)
     private mutating func noteEffects(
-        of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, into output: inout Output
+        of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, _ consensus: inout ConsensusHalf,
+        into output: inout Output
     ) throws(StopReason) {
+        applied = entry.index
+        turn.hasApplied = true
+        output.note(command.kind, outcome)
         switch command.kind {
         case .put, .txn:
             // A rejected write takes no space. Otherwise a client without permission could raise the alarm.
             if case .applied = outcome { try checkQuota(after: command) }
         case .deleteRange, .compaction: break
         case .alarm: reportAlarm(into: &output)
-        case let kind where kind.isAuth: grants.noteApplied(kind, byteCount: entry.data.count)
+        case let kind where kind.isAuth: break
         case .leaseGrant: noteGrant(outcome)
         case .leaseCheckpoint: noteLeases()
         case .leaseRevoke: try noteRevocation(command, outcome)
         case .memberChange:
-            reportChange(entry, outcome, into: &output)
+            reportChange(entry, outcome, to: &consensus, into: &output)
             noteMembership(into: &output)
         default: noteMembership(into: &output)
         }
     }
 
     /// Raft changes its configuration, or learns that a rejected change has no effect.
-    private mutating func reportChange(
-        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, into output: inout Output
+    private func reportChange(
+        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf, into output: inout Output
     ) {
         guard case .single(var change) = Raft.Change(copy entry) else {
             preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
         }
         if case .rejected = outcome { change.nodeID = .none }
-        raft.step(.appliedChange(Raft.Change.single(change).meaning, at: entry.index), into: &output.raft)
+        consensus.step(.appliedChange(Raft.Change.single(change).meaning, at: entry.index), into: &output)
     }
 
-    /// Updates everything that depends on the list of members.
-    mutating func noteMembership(into output: inout Output) {
-        isOnlyVoter = raft.configuration.isOnlyVoter(id)
-        isLearner = state.membership[id]?.isLearner ?? false
-        publishing.isStale = true
-        output.effects.append(.membership)
-        reportRemoval(into: &output)
+    /// A joint change replaces several voters in one step (Raft thesis, 4.3). etcd never proposes one, so no format
+    /// exists for the names and addresses of its members. It reaches Raft's configuration and the database, but not the
+    /// list of members.
+    private mutating func applyJointChange(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output) {
+        guard let change = Raft.Change(entry) else {
+            return fail("entry \(entry.index) is a membership change that cannot be decoded", into: &output)
+        }
+        consensus.step(.appliedChange(change.meaning, at: entry.index), into: &output)
+        applied = entry.index
+        if entry.index > state.backend.applied.index {
+            state.backend.setConfState(consensus.metadata(at: applied).confState)
+            state.backend.setApplied(entry.index, term: entry.term)
+        }
+        noteMembership(into: &output)
+        trace.emit(
+            EntryApplied(
+                index: entry.index, term: entry.term, id: 0, method: .memberChange, revision: state.store.revision))
     }
 
-    /// Reports that this member was removed from the cluster. A leader first tells the others
-    /// (Raft/ConfigurationEntries.swift), and reports it when it has stepped down.
-    mutating func reportRemoval(into output: inout Output) {
-        if state.membership.wasRemoved(id), !isLeader { wasRemoved(into: &output) }
-    }
-
-    /// Reports that this member is not in the cluster any more. A member that was down during its removal learns it
-    /// from the others, which reject its messages.
-    package mutating func wasRemoved(into output: inout Output) {
-        guard !isRemoved else { return }
-        isRemoved = true
-        output.effects.append(.removed)
-    }
-
-    /// Reports an applied entry and replies to the request that waits for it.
-    private mutating func finish(
-        _ command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, since start: Int,
+    /// Reports an applied entry and replies to the request that waits for it. If the state machine has encoded the
+    /// response, it is everything in `output.bytes` from `start` on, or `long`.
+    private mutating func respond(
+        to command: Command, _ outcome: StateMachine.Outcome, since start: Int, or long: ReplyParts? = nil,
         into output: inout Output
     ) {
         var error: APIError?
         switch outcome {
         case .applied: break
         case .rejected(let rejection): error = rejection
-        case .repeated, .unfinished: return
+        case .repeated: return
         }
         let request = takeRequest(forEntry: command.number)
         let event = trace.emit(
@@ -194,16 +195,18 @@ extension Member {
             output.bytes.truncate(to: start)
             return publishing.noteApplied(command.number)
         }
-        if let error { return reject(request.id, error, name: request.name, into: &output) }
+        if let error {
+            output.bytes.truncate(to: start)
+            return reject(request.id, error, name: request.name, into: &output)
+        }
         switch request.entry.purpose {
         case .client:
-            switch command.kind {
-            case .txn, .deleteRange:
-                answer(request.id, request.name, toWriteIn: entry.data, because: event, into: &output)
-            case .authUserList, .authRoleList:
-                let names = command.kind == .authUserList ? state.auth.userNames : state.auth.roleNames
-                read(.names(NameList(names, responseHeader)), request.id, request.name, because: event)
-            default: reply(request.id, since: start, name: request.name, because: event, into: &output)
+            if case .applied(let result?) = outcome {
+                respond(with: result, to: request.id, request.name, because: event, into: &output)
+            } else if let long {
+                reply(request.id, with: long, name: request.name, because: event, into: &output)
+            } else {
+                reply(request.id, since: start, name: request.name, because: event, into: &output)
             }
         case .login(let call): finishLogin(call, since: start, because: event, into: &output)
         case .outOfSpace:

@@ -95,7 +95,7 @@ struct AutoCompaction {
     }
 }
 
-extension Member {
+extension ServingHalf {
     /// Proposes a compaction if one is due.
     mutating func compactAutomatically() {
         let (revision, compacted) = (state.store.revision, state.store.compacted)

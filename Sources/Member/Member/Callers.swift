@@ -87,12 +87,12 @@ struct EarlyRequests {
 
 }
 
-extension Member {
-    /// Whether requests need credentials. The shell asks for each request (see "Properties" in Member.swift).
-    package var checksUsers: Bool { state.auth.isEnabled }
+extension ServingHalf {
+    /// Whether requests need credentials.
+    var checksUsers: Bool { state.auth.isEnabled }
     /// Counts the changes of users and roles. It is part of the replicated data, and shows whether a decision about
     /// permissions is outdated.
-    package var authRevision: UInt64 { state.auth.revision }
+    var authRevision: UInt64 { state.auth.revision }
 
     /// The user and the auth revision for the header of an entry.
     var caller: Caller {

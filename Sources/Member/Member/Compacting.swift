@@ -1,7 +1,7 @@
 // Compacting.swift: deleting old revisions without delaying other requests.
 //
 // The entry of a compaction only marks the revisions before which the history is no longer needed. The store then
-// deletes them in slices of 500. The first 32 slices are done in consecutive turns, so a short compaction finishes
+// deletes them in slices. The first 32 slices are done in consecutive turns, so a short compaction finishes
 // quickly. After that, while clients write, there is one slice per 10 ms, so that writes lose less than a tenth of
 // their speed.
 //
@@ -40,12 +40,10 @@ private struct CompactionPace {
     /// When the next slice is due while clients write.
     private(set) var next = Int64.min
     private var lastWrite: Int64 = 0
-    private(set) var slices = 0
 
     func isDue(at now: Int64) -> Bool { next <= now || now > lastWrite + Self.interval }
 
     mutating func countSlice(at now: Int64) {
-        slices += 1
         next = max(next, now - Self.burst * Self.interval) + Self.interval
     }
 
@@ -58,24 +56,15 @@ struct Compacting {
     fileprivate var since: Int64?
     /// The requests of physical compactions.
     fileprivate var physical: [RequestID] = []
-
-    /// How many revisions a slice examines.
-    fileprivate static let sliceRevisions = 500
 }
 
-extension Member {
-    /// How many slices of compactions this member has done.
-    package var compactionSlices: Int { compacting.pace.slices }
-
-    /// Whether the next turn can delete old revisions.
-    var mayCompact: Bool {
-        state.store.isCompacting && state.backend.mayCompact && compacting.pace.isDue(at: now)
-            && !(longReads.hasPausedStreams && state.store.isCompactionWaiting)
-    }
-
-    /// When the next slice is due. Nil without a compaction, or if it is due now.
+extension ServingHalf {
+    /// When the next slice is due. Nil without a compaction, or if it waits for a client or for the disk.
     var nextCompaction: Int64? {
-        state.store.isCompacting && !compacting.pace.isDue(at: now) ? compacting.pace.next : nil
+        guard state.store.isCompacting else { return nil }
+        guard compacting.pace.isDue(at: now) else { return compacting.pace.next }
+        let waitsForClient = longReads.hasPausedStreams && state.store.isCompactionWaiting
+        return state.backend.mayCompact && !waitsForClient ? .atOnce : nil
     }
 
     /// Lets the client of an applied compaction wait for the removal. The response is everything in `output.bytes` from
@@ -94,16 +83,16 @@ extension Member {
     mutating func stepCompaction(into output: inout Output) {
         endSlowStreams(into: &output)
         if turn.hasApplied { compacting.pace.noteWrites(at: now) }
-        if state.store.isCompacting, state.backend.mayCompact, failure == nil, compacting.pace.isDue(at: now) {
+        if state.store.isCompacting, state.backend.mayCompact, !hasFailed, compacting.pace.isDue(at: now) {
             compacting.pace.countSlice(at: now)
             let start = compacting.since ?? now
             compacting.since = start
+            output.hasCompacted = true
+            var slice = Budget(options.work.slice)
             do throws(StoreError) {
-                try state.compactionStep(budget: Compacting.sliceRevisions)
-            } catch {
-                fail("old revisions cannot be deleted from the database: \(error)", into: &output)
-            }
-            if !state.store.isCompacting { endCompaction(since: start, into: &output) }
+                if try state.compactionStep(&slice) == .finished { endCompaction(since: start, into: &output) }
+            } catch { fail("old revisions cannot be deleted from the database: \(error)", into: &output) }
+            turn.count(slice)
         }
         if !compacting.physical.isEmpty { awaitRemovedPages() }
     }

@@ -26,8 +26,8 @@
 
 import Alarms
 import EtcdAPI
-package import Identifiers
-package import MVCC
+import Identifiers
+import MVCC
 import Membership
 import StateMachine
 import Trace
@@ -63,7 +63,7 @@ struct DataChecks {
     }
 }
 
-extension Member {
+extension ServingHalf {
     /// Begins the checks that are due.
     mutating func checkData(into output: inout Output) {
         guard now >= dataChecks.next else { return }
@@ -81,16 +81,15 @@ extension Member {
         if let hash { output.effects.append(.compareHash(hash)) }
     }
 
-    /// Reports the hashes of the other members at the revision of `own`, which `compareHash` has requested. Members
-    /// that did not reply are missing.
+    /// Raises the alarm for members whose hash differs.
     ///
     /// The hash also depends on the revision of the last compaction. A member that was compacted at another revision
     /// has another hash although its data is right, so it is not compared (MVCC/KeyspaceHash.swift). If the check of a
     /// compaction had to leave out a member, the leader also compares the hashes of the compaction before that one.
-    package mutating func hashesReported(
+    mutating func hashesReported(
         _ others: [MemberID: KeyspaceHash], comparedWith own: KeyspaceHash, into output: inout Output
     ) {
-        guard failure == nil, isLeader else { return }
+        guard isLeader else { return }
         var hashes = others.filter { $0.value.compacted == own.compacted }.mapValues(\.hash)
         hashes[id] = own.hash
         let count = state.membership.peers.count
@@ -110,13 +109,5 @@ extension Member {
         if groups.count == 1 { return [] }
         guard let majority = groups.values.first(where: { $0.count > count / 2 }) else { return [.none] }
         return hashes.keys.filter { !majority.contains($0) }.sorted()
-    }
-
-    /// Computes the hash of all keys up to a revision, or up to the newest one if it is 0, without a pause for other
-    /// work.
-    package mutating func keyspaceHash(at revision: Revision = .zero) throws(StoreError) -> KeyspaceHash {
-        let cursor = try state.store.openHash(at: revision)
-        while try !state.step(cursor) {}
-        return cursor.result
     }
 }

@@ -1,12 +1,12 @@
 // Defragmenting.swift: when the database file becomes smaller.
 //
 // A compaction deletes old revisions, but their space stays in the file, for later writes. `etcdctl defrag` returns it
-// to the file system. BoltFile/Defragmentation.swift does that in steps, and this file decides when they run: one in
-// each turn. In between, the member serves other requests. After enough pages were copied, the next step has to wait
+// to the file system. BoltFile/Defragmentation.swift does that in slices, and this file decides when they run: one in
+// each turn. In between, the member serves other requests. After enough pages were copied, the next slice has to wait
 // until a page batch is on disk, because only then can the old places of these pages be reused (PageBatches.swift):
 //
 //     turn     1      2      3      4                        90
-//     step     copy   copy   copy   - wait for the batch -   copy   ...   the file is shortened, the client is notified
+//     slice    copy   copy   copy   - wait for the batch -   copy   ...   the file is shortened, the client is notified
 //     other    put    get    put    put, get, ...            put
 //
 // IN THE BACKGROUND. `defragmentsAbove` starts the same work after a compaction, if that many bytes of the file are
@@ -39,23 +39,25 @@ struct Defragmenting {
     fileprivate var work: Defragmentation?
     /// The clients that wait for the end.
     fileprivate(set) var clients: [RequestID] = []
-    /// Whether the next step has to wait for a page batch.
+    /// Whether the next slice has to wait for a page batch.
     fileprivate var isWriting = false
     /// Whether the work cannot continue because a pinned version, which is still being read, keeps too many pages.
-    /// Every turn tries again, but the member does not request a turn only for that (`hasWork`).
+    /// Every turn tries again, but the member does not request a turn only for that (`mayDefragment`).
     fileprivate var isBlocked = false
     /// The time and the size of the database at the start.
     fileprivate var start: (time: Int64, bytes: Int) = (0, 0)
     /// Whether to defragment a full database. False after an attempt, until the next compaction.
     fileprivate var startsWhenFull = true
-
-    /// Whether the next turn can do a step.
-    var hasWork: Bool { work != nil && !isWriting && !isBlocked }
 }
 
-extension Member {
+extension ServingHalf {
     /// Whether the database file is being made smaller.
-    package var isDefragmenting: Bool { defragmenting.work != nil }
+    var isDefragmenting: Bool { defragmenting.work != nil }
+
+    /// Whether the next turn can do a slice.
+    var mayDefragment: Bool {
+        isDefragmenting && !defragmenting.isWriting && !defragmenting.isBlocked && mayIssuePages && !pages.isClosing
+    }
 
     mutating func defragment(for id: RequestID, name: EventSequence) {
         waiting.add(id, name, at: now, .defragmentation)
@@ -95,11 +97,12 @@ extension Member {
 
     mutating func stepDefragmentation(into output: inout Output) {
         defragmentIfFull()
-        guard defragmenting.work != nil, !defragmenting.isWriting, mayIssuePages, !pages.isClosing, failure == nil,
+        guard defragmenting.work != nil, !defragmenting.isWriting, mayIssuePages, !pages.isClosing, !hasFailed,
             var work = defragmenting.work.take()
         else { return }
         do throws(BoltError) {
             let progress = try state.backend.defragment(&work)
+            turn.budget.spend(options.work.slice)
             if progress == .finished { return endDefragmentation(into: &output) }
             defragmenting.work = work
             defragmenting.isBlocked = progress == .isBlocked

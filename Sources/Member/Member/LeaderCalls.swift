@@ -17,10 +17,10 @@
 //     412 membership: can only promote a learner member                   not a learner
 //     any other, or none                                                  try again
 //
-// READ NEXT  Leadership.swift
+// READ NEXT  Publishing.swift
 // SHOWN BY   LeaderCallTests
 
-package import Bytes
+import Bytes
 package import EtcdAPI
 import Identifiers
 import MVCC
@@ -32,8 +32,8 @@ import Trace
 
 /// A request that waits for a leader.
 enum LeaderCall {
-    /// Respond when the target leads.
-    case move(to: MemberID)
+    /// Transfer the leadership, and respond when the target leads.
+    case move(to: MemberID, hasBegun: Bool)
     /// Promote this learner, here or at the leader.
     case promote(MemberID, isForwarded: Bool)
 }
@@ -42,6 +42,8 @@ struct LeaderCalls {
     fileprivate var waiting: [RequestID] = []
     /// When to examine them.
     fileprivate var nextAttempt = Int64.max
+    /// Whether the shell has asked for a shutdown that has not begun yet.
+    fileprivate var mustStop = false
     /// When this member began to transfer the leadership in order to shut down.
     fileprivate var stoppingSince: Int64?
 
@@ -51,7 +53,7 @@ struct LeaderCalls {
     var nextWake: Int64? { waiting.isEmpty || nextAttempt == .max ? nil : nextAttempt }
 }
 
-extension Member {
+extension ServingHalf {
     // MARK: Leadership
 
     mutating func moveLeader(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
@@ -62,38 +64,33 @@ extension Member {
         } else if !state.membership.voters.contains(target) {
             reject(id, .badLeaderTransferee, name: name, into: &output)
         } else {
-            waitForLeader(.move(to: target), id, name)
-            raft.step(.transferLeadership(to: target), into: &output.raft)
-            executeRaftEffects(&output)
+            waitForLeader(.move(to: target, hasBegun: false), id, name)
         }
     }
 
-    /// Begins to transfer the leadership before a shutdown. Returns false if this member does not lead, or if no other
-    /// voter is connected.
-    mutating func transferBeforeStop(into output: inout Output) -> Bool {
-        let others = state.membership.voters.filter { $0 != id }
-        let connected = others.compactMap { voter in
-            connectedSince(voter).map { (isBehind: raft.tracker.match(of: voter) < committed, $0, voter) }
-        }
-        let target = connected.min { left, right in
-            left.isBehind == right.isBehind ? left.1 < right.1 : right.isBehind
-        }
-        guard isLeader, let target = target?.2 else { return false }
-        leaderCalls.stoppingSince = now
-        raft.step(.transferLeadership(to: target), into: &output.raft)
-        executeRaftEffects(&output)
-        return true
-    }
+    mutating func beginStopping() { leaderCalls.mustStop = true }
 
-    /// Continues the shutdown when another member leads, or when the transfer has failed. If the whole cluster stops,
-    /// there is no voter left that could lead.
-    mutating func closeIfLeadershipMoved() {
+    /// Closes the database when another member leads, or when the transfer has failed. If the whole cluster stops, there
+    /// is no voter left that could lead.
+    mutating func continueStopping(_ consensus: inout ConsensusHalf, into output: inout Output) {
+        if exchange(&leaderCalls.mustStop, with: false) {
+            guard isLeader, let target = transferee(consensus) else { return closeDatabase() }
+            leaderCalls.stoppingSince = now
+            consensus.step(.transferLeadership(to: target), into: &output)
+        }
         guard let since = leaderCalls.stoppingSince else { return }
-        let hasSuccessor = state.membership.voters.contains { $0 != id && connectedSince($0) != nil }
-        let isMoving = hasSuccessor && (raft.leader == .none || raft.transferee != .none)
+        let isMoving = transferee(consensus) != nil && (raft.leader == .none || consensus.isTransferringLeadership)
         if isMoving, now < since + options.requestMilliseconds { return }
         leaderCalls.stoppingSince = nil
         closeDatabase()
+    }
+
+    /// The voter that should lead after this member. Nil if none is connected.
+    private func transferee(_ consensus: ConsensusHalf) -> MemberID? {
+        let connected = state.membership.voters.filter { $0 != id }.compactMap { voter in
+            raft.connectedSince[voter].map { (lags: consensus.match(of: voter) < raft.committed, since: $0, id: voter) }
+        }
+        return connected.min { $0.lags == $1.lags ? $0.since < $1.since : $1.lags }?.id
     }
 
     // MARK: Waiting
@@ -109,31 +106,35 @@ extension Member {
     mutating func retryLeaderCalls() { leaderCalls.nextAttempt = now }
 
     /// Continues the requests that wait for a leader, if that is possible now.
-    mutating func serveLeaderCalls(into output: inout Output) {
+    mutating func serveLeaderCalls(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard !leaderCalls.waiting.isEmpty, now >= leaderCalls.nextAttempt else { return }
         leaderCalls.nextAttempt = .max
         var requests: [RequestID] = []
         swap(&requests, &leaderCalls.waiting)
         for id in requests {
             guard let request = waiting[id], case .leader(let call) = request.work else { continue }
-            if !serve(call, request, into: &output) { leaderCalls.waiting.append(id) }
+            if !serve(call, request, &consensus, into: &output) { leaderCalls.waiting.append(id) }
         }
     }
 
     /// Returns false if the request must continue to wait here.
     private mutating func serve(
-        _ call: LeaderCall, _ request: WaitingRequests.Request, into output: inout Output
+        _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf, into output: inout Output
     ) -> Bool {
         let (id, name) = (request.id, request.name)
         switch call {
-        case .move(let target):
+        case .move(let target, let hasBegun):
+            if !hasBegun, isLeader {
+                waiting.update(id, .leader(.move(to: target, hasBegun: true)))
+                consensus.step(.transferLeadership(to: target), into: &output)
+            }
             guard raft.leader == target else { return false }
             waiting.take(id)
             // The response is an empty message, in etcd too.
             reply(id, since: output.bytes.count, name: name, into: &output)
         case .promote(let learner, _) where isLeader:
             waiting.take(id)
-            switch promotion(of: learner) {
+            switch promotion(of: learner, whichHas: consensus.match(of: learner)) {
             case .failure(let error): reject(id, error, name: name, into: &output)
             case .success(let change): propose(change, id, name, into: &output)
             }
@@ -152,11 +153,10 @@ extension Member {
 
     // MARK: Forwarded promotions
 
-    /// Reports the leader's HTTP response to a forwarded promotion. `status` is 0 if no response came.
-    package mutating func promotionForwarded(
+    mutating func promotionForwarded(
         _ id: RequestID, status: Int, body: ByteView, into output: inout Output
     ) {
-        guard failure == nil, let request = waiting[id], case .leader(.promote(let learner, _)) = request.work else {
+        guard let request = waiting[id], case .leader(.promote(let learner, _)) = request.work else {
             return
         }
         if status == 200, let members = try? ClusterPeer.list(json: body) {

@@ -24,9 +24,9 @@
 // SHOWN BY   LeaseTests, Tests/Interop/cases/scenarios/leases_and_locks.py
 
 import Auth
-package import Bytes
+import Bytes
 import EtcdAPI
-package import Identifiers
+import Identifiers
 import Leases
 import MVCC
 import Protobuf
@@ -47,8 +47,6 @@ struct LeaseCall {
     /// may reply that the lease does not exist, or list its keys. Otherwise the reply could miss a grant that another
     /// member has already applied and acknowledged.
     fileprivate var needed: LogIndex?
-    /// The entry that deletes the lease's checkpoint, if it was proposed.
-    fileprivate var clearing = LogIndex.zero
     /// Whether it was forwarded to the leader and has no response yet.
     fileprivate var isForwarded = false
 
@@ -65,19 +63,17 @@ struct LeaseCalls {
     /// How many of them, from the first one, the current attempt has not examined yet.
     fileprivate var unexamined = 0
     fileprivate var forwardedCount = 0
+    /// The leases whose checkpoints must be deleted before they are renewed.
+    fileprivate var checkpointed: [LeaseID] = []
 
     fileprivate static let retryMilliseconds: Int64 = 50
     /// Each forwarded request has a connection of its own.
     fileprivate static let forwardLimit = 32
 
-    var nextWake: Int64? { waiting.isEmpty ? nil : nextAttempt }
-    var hasWork: Bool { unexamined > 0 }
+    var nextWake: Int64? { unexamined > 0 ? .atOnce : waiting.isEmpty ? nil : nextAttempt }
 }
 
-extension Member {
-    /// The leases that this member knows, in ascending order.
-    package var leaseIDs: [LeaseID] { state.leases.ids }
-
+extension ServingHalf {
     // MARK: Requests
 
     mutating func leaseCall(
@@ -121,6 +117,10 @@ extension Member {
     mutating func begin(_ call: LeaseCall, into output: inout Output) {
         var call = call
         if serve(&call, into: &output) { return }
+        // The lease must not expire while its renewal waits.
+        if call.wantsKeys == nil, measuresLeases, let lease = state.leases[call.lease] {
+            _ = leaseClock.renew(call.lease, until: now + lease.ttl * 1000)
+        }
         if !call.isForwarded {
             guard leaseCalls.waiting.count < options.waitingRequests else {
                 return reject(call.request, .tooManyRequests, name: call.name, into: &output)
@@ -134,14 +134,21 @@ extension Member {
     /// Examines the waiting requests in the next turn, because something that they wait for may have changed.
     mutating func retryLeaseCalls() { leaseCalls.nextAttempt = now }
 
-    /// Tries again to serve a slice of the waiting requests.
-    mutating func serveLeaseCalls(into output: inout Output) {
-        if !leaseCalls.hasWork {
+    /// Tries again to serve a slice of the waiting requests, and deletes the checkpoints that renewals wait for.
+    mutating func serveLeaseCalls(_ consensus: inout ConsensusHalf, into output: inout Output) {
+        examineLeaseCalls(into: &output)
+        guard !leaseCalls.checkpointed.isEmpty else { return }
+        let leases = Set(exchange(&leaseCalls.checkpointed, with: [])).sorted()
+        if measuresLeases { propose(leases.map { LeaseCheckpoint(id: $0) }, &consensus, into: &output) }
+    }
+
+    private mutating func examineLeaseCalls(into output: inout Output) {
+        if leaseCalls.unexamined == 0 {
             guard !leaseCalls.waiting.isEmpty, now >= leaseCalls.nextAttempt else { return }
             leaseCalls.unexamined = leaseCalls.waiting.count
             leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds
         }
-        let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, Self.requestsPerSlice)))
+        let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, options.work.slice)))
         leaseCalls.waiting.removeFirst(requests.count)
         leaseCalls.unexamined -= requests.count
         for id in requests {
@@ -177,7 +184,7 @@ extension Member {
         }
         let found = state.leases[call.lease]
         if found == nil || call.wantsKeys != nil {
-            call.needed = call.needed ?? committed
+            call.needed = call.needed ?? raft.committed
             guard applied >= call.needed ?? .zero else { return false }
         }
         guard let lease = found else {
@@ -185,30 +192,29 @@ extension Member {
             return true
         }
         if let wantsKeys = call.wantsKeys {
-            if wantsKeys, isOverworked {
+            if wantsKeys, turn.isOverworked {
                 leaseCalls.nextAttempt = min(leaseCalls.nextAttempt, now + 1)
                 return false
             }
             // Subtract 1 ms and round down to seconds, so that a new lease of 10 s has 9 s left, as in etcd.
             let left = (leaseClock.deadline(of: call.lease) ?? now) - now - 1
             var response = LeaseTimeToLiveResponse(id: call.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
-            guard let keys = wantsKeys ? state.leases.keys(of: call.lease, limit: LeaseKeys.shortCount) : [] else {
-                turn.count(2 * LeaseKeys.shortCount)
+            if wantsKeys, lease.keyCount > LeaseKeys.shortCount {
                 response.header = responseHeader
                 let keys = LeaseKeys(of: call.lease, after: response, for: call.identity)
                 read(.leaseKeys(keys), call.request, call.name, because: call.name)
                 return true
             }
-            turn.count(8 * keys.count)
+            let keys = wantsKeys ? state.leases.keys(of: call.lease) : []
+            turn.budget.spend(8 * keys.count)
             response.keys = keys.map { ByteSlice(copying: state.store.key($0)) }.sorted { $0.view < $1.view }
             reply(to: call, response, into: &output)
             return true
         }
-        guard applied >= max(leaseClock.lastCheckpoint, call.clearing) else { return false }
+        guard applied >= leaseClock.lastCheckpoint else { return false }
         if lease.remaining > 0 {
             // Delete the checkpoint first, or the next leader would continue from it. The renewal waits for that entry.
-            let clear = LeaseCheckpointRequest(checkpoints: [LeaseCheckpoint(id: call.lease)])
-            if proposeHere([.leaseCheckpoint(clear)], into: &output) { call.clearing = raft.log.last.index }
+            leaseCalls.checkpointed.append(call.lease)
             return false
         }
         guard leaseClock.renew(call.lease, until: now + lease.ttl * 1000) else { return false }
@@ -263,11 +269,10 @@ extension Member {
                 call.request, isRenewal: call.wantsKeys == nil, from: start, count: output.bytes.count - start))
     }
 
-    /// Reports the leader's HTTP response to a forwarded request. `status` is 0 if no response came.
-    package mutating func leaseForwarded(
+    mutating func leaseForwarded(
         _ request: RequestID, status: Int, body: ByteSlice, into output: inout Output
     ) {
-        guard failure == nil, case .lease(var call)? = waiting[request]?.work, call.isForwarded else { return }
+        guard case .lease(var call)? = waiting[request]?.work, call.isForwarded else { return }
         forget(call)
         // The next waiting request can use the connection.
         leaseCalls.nextAttempt = now

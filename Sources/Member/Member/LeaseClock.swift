@@ -20,6 +20,7 @@
 // COST     a renewal: one lookup. About 50 bytes for each lease.
 // RULES    Member-L1  no lease expires before its TTL has passed since the last acknowledged renewal.
 //          Member-L2  revocations and checkpoints enter the log only through the leader that measured the time.
+// IN ETCD    server/lease/lessor.go: the lessor of the leader, which is `primary`.
 // READ NEXT  LeaseCalls.swift
 // SHOWN BY   LeaseTests; random runs of the simulator
 
@@ -198,7 +199,7 @@ package struct LeaseCounts: Sendable {
     }
 }
 
-extension Member {
+extension ServingHalf {
     /// Every five minutes, the leader stores the remaining time of leases that have more than that left.
     private static let checkpointMilliseconds: Int64 = 300_000
     private static let checkpointsPerEntry = 1000
@@ -206,8 +207,8 @@ extension Member {
     /// Whether this member leads, and has applied everything of earlier terms. Only then does it know all leases.
     var measuresLeases: Bool { isLeader && leaseClock.term == raft.term && leaseClock.isComplete }
 
-    /// Starts or stops the clock after a change of the leader, and revokes the leases that have expired.
-    mutating func updateLeases(into output: inout Output) {
+    /// Starts or stops the clock after a change of the leader, and revokes the leases that have expired by `time`.
+    mutating func updateLeases(at time: Int64, _ consensus: inout ConsensusHalf, into output: inout Output) {
         guard isLeader else {
             guard leaseClock.term != .zero else { return }
             if options.flaws.contains(.revokesWhenDeposed) { forwardExpiredLeases() }
@@ -215,25 +216,25 @@ extension Member {
             return
         }
         if leaseClock.term != raft.term {
-            guard raft.log.term(at: applied) == raft.term else { return }
+            guard consensus.isOfCurrentTerm(applied) else { return }
             leaseClock = LeaseClock(term: raft.term, at: now, seed: state.store.seed)
             if options.checkpointsLeases { leaseClock.nextCheckpoint = now + Self.checkpointMilliseconds }
         }
         if !leaseClock.isComplete { addLeases(into: &output) }
         guard leaseClock.isComplete else { return }
-        if leaseClock.hasExpired(at: now) {
-            if hasRecentQuorum { revokeExpired(into: &output) } else { confirmLeadership() }
+        if leaseClock.hasExpired(at: time) {
+            if hasRecentQuorum { revokeExpired(at: time, &consensus, into: &output) } else { confirmLeadership() }
         }
         if now >= leaseClock.nextCheckpoint {
             leaseClock.nextCheckpoint = now + Self.checkpointMilliseconds
             leaseClock.checkpoints = LeaseWalk()
         }
-        if !leaseClock.checkpoints.isDone { writeCheckpoints(into: &output) }
+        if !leaseClock.checkpoints.isDone { writeCheckpoints(&consensus, into: &output) }
     }
 
     /// Whether a majority has followed this leader during the last election timeout.
     var hasRecentQuorum: Bool {
-        isOnlyVoter || lastContactWithQuorum + options.electionMilliseconds > now
+        raft.isOnlyVoter || lastContactWithQuorum + options.electionMilliseconds > now
     }
 
     /// Appends the revocations of expired leases to this leader's own log.
@@ -244,10 +245,10 @@ extension Member {
     /// it only if a majority still follows this leader. (Releases of etcd before 3.5.13 forward it: issue 15247.) If
     /// the last contact with a majority is older than an election timeout, the leader first confirms that it still
     /// leads, and then proposes the revocation.
-    private mutating func revokeExpired(into output: inout Output) {
-        let expired = leaseClock.takeExpired(at: now)
+    private mutating func revokeExpired(at time: Int64, _ consensus: inout ConsensusHalf, into output: inout Output) {
+        let expired = leaseClock.takeExpired(at: time)
         guard !expired.isEmpty else { return }
-        if proposeHere(expired.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, into: &output) {
+        if proposeHere(expired.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, &consensus, into: &output) != nil {
             leaseCounts.expired += expired.count
         } else {
             leaseClock.putBack(expired, at: now)
@@ -255,7 +256,7 @@ extension Member {
     }
 
     private mutating func addLeases(into output: inout Output) {
-        let next = next(\.start, limit: max(options.sliceKeys, workLeft), into: &output)
+        let next = next(\.start, limit: turn.rest.limit, into: &output)
         for id in next {
             // It may have been granted since the beginning of the walk.
             guard leaseClock.deadline(of: id) == nil, let lease = state.leases[id] else { continue }
@@ -271,7 +272,7 @@ extension Member {
         do throws(BoltError) {
             let ids = try state.leases.ids(after: leaseClock[keyPath: walk].last, limit: limit, in: state.backend)
             leaseClock[keyPath: walk] = LeaseWalk(last: ids.last, isDone: ids.count < limit)
-            turn.count(ids.count)
+            turn.budget.spend(ids.count)
             return ids
         } catch {
             fail("the database cannot be read: \(error)", into: &output)
@@ -316,16 +317,21 @@ extension Member {
     /// five minutes, and a new leader continues from there. A renewal of such a lease must first delete its checkpoint,
     /// because the next leader would otherwise continue from the time before the renewal. If checkpoints were proposed
     /// but are not applied yet, renewals wait for them.
-    private mutating func writeCheckpoints(into output: inout Output) {
+    private mutating func writeCheckpoints(_ consensus: inout ConsensusHalf, into output: inout Output) {
         let next = next(\.checkpoints, limit: Self.checkpointsPerEntry, into: &output)
         let checkpoints = next.compactMap { id in
             let left = (leaseClock.deadline(of: id) ?? 0) - now
             return left > Self.checkpointMilliseconds ? LeaseCheckpoint(id: id, remainingTTL: left / 1000) : nil
         }
+        propose(checkpoints, &consensus, into: &output)
+    }
+
+    /// If Raft rejects them, the older checkpoints remain valid.
+    mutating func propose(_ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output) {
         guard !checkpoints.isEmpty else { return }
-        // If Raft rejects them, the older checkpoints remain valid.
-        if proposeHere([.leaseCheckpoint(LeaseCheckpointRequest(checkpoints: checkpoints))], into: &output) {
-            leaseClock.lastCheckpoint = raft.log.last.index
+        let request = LeaseCheckpointRequest(checkpoints: checkpoints)
+        if let index = proposeHere([.leaseCheckpoint(request)], &consensus, into: &output) {
+            leaseClock.lastCheckpoint = index
         }
     }
 }

@@ -9,7 +9,7 @@
 //
 // A lease with few keys is served at once (LeaseCalls.swift).
 //
-// READ NEXT  Operating.swift
+// READ NEXT  MemberOptions.swift
 
 import Auth
 import Bytes
@@ -51,20 +51,25 @@ final class LeaseList {
         LeaseLeasesResponse(header: header).encode(into: &reply.bytes)
     }
 
-    /// Continues the merge, and adds the leases that it returns to the response. Returns the number of steps.
-    fileprivate func continueMerge(steps limit: Int) -> Int {
-        var (steps, next) = (0, [LeaseStatus]())
-        merging: while steps < limit {
-            switch merge.step(by: <) {
-            case .moved: break
-            case .next((_, let lease)): next.append(LeaseStatus(id: lease))
-            case .finished: break merging
-            }
-            steps += 1
+    /// Continues the merge, and adds the leases that it returns to the response.
+    fileprivate func continueMerge(_ budget: inout Budget) -> Progress {
+        var next: [LeaseStatus] = []
+        defer {
+            LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
+            reply.endPart()
         }
-        LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
-        reply.endPart()
-        return steps
+        while !budget.isSpent {
+            budget.spend()
+            // Moving a lease is much faster than visiting a key.
+            for _ in 0..<8 {
+                switch merge.step(by: <) {
+                case .moved: break
+                case .next((_, let lease)): next.append(LeaseStatus(id: lease))
+                case .finished: return .finished
+                }
+            }
+        }
+        return .unfinished
     }
 }
 
@@ -117,16 +122,17 @@ final class LeaseKeys {
     }
 }
 
-extension Member {
+extension ServingHalf {
     mutating func listLeases(_ id: RequestID, _ name: EventSequence, into output: inout Output) {
         if checksUsers, let error = state.auth.rejectionUnlessUser(identity.caller) {
             return reject(id, error, name: name, into: &output)
         }
         let check = checksUsers ? LeaseCheck(nil, .read, for: identity) : nil
         let list = LeaseList(of: state.leases, check, responseHeader)
+        var slice = turn.firstSlice
+        defer { turn.count(slice) }
         do throws(StoreError) {
-            let isShort = workLeft > 0 && state.leases.count <= options.sliceKeys
-            guard isShort, try step(list) else { return read(.leases(list), id, name, because: name) }
+            guard try step(list, &slice) == .finished else { return read(.leases(list), id, name, because: name) }
             let start = output.bytes.count
             list.reply.takeAll(into: &output.bytes)
             reply(id, since: start, name: name, because: name, into: &output)
@@ -137,14 +143,12 @@ extension Member {
     mutating func checkAndBegin(_ call: LeaseCall, into output: inout Output) {
         var error = state.auth.rejectionUnlessUser(identity.caller)
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
-            guard let keys = state.leases.keys(of: call.lease, limit: isOverworked ? 16 : LeaseKeys.shortCount) else {
-                turn.count(isOverworked ? 0 : 2 * LeaseKeys.shortCount)
+            let count = state.leases[call.lease]?.keyCount ?? 0
+            guard count <= (turn.isOverworked ? 16 : LeaseKeys.shortCount) else {
                 return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.name, because: call.name)
             }
-            turn.count(2 * keys.count)
-            for key in keys {
-                error = error ?? state.auth.rejection(of: identity.caller, .write, state.store.key(key))
-            }
+            turn.budget.spend(2 * count)
+            error = state.rejection(of: identity.caller, writingKeysOf: [call.lease])
         }
         if let error { return reject(call.request, error, name: call.name, into: &output) }
         begin(call, into: &output)
@@ -152,59 +156,55 @@ extension Member {
 
     // MARK: Slices
 
-    /// Checks the next keys. Returns true when all were checked.
-    mutating func step(_ check: inout LeaseCheck) throws(StoreError) -> Bool {
+    /// Checks the next keys.
+    func step(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Progress {
         var error: APIError?
         let (wanted, access, caller) = (check.lease, check.access, check.identity.caller)
-        let next = state.store.visitKeys(from: check.resumeAt.view, budget: options.sliceKeys) { (entry, key) in
-            guard let lease = state.leases.lease(of: entry), lease == wanted ?? lease else { return }
+        let progress = state.store.forEachKey(from: &check.resumeAt, &budget) { (row, key) in
+            guard let lease = state.leases.lease(of: row), lease == wanted ?? lease else { return }
             error = error ?? state.auth.rejection(of: caller, access, key)
         }
         if let error { throw .rejected(error) }
-        check.resumeAt = next ?? ByteSlice()
-        return next == nil
+        return progress
     }
 
-    /// Sorts the next leases by their deadlines. Returns true when the response contains all of them. Only the leader
-    /// knows the deadlines; the other members list them in the order of their IDs.
-    mutating func step(_ list: LeaseList) throws(StoreError) -> Bool {
-        if var check = list.check {
-            list.check = try step(&check) ? nil : check
-            if list.check != nil { return false }
+    /// Sorts the next leases by their deadlines. Only the leader knows these; the other members list the leases in the
+    /// order of their IDs.
+    func step(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Progress {
+        if var check = list.check.take(), try step(&check, &budget) != .finished {
+            list.check = check
+            return .unfinished
         }
-        let limit = turnWork + 2 * options.sliceKeys
-        while let part = list.rest.next() {
+        while !budget.isSpent, let part = list.rest.next() {
             list.merge.add(part.map { (leaseClock.deadline(of: $0) ?? 0, $0) }.sorted(by: <))
-            turn.count(part.count)
-            if turnWork > limit { return false }
+            budget.spend(part.count)
         }
-        let steps = list.continueMerge(steps: 8 * options.sliceKeys)
-        turn.count(steps / 4)
-        return steps < 8 * options.sliceKeys
+        return list.continueMerge(&budget)
     }
 
-    /// Adds the next keys to the response. Returns true when it contains all of them.
-    mutating func step(_ keys: LeaseKeys) throws(StoreError) -> Bool {
+    /// Adds the next keys to the response.
+    func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Progress {
         var error: APIError?
         let (checksUsers, caller) = (checksUsers, keys.identity.caller)
-        var isDone = true
+        var progress = Progress.unfinished
         switch keys.source {
-        case .store(let lease, let first):
-            let next = state.store.visitKeys(from: first.view, budget: options.sliceKeys) { (entry, key) in
-                guard state.leases.lease(of: entry) == lease else { return }
+        case .store(let lease, var next):
+            progress = state.store.forEachKey(from: &next, &budget) { (row, key) in
+                guard state.leases.lease(of: row) == lease else { return }
                 if checksUsers { error = error ?? state.auth.rejection(of: caller, .read, key) }
                 keys.add(key)
             }
-            if let next { (keys.source, isDone) = (.store(lease, from: next), false) }
+            keys.source = .store(lease, from: next)
         case .leader(var rest, let body):
-            for _ in 0..<options.sliceKeys {
-                guard let key = rest.next() else { return true }
-                if checksUsers, let error = state.auth.rejection(of: caller, .read, key) { throw .rejected(error) }
+            while !budget.isSpent, error == nil {
+                guard let key = rest.next() else { return .finished }
+                budget.spend(bytes: key.count)
+                if checksUsers { error = state.auth.rejection(of: caller, .read, key) }
                 keys.add(key)
             }
-            (keys.source, isDone) = (.leader(rest, body), false)
+            keys.source = .leader(rest, body)
         }
         if let error { throw .rejected(error) }
-        return isDone
+        return progress
     }
 }

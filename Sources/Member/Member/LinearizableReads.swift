@@ -19,6 +19,7 @@
 //
 // RULES    Member-R1  a read is never served from a state older than its ReadIndex (Member-M3).
 //          Member-R2  a ReadIndex response with the context of an earlier batch is ignored.
+// IN ETCD    server/etcdserver/v3_server.go: linearizableReadLoop.
 // READ NEXT  LongReads.swift
 
 import Bytes
@@ -73,6 +74,8 @@ struct LinearizableReads {
     fileprivate var known: [Known] = []
     /// Whether the leader wants a ReadIndex although no read waits: the response shows that it still leads.
     fileprivate var confirmsLeadership = false
+    /// When the last request that was answered was first sent. If this member leads, it still led then.
+    fileprivate var confirmedAt: Int64 = 0
     /// The number of the next request in traces.
     fileprivate var nextBatch: UInt64 = 1
     /// How many requests got no ReadIndex.
@@ -109,18 +112,17 @@ struct LinearizableReads {
     }
 }
 
-extension Member {
+extension ServingHalf {
     /// Whether this member has certainly applied every acknowledged write, without asking other members.
     ///
     /// A cluster with one voter needs no ReadIndex request. Once an entry of the leader's own term is committed, the
     /// leader knows everything that was ever acknowledged. If all of it is applied, the read is served at once.
     var isCurrent: Bool {
-        isOnlyVoter && raft.role == .leader && raft.log.committed == applied
-            && raft.log.term(at: raft.log.committed) == raft.term
+        raft.isOnlyVoter && isLeader && raft.committed == applied && raft.isTermCommitted
     }
 
     /// For the metrics.
-    package var readIndexCounts: (failed: Int, slow: Int) { (reads.failedRequests, reads.slowAttempts) }
+    var readIndexCounts: (failed: Int, slow: Int) { (reads.failedRequests, reads.slowAttempts) }
 
     /// Adds a read to those that wait for the next ReadIndex request.
     mutating func waitForReadIndex(
@@ -145,9 +147,20 @@ extension Member {
     /// Requests a ReadIndex even if no read waits. Its response shows that this leader still leads.
     mutating func confirmLeadership() { reads.confirmsLeadership = true }
 
-    /// Starts one ReadIndex request for all gathered reads, unless one is in progress.
-    mutating func requestReadIndex(into output: inout Output) {
-        guard reads.requested == nil, !reads.gathering.isEmpty || reads.confirmsLeadership else { return }
+    /// When a majority last followed this leader.
+    var lastContactWithQuorum: Int64 { max(reads.confirmedAt, raft.electedAt ?? 0) }
+
+    /// Starts one ReadIndex request for all gathered reads, or repeats the one in progress.
+    ///
+    /// The request or the response may be lost, so the member repeats the request every half second. Each attempt has a
+    /// new context, a unique number that Raft returns with the ReadIndex. The response to any attempt is enough: if the
+    /// members are far apart, each one takes longer than half a second.
+    mutating func requestReadIndex(_ consensus: inout ConsensusHalf, into output: inout Output) {
+        if let sentAt = reads.requested?.sentAt {
+            if now >= sentAt + LinearizableReads.retryMilliseconds { sendReadIndexRequest(&consensus, into: &output) }
+            return
+        }
+        guard !reads.gathering.isEmpty || reads.confirmsLeadership else { return }
         reads.confirmsLeadership = false
         var readers: [RequestID] = []
         swap(&readers, &reads.gathering)
@@ -162,10 +175,10 @@ extension Member {
         reads.requested = .init(
             batch: reads.nextBatch, since: now, sentAt: now, readers: readers, event: event)
         reads.nextBatch += 1
-        sendReadIndexRequest(into: &output)
+        sendReadIndexRequest(&consensus, into: &output)
     }
 
-    private mutating func sendReadIndexRequest(into output: inout Output) {
+    private mutating func sendReadIndexRequest(_ consensus: inout ConsensusHalf, into output: inout Output) {
         let number = numbers.next()
         if reads.requested?.firstContext == 0 { reads.requested?.firstContext = number }
         reads.requested?.context = number
@@ -174,8 +187,7 @@ extension Member {
         let context = ByteSlice(backward: 8) { bytes in
             for shift in stride(from: 0, to: 64, by: 8) { bytes.prepend(UInt8(truncatingIfNeeded: number >> shift)) }
         }
-        raft.step(.readIndex(context: context), into: &output.raft)
-        executeRaftEffects(&output)
+        consensus.step(.readIndex(context: context), into: &output)
         trace.cause = .none
     }
 
@@ -188,7 +200,8 @@ extension Member {
             return
         }
         reads.requested = nil
-        noteConfirmation(at: request.since)
+        reads.confirmedAt = request.since
+        retryLeaseCalls()
         let event = trace.emit(
             ReadIndexKnown(batch: request.batch, index: index, applied: applied), because: request.event)
         reads.known.append(.init(index: index, readers: request.readers[...], event: event))
@@ -199,7 +212,7 @@ extension Member {
 
     /// Answers the reads whose index is applied now.
     mutating func serveAppliedReads(into output: inout Output) {
-        while hasAppliedReads, failure == nil, turn.answeredReads < LinearizableReads.answersPerTurn {
+        while hasAppliedReads, !hasFailed, turn.answeredReads < LinearizableReads.answersPerTurn {
             let (known, before) = (reads.known[0], trace.cause)
             let readers = known.readers.prefix(LinearizableReads.answersPerTurn - turn.answeredReads)
             turn.answeredReads += readers.count
@@ -263,19 +276,11 @@ extension Member {
         serveAppliedReads(into: &output)
     }
 
-    /// Repeats the request in progress, or rejects its reads after the request timeout.
-    ///
-    /// The request or the response may be lost, so the member repeats the request every half second. Each attempt has a
-    /// new context, a unique number that Raft returns with the ReadIndex. The response to any attempt is enough: if the
-    /// members are far apart, each one takes longer than half a second. After the request timeout, all reads of the
-    /// batch fail. They also fail when the leader changes: etcd clients expect that error and try again.
+    /// Rejects the reads of the request in progress after the request timeout. They also fail when the leader changes:
+    /// etcd clients expect that error and try again.
     mutating func expireReads(into output: inout Output) {
-        guard let request = reads.requested else { return }
-        if now >= request.since + options.requestMilliseconds {
-            reads.slowAttempts += 1
-            failRequestedReads(.timeout, into: &output)
-        } else if now >= request.sentAt + LinearizableReads.retryMilliseconds {
-            sendReadIndexRequest(into: &output)
-        }
+        guard let since = reads.requested?.since, now >= since + options.requestMilliseconds else { return }
+        reads.slowAttempts += 1
+        failRequestedReads(.timeout, into: &output)
     }
 }

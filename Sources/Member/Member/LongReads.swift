@@ -14,8 +14,8 @@
 // reads a pinned version: the database as of one transaction, whose pages are kept until the hash is finished
 // (PinnedVersions.swift).
 //
-// WRITES. The response to a transaction or a deletion is also written here, if it is long. The entry itself is applied
-// before, on all members (Applying.swift).
+// THE RESULT OF A WRITE may contain ranges, too (MVCC/Answers.swift). They are read in the same way, after the entry is
+// applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need an errand.
 //
 // STREAMS. RangeStream, a call of etcd 3.7, is a range whose response consists of several messages, so that the member
 // need not keep all of it. After each message, the member waits until the client has read enough (`continueStream`).
@@ -37,12 +37,10 @@ import Trace
 /// A read that is executed in slices.
 struct LongRead {
     enum Operation {
-        /// A range over many keys.
-        case range(RangeCursor)
-        /// The same, with a response in several messages.
-        case stream(RangeCursor)
-        /// The response to a transaction or a deletion.
-        case txn(TxnCursor)
+        /// The response to a range, a transaction or a deletion.
+        case response(ResponseCursor)
+        /// A range whose response has several messages, and the header for the last one.
+        case stream(RangeCursor, ResponseHeader)
         /// The hash of all keys at a revision.
         case keys(HashCursor)
         /// The hash of the whole file.
@@ -53,21 +51,19 @@ struct LongRead {
         case leaseKeys(LeaseKeys)
         /// Whether a user may renew such a lease.
         case renewal(LeaseRenewal)
-        /// A list of all users or roles.
-        case names(NameList)
     }
 
     let operation: Operation
     /// The trace event that caused the read.
     let cause: EventSequence
-    /// The owner of its turns.
+    /// The connection of its client. Connections take turns with their slices.
     fileprivate let connection: UInt64
     /// Since when a stream has waited for its client. Nil while it can continue.
     fileprivate var pausedSince: Int64?
 
     /// Whether this is a stream of the keys at an earlier revision.
     fileprivate func isStream(before revision: Revision) -> Bool {
-        if case .stream(let cursor) = operation { cursor.at < revision } else { false }
+        if case .stream(let cursor, _) = operation { cursor.at < revision } else { false }
     }
 }
 
@@ -82,28 +78,32 @@ final class FileHash {
     }
 }
 
+/// A read-only transaction whose comparisons an errand has evaluated.
+struct EvaluatedTransaction {
+    fileprivate let id: RequestID
+    fileprivate let result: Result<OperationResult, StoreError>
+}
+
+extension ReplyParts {
+    /// A long response is not copied into the turn's output. The shell sends it part by part.
+    var isLong: Bool { byteCount > 1 << 20 }
+}
+
 struct LongReads {
     /// The reads that can continue. Some may have been cancelled.
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// Streams that wait for their clients.
     fileprivate var paused: Set<RequestID> = []
-    /// What takes too long to free at once: cancelled ranges with many keys, and the users of a replaced database. Each
-    /// turn frees one element.
+    /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges, and
+    /// the users of a replaced database. Each turn frees one.
     var discarded: [Any] = []
-    /// Since when a compaction has waited for them.
+    /// Since when a compaction has waited for the paused streams.
     fileprivate var delaysSince: Int64?
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
     fileprivate var comparison: HashCursor?
 
-    /// How many slices are done in one turn, and how many cancelled reads are removed.
-    fileprivate static let slicesPerTurn = 4
-    fileprivate static let removalsPerTurn = 1_000
     /// The approximate size of the messages of a stream.
     fileprivate static let streamedBytes = 256 << 10
-    /// Longer responses are not copied into the turn's output.
-    fileprivate static let longReplyBytes = 1 << 20
-    /// A cancelled range that has collected more keys frees them in slices.
-    fileprivate static let keysFreedAtOnce = 10_000
 
     var hasWork: Bool { !queue.isEmpty || comparison != nil || !discarded.isEmpty }
     var hasPausedStreams: Bool { !paused.isEmpty }
@@ -112,7 +112,7 @@ struct LongReads {
     mutating func beginComparison(_ cursor: HashCursor) { comparison = cursor }
 }
 
-extension Member {
+extension ServingHalf {
     // MARK: Beginning
 
     /// Serves a range from this member's data: at once if it is short, otherwise in slices.
@@ -123,66 +123,78 @@ extension Member {
         if checksUsers, let error = state.auth.rejection(of: identity.caller, request) {
             return reject(id, error, name: name, into: &output)
         }
-        let start = output.bytes.count
-        let header = header
+        let (start, header) = (output.bytes.count, header)
+        var slice = turn.firstSlice
         do throws(StoreError) {
             if isStream {
-                let cursor = try state.store.openRange(streaming: request, header: header)
-                return read(.stream(cursor), id, name, because: cause)
+                return read(.stream(try state.store.openRange(streaming: request), responseHeader), id, name, because: cause)
             }
-            let cursor = try state.range(request, header: header, budget: firstSlice, into: &output.bytes)
-            if let cursor {
-                read(.range(cursor), id, name, because: cause)
-            } else {
-                reply(id, since: start, name: name, because: cause, into: &output)
-            }
-        } catch {
-            readFailed(error, id, since: start, name: name, into: &output)
-        }
+            let cursor = try state.range(request, header, &slice, into: &output.bytes)
+            reply(id, name, since: start, orContinue: cursor, because: cause, into: &output)
+        } catch { readFailed(error, id, since: start, name: name, into: &output) }
+        turn.count(slice)
     }
 
     /// Serves a transaction that only reads.
     mutating func serveTxn(
         _ request: TxnRequest.View, _ message: ByteView, _ id: RequestID, name: EventSequence,
-        because cause: EventSequence = .none,
-        into output: inout Output
+        because cause: EventSequence = .none, into output: inout Output
     ) {
         if checksUsers, let error = state.auth.rejection(of: identity.caller, request) {
             return reject(id, error, name: name, into: &output)
         }
-        let start = output.bytes.count
-        let header = header
+        // In a long turn, even comparisons that would be cheap by themselves add up to too much.
+        var cost = Budget(turn.isOverworked ? min(options.work.expensive, 50) : options.work.expensive)
+        state.store.estimate(request, &cost)
+        turn.count(cost)
+        guard !cost.isSpent else {
+            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .errand) }
+            return reject(id, .tooManyRequests, name: name, into: &output)
+        }
         do throws(StoreError) {
-            let cursor = try state.readTxn(
-                request, message, header: header, budget: firstSlice, into: &output.bytes)
-            respond(id, name, cursor, since: start, because: cause, into: &output)
-        } catch {
-            readFailed(error, id, since: start, name: name, into: &output)
+            respond(with: try state.readTxn(request), to: id, name, because: cause, into: &output)
+        } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
+    }
+
+    /// On an errand: evaluates the next transaction whose client still waits.
+    mutating func evaluateExpensiveTransaction() -> EvaluatedTransaction? {
+        while let (id, message) = expensive.takeTransaction() {
+            guard waiting.contains(id), let request = try? TxnRequest.View(decoding: message.view) else { continue }
+            defer { withExtendedLifetime(message) {} }
+            return EvaluatedTransaction(id: id, result: Result { () throws(StoreError) in try state.readTxn(request) })
+        }
+        return nil
+    }
+
+    /// Continues with such a transaction on the event loop.
+    mutating func finish(_ transaction: EvaluatedTransaction, into output: inout Output) {
+        guard let request = waiting.take(transaction.id) else { return }
+        switch transaction.result {
+        case .success(let result): respond(with: result, to: request.id, request.name, because: request.name, into: &output)
+        case .failure(let error): readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
         }
     }
 
-    /// Responds to the transaction or deletion that was applied last. `data` is that of its entry.
-    mutating func answer(
-        _ id: RequestID, _ name: EventSequence, toWriteIn data: ByteSlice, because cause: EventSequence,
+    /// Responds with the result of the operation that the store has executed last.
+    mutating func respond(
+        with result: OperationResult, to id: RequestID, _ name: EventSequence, because cause: EventSequence,
         into output: inout Output
     ) {
-        let start = output.bytes.count
-        let header = header
+        let (start, header) = (output.bytes.count, header)
+        var slice = turn.firstSlice
         do throws(StoreError) {
-            let cursor = try state.reply(
-                toWriteIn: data, header: header, budget: firstSlice, into: &output.bytes)
-            respond(id, name, cursor, since: start, because: cause, into: &output)
-        } catch {
-            readFailed(error, id, since: start, name: name, into: &output)
-        }
+            let cursor = try state.respond(with: result, header, &slice, into: &output.bytes)
+            reply(id, name, since: start, orContinue: cursor, because: cause, into: &output)
+        } catch { readFailed(error, id, since: start, name: name, into: &output) }
+        turn.count(slice)
     }
 
     /// Sends what was written since `start`, or lets the cursor write the response in slices.
-    private mutating func respond(
-        _ id: RequestID, _ name: EventSequence, _ cursor: TxnCursor?, since start: Int, because cause: EventSequence,
-        into output: inout Output
+    private mutating func reply(
+        _ id: RequestID, _ name: EventSequence, since start: Int, orContinue cursor: ResponseCursor?,
+        because cause: EventSequence, into output: inout Output
     ) {
-        if let cursor { return read(.txn(cursor), id, name, because: cause) }
+        if let cursor { return read(.response(cursor), id, name, because: cause) }
         reply(id, since: start, name: name, because: cause, into: &output)
     }
 
@@ -231,127 +243,94 @@ extension Member {
 
     // MARK: Slices
 
-    /// Advances the next few reads by one slice each, as long as this turn has time.
-    ///
-    /// The connections take turns, whatever number of reads they have. Each pass of the event loop does four slices, so
-    /// every connection makes progress, and a pass does not take longer when more reads wait.
+    /// Advances the next reads by one slice each, until the turn's budget is spent. The connections take turns, whatever
+    /// number of reads they have, so a turn does not take longer when more reads wait.
     mutating func stepLongReads(into output: inout Output) {
+        guard longReads.hasWork else { return }
         stepComparison(into: &output)
         _ = longReads.discarded.popLast()
-        var (slices, removals) = (0, 0)
-        while slices < LongReads.slicesPerTurn, slices == 0 || workLeft > 0, removals < LongReads.removalsPerTurn,
-            failure == nil, let (owner, id) = longReads.queue.popFirst()
-        {
-            guard let request = waiting[id], case .slices(var read) = request.work else {
-                removals += 1
-                continue
-            }
-            slices += 1
-            switch step(read, request, into: &output) {
-            case .continues: longReads.queue.append(id, of: owner)
-            case .ended: break
-            case .waitsForClient:
-                read.pausedSince = now
-                waiting.update(id, .slices(read))
-                longReads.paused.insert(id)
-            }
+        var rest = turn.rest
+        while !rest.isSpent, !hasFailed, let (_, id) = longReads.queue.popFirst() {
+            var slice = Budget(options.work.slice)
+            if let request = waiting[id], case .slices(let read) = request.work { step(read, request, &slice, into: &output) }
+            rest.spend(1 + slice.spent)
         }
+        turn.count(rest)
     }
-
-    private enum Progress { case continues, ended, waitsForClient }
 
     private mutating func step(
-        _ read: LongRead, _ request: WaitingRequests.Request, into output: inout Output
-    ) -> Progress {
-        let (start, budget) = (output.bytes.count, options.sliceKeys)
+        _ read: LongRead, _ request: WaitingRequests.Request, _ slice: inout Budget, into output: inout Output
+    ) {
         do throws(StoreError) {
-            switch read.operation {
-            case .range(let cursor):
-                guard try state.step(cursor, budget: budget) else { return .continues }
-                if finish(request, read, cursor.reply, into: &output) { return .ended }
-            case .txn(let cursor):
-                guard try state.step(cursor, budget: budget) else { return .continues }
-                if finish(request, read, cursor.reply, into: &output) { return .ended }
-            case .stream(let cursor):
-                let isLast = try state.step(cursor, budget: budget)
-                guard isLast || cursor.reply.byteCount >= LongReads.streamedBytes else { return .continues }
-                cursor.takePiece(into: &output.bytes)
-                if !isLast {
-                    output.effects.append(.replyPart(request.id, from: start, count: output.bytes.count - start))
-                    return .waitsForClient
-                }
-            case .keys(let cursor):
-                guard try state.step(cursor, budget: budget) else { return .continues }
-                cursor.response(header: responseHeader).encode(into: &output.bytes)
-            case .file(let file):
-                guard try file.isDone(after: budget) else { return .continues }
-                HashResponse(header: responseHeader, hash: file.hash.hash).encode(into: &output.bytes)
-                unpin(file.version)
-            case .leases(let list):
-                guard try step(list) else { return .continues }
-                if finish(request, read, list.reply, into: &output) { return .ended }
-            case .leaseKeys(let list):
-                guard try step(list) else { return .continues }
-                if finish(request, read, list.reply, into: &output) { return .ended }
-            case .names(let list):
-                guard step(list) else { return .continues }
-                if finish(request, read, list.reply, into: &output) { return .ended }
-            case .renewal(let renewal):
-                guard try step(&renewal.check) else { return .continues }
-                waiting.take(request.id)
-                begin(renewal.call, into: &output)
-                return .ended
+            if try step(read.operation, &slice) == .finished { return finish(read, request, into: &output) }
+            if case .stream(let cursor, _) = read.operation, cursor.pairs.byteCount >= LongReads.streamedBytes {
+                return sendPiece(of: cursor, read, request.id, into: &output)
             }
-            waiting.take(request.id)
-            reply(request.id, since: start, name: request.name, because: read.cause, into: &output)
+            longReads.queue.append(request.id, of: read.connection)
         } catch {
             waiting.take(request.id)
-            readFailed(error, request.id, since: start, name: request.name, into: &output)
+            release(read.operation)
+            readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
         }
-        return .ended
     }
 
-    /// Adds the next names to a list. Returns true when it contains all of them.
-    private mutating func step(_ list: NameList) -> Bool {
-        let limit = turnWork + options.sliceKeys
-        repeat {
-            guard let work = list.step() else { return true }
-            turn.count(work)
-        } while turnWork < limit
-        return false
+    private mutating func step(_ operation: LongRead.Operation, _ slice: inout Budget) throws(StoreError) -> Progress {
+        switch operation {
+        case .response(let cursor): try state.step(cursor, &slice)
+        case .stream(let cursor, _): try state.step(cursor, &slice)
+        case .keys(let cursor): try state.step(cursor, &slice)
+        case .file(let file): try file.step(&slice)
+        case .leases(let list): try step(list, &slice)
+        case .leaseKeys(let keys): try step(keys, &slice)
+        case .renewal(let renewal): try step(&renewal.check, &slice)
+        }
     }
 
-    /// Sends a long response. A shorter one is only copied to the output. Returns whether it was sent.
-    ///
-    /// If a response that was written in slices has more than 1 MiB, it stays in the buffers of its cursor, which the
-    /// shell sends.
-    private mutating func finish(
-        _ request: WaitingRequests.Request, _ read: LongRead, _ parts: ReplyParts, into output: inout Output
-    ) -> Bool {
-        guard parts.byteCount > LongReads.longReplyBytes else {
-            parts.takeAll(into: &output.bytes)
-            return false
-        }
+    /// Sends the response of a read that is finished.
+    private mutating func finish(_ read: LongRead, _ request: WaitingRequests.Request, into output: inout Output) {
         waiting.take(request.id)
-        reply(request.id, with: parts, name: request.name, because: read.cause, into: &output)
-        return true
+        release(read.operation)
+        var response = ReplyParts()
+        switch read.operation {
+        case .response(let cursor): response = cursor.takeResponse()
+        case .stream(let cursor, let header): cursor.takePiece(header: header, into: &response.bytes)
+        case .keys(let cursor): cursor.response(header).encode(into: &response.bytes)
+        case .file(let file): HashResponse(header: responseHeader, hash: file.hash.hash).encode(into: &response.bytes)
+        case .leases(let list): response = list.reply
+        case .leaseKeys(let keys): response = keys.reply
+        case .renewal(let renewal): return begin(renewal.call, into: &output)
+        }
+        if response.isLong { return reply(request.id, with: response, name: request.name, because: read.cause, into: &output) }
+        let start = output.bytes.count
+        response.takeAll(into: &output.bytes)
+        reply(request.id, since: start, name: request.name, because: read.cause, into: &output)
     }
 
     private mutating func stepComparison(into output: inout Output) {
         guard let cursor = longReads.comparison else { return }
+        var slice = Budget(options.work.slice)
+        defer { turn.count(slice) }
         do throws(StoreError) {
-            guard try state.step(cursor, budget: options.sliceKeys) else { return }
+            guard try state.step(cursor, &slice) == .finished else { return }
             output.effects.append(.compareHash(cursor.result))
             longReads.comparison = nil
-        } catch {
-            fail("the database cannot be read: \(error)", into: &output)
-        }
+        } catch { fail("the database cannot be read: \(error)", into: &output) }
     }
 
     // MARK: Streams
 
-    /// Continues a stream, because its client has read most of the last message.
-    package mutating func continueStream(_ id: RequestID) {
+    /// Sends the pairs that a stream has read so far, and waits for its client.
+    private mutating func sendPiece(of cursor: RangeCursor, _ read: LongRead, _ id: RequestID, into output: inout Output) {
+        let start = output.bytes.count
+        cursor.takePiece(header: nil, into: &output.bytes)
+        output.effects.append(.replyPart(id, from: start, count: output.bytes.count - start))
+        var read = read
+        read.pausedSince = now
+        waiting.update(id, .slices(read))
+        longReads.paused.insert(id)
+    }
+
+    mutating func continueStream(_ id: RequestID) {
         guard longReads.paused.remove(id) != nil, case .slices(var read)? = waiting[id]?.work else { return }
         read.pausedSince = nil
         waiting.update(id, .slices(read))
@@ -388,7 +367,7 @@ extension Member {
     mutating func abandon(_ read: LongRead, _ id: RequestID) {
         longReads.paused.remove(id)
         release(read.operation)
-        if case .range(let cursor) = read.operation, cursor.count > LongReads.keysFreedAtOnce {
+        if case .response(let cursor) = read.operation, cursor.count > options.work.expensive {
             longReads.discarded.append(cursor)
         }
     }
@@ -396,11 +375,11 @@ extension Member {
     /// Releases the revisions or pages that were kept for a read.
     private mutating func release(_ operation: LongRead.Operation) {
         switch operation {
-        case .range(let cursor), .stream(let cursor): state.store.abandon(cursor)
-        case .txn(let cursor): state.store.abandon(cursor)
+        case .stream(let cursor, _): state.store.abandon(cursor)
+        case .response(let cursor): state.store.abandon(cursor)
         case .keys(let cursor): state.store.abandon(cursor)
         case .file(let file): unpin(file.version)
-        case .leases, .leaseKeys, .renewal, .names: break
+        case .leases, .leaseKeys, .renewal: break
         }
     }
 
@@ -419,8 +398,10 @@ extension Member {
 }
 
 extension FileHash {
-    /// Hashes the next pages. Returns true at the end of the file.
-    fileprivate func isDone(after pages: Int) throws(StoreError) -> Bool {
-        do throws(BoltError) { return try !hash.step(limit: pages) } catch { throw .file(error) }
+    /// Hashes the next keys.
+    fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Progress {
+        let count = budget.left
+        budget.spend(count)
+        do throws(BoltError) { return try hash.step(limit: count) ? .unfinished : .finished } catch { throw .file(error) }
     }
 }

@@ -21,7 +21,7 @@ import Raft
 import StateMachine
 import Trace
 
-extension Member {
+extension ServingHalf {
     /// The header of most responses contains the store's revision.
     var responseHeader: ResponseHeader { header.response(at: state.store.revision) }
 
@@ -42,7 +42,7 @@ extension Member {
         status.dbSize = Int64(state.backend.byteCount)
         status.dbSizeInUse = Int64(state.backend.usedByteCount)
         status.leader = raft.leader
-        status.raftIndex = raft.log.committed
+        status.raftIndex = raft.committed
         status.raftTerm = raft.term
         status.raftAppliedIndex = applied
         status.isLearner = isLearner
@@ -54,8 +54,8 @@ extension Member {
 
     // MARK: Downgrades
 
-    /// Whether an operator has started a downgrade with etcd. Served to other members at /downgrade/enabled.
-    package var isDowngrading: Bool { (try? Membership.isDowngrading(in: state.backend)) ?? false }
+    /// Whether an operator has started a downgrade with etcd.
+    var isDowngrading: Bool { (try? Membership.isDowngrading(in: state.backend)) ?? false }
 
     mutating func checkDowngrade(
         _ message: ByteView, _ id: RequestID, name: EventSequence, into output: inout Output

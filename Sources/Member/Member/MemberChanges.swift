@@ -30,7 +30,7 @@ import RaftMessages
 import StateMachine
 import Trace
 
-extension Member {
+extension ServingHalf {
     mutating func changeMembers(
         _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
     ) throws(WireError) {
@@ -43,10 +43,7 @@ extension Member {
         case .memberUpdate: change = update(try MemberUpdateRequest(decoding: message))
         default:
             let learner = try MemberPromoteRequest(decoding: message).id
-            guard isLeader else {
-                return waitForLeader(.promote(learner, isForwarded: false), id, name)
-            }
-            change = promotion(of: learner)
+            return waitForLeader(.promote(learner, isForwarded: false), id, name)
         }
         switch change {
         case .failure(let error): reject(id, error, name: name, into: &output)
@@ -85,7 +82,7 @@ extension Member {
     /// cluster with one more voter.
     private var isHealthy: Bool {
         let voters = state.membership.voters
-        let connected = voters.count { $0 == id || isConnected(to: $0, since: now - Options.healthMilliseconds) }
+        let connected = voters.count { $0 == id || raft.isConnected(to: $0, since: now - Options.healthMilliseconds) }
         return voters.count == 1 || connected > (voters.count + 1) / 2
     }
 
@@ -100,9 +97,9 @@ extension Member {
             return .failure(.notEnoughStartedMembers)
         }
         // Removing a member that is down does not change how many are running.
-        guard member == id || connectedSince(member) != nil else { return .success(change) }
+        guard member == id || raft.connectedSince[member] != nil else { return .success(change) }
         let voters = state.membership.voters
-        let connected = voters.count { $0 == id || connectedSince($0) != nil }
+        let connected = voters.count { $0 == id || raft.connectedSince[$0] != nil }
         return connected - 1 > (voters.count - 1) / 2 ? .success(change) : .failure(.unhealthy)
     }
 
@@ -116,9 +113,9 @@ extension Member {
     }
 
     /// Only the leader can call this, because only it knows how much of the log the learner has.
-    func promotion(of learner: MemberID) -> Result<ConfChange, APIError> {
+    func promotion(of learner: MemberID, whichHas match: LogIndex) -> Result<ConfChange, APIError> {
         guard state.membership[learner] != nil else { return .failure(.memberNotFound) }
-        guard 10 * raft.tracker.match(of: learner).rawValue >= 9 * raft.log.last.index.rawValue else {
+        guard 10 * match.rawValue >= 9 * raft.last.rawValue else {
             return .failure(.learnerNotReady)
         }
         if options.checksReconfiguration, !state.membership.hasStartedQuorum(after: .promoting) {

@@ -26,7 +26,9 @@ extension Member {
         /// A start does not read which entries the database already contains (Member-M1).
         package static let forgetsAppliedIndex = Flaws(rawValue: 1 << 2)
     }
+}
 
+extension ServingHalf {
     /// Proposes the revocations like a client's writes, which a follower forwards.
     mutating func forwardExpiredLeases() {
         guard leaseClock.hasExpired(at: now) else { return }

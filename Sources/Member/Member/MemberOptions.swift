@@ -11,6 +11,7 @@
 
 package import Bytes
 import Leases
+package import MVCC
 package import Raft
 package import Watch
 
@@ -31,10 +32,8 @@ extension Member {
         package var backlogEntries = 5_000
         /// How many requests of one kind may wait, for example without a leader, before more of them are rejected.
         package var waitingRequests = 100_000
-        /// How many keys a long read visits in one slice.
-        package var sliceKeys = 1_000
-        /// How much work one turn may do: at most about 5 ms (TurnWork.swift).
-        package var turnWork = 5_000
+        /// How much work a turn and a slice may do, and what is expensive.
+        package var work = WorkLimits()
         /// The size that the database file should not exceed: 2 GiB (Quota.swift).
         package var quotaBytes = 2 << 30
         /// Whether only the pages in use count for the quota, and not the size of the file.

@@ -15,7 +15,7 @@
 // HELD-BACK MESSAGES do not appear here. If a message must wait for a log write (Raft/Durability.swift), the member
 // keeps it until the write is durable. The shell may send every message that it sees.
 //
-// READ NEXT  TurnWork.swift
+// READ NEXT  TurnOrder.swift
 
 package import BoltFile
 package import Bytes
@@ -67,6 +67,8 @@ extension Member {
             case unimplemented(RequestID)
             /// End a watch stream whose message cannot be decoded, because of `wireErrors[_]`.
             case malformedWatch(WatchStreamID, Int)
+            /// End a watch stream with this error.
+            case rejectWatch(WatchStreamID, APIError)
             /// Send this part of `bytes`, which is one whole message, on a watch stream.
             case watch(WatchStreamID, from: Int, count: Int)
             /// Send one message on a watch stream, whose parts are in `longReplies[_]`.
@@ -98,6 +100,8 @@ extension Member {
             case defragmented(from: Int, to: Int, milliseconds: Int64)
             /// Execute `passwords[_]` on another thread, because it takes about 50 ms.
             case password(RequestID, Int)
+            /// Run `errand` on another thread, then pass it to `takeBack`.
+            case errand
             /// Sign a token for `logIns[_]`, add it to its response, and send that.
             case signToken(RequestID, Int)
             /// Send this part of `bytes` to the peer URLs of the leader, with `POST /leases` for a renewal and with
@@ -150,7 +154,7 @@ extension Member {
         package internal(set) var batches: [PageBatch] = []
         /// Encoded responses and watch events.
         package internal(set) var bytes = ByteBuffer(capacity: 4096)
-        /// Responses of more than 1 MiB that were written in slices. They are not copied into `bytes`.
+        /// Responses of more than 1 MiB. They are not copied into `bytes`.
         package internal(set) var longReplies: [ReplyParts] = []
         /// Snapshots to save, and received ones to restore from.
         package internal(set) var snapshots: [Snapshot] = []
@@ -161,6 +165,9 @@ extension Member {
         package internal(set) var logIns: [LogIn] = []
         package internal(set) var wireErrors: [WireError] = []
         package internal(set) var warnings: [String] = []
+        package internal(set) var errand: Errand?
+        /// Whether a compaction has done a slice, for the metrics.
+        package internal(set) var hasCompacted = false
         package internal(set) var stopReason = ""
         /// The commands that were applied, for the metrics.
         package internal(set) var applied: [Applied] = []
@@ -177,7 +184,7 @@ extension Member {
         package mutating func removeAll() {
             effects.removeAll(keepingCapacity: true)
             raft.removeAll()
-            seen = 0
+            (seen, errand, hasCompacted) = (0, nil, false)
             bytes.removeAll()
             bytes.shrink(to: Self.keptBytes)
             if !longReplies.isEmpty { longReplies.removeAll() }
@@ -198,7 +205,7 @@ extension Member {
             case .applied: break
             // For etcd, a repeated compaction is a success, too.
             case .rejected(let error): isRejected = error != .compacted
-            case .repeated, .unfinished: return
+            case .repeated: return
             }
             let last = applied.count - 1
             if last < 0 || !applied[last].counts(kind, isRejected) {

@@ -14,11 +14,13 @@
 // the same index. Both must match exactly, so if a later batch is durable by then, the snapshot waits for another
 // batch.
 //
+// IN ETCD    server/etcdserver/server.go: snapshot, and snapshot_merge.go.
 // READ NEXT  ReplacedDatabase.swift
 
 import Backend
 import Bytes
-package import Identifiers
+import Identifiers
+import MVCC
 import Membership
 import Raft
 import RaftMessages
@@ -40,15 +42,10 @@ struct MemberSnapshots {
     init(last: LogIndex) { self.last = last }
 }
 
-extension Member {
+extension ServingHalf {
     /// The snapshot of this member at the applied index.
-    var memberSnapshot: Snapshot {
-        var snapshot = Snapshot()
-        snapshot.data = state.membership.snapshotData
-        snapshot.metadata.index = applied
-        snapshot.metadata.term = raft.log.term(at: applied) ?? .zero
-        snapshot.metadata.confState = raft.configuration.confState
-        return snapshot
+    func memberSnapshot(_ consensus: ConsensusHalf) -> Snapshot {
+        Snapshot(data: state.membership.snapshotData, metadata: consensus.metadata(at: applied))
     }
 
     // MARK: Our own
@@ -69,32 +66,23 @@ extension Member {
         output.effects.append(.saveSnapshot(output.snapshots.count - 1))
     }
 
-    /// Reports that this member's snapshot is durable, both its file and its record in the log. Older log entries can
-    /// now be deleted.
-    package mutating func snapshotStored(_ index: LogIndex, into output: inout Output) {
-        guard failure == nil else { return }
-        trace.emit(SnapshotStored(index: index, term: raft.log.term(at: index) ?? .zero, sizeBytes: 0))
+    /// The snapshot is durable, so older log entries can be deleted.
+    mutating func snapshotStored(_ index: LogIndex, _ term: Term, into output: inout Output) {
+        trace.emit(SnapshotStored(index: index, term: term, sizeBytes: 0))
         snapshots.isInProgress = false
         snapshots.last = max(snapshots.last, index)
         let kept = UInt64(options.keptEntries)
         snapshots.mayCompact = LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1)
         output.effects.append(.releaseLog(upTo: index))
-        compactLog(into: &output)
     }
 
-    var mayCompactLog: Bool {
-        snapshots.offersInFlight == 0 && min(snapshots.mayCompact, raft.log.applied) > raft.log.base.index
-    }
+    var mayCompactLog: Bool { snapshots.offersInFlight == 0 && min(snapshots.mayCompact, applied) > raft.compacted }
 
-    /// Freeing a hundred thousand entries at once would take 30 ms.
-    private static let entriesPerCompaction: UInt64 = 10_000
-
-    /// Removes the next entries from memory.
-    mutating func compactLog(into output: inout Output) {
+    /// Removes the next entries from memory. Freeing ten of them is about one unit of work.
+    mutating func compactLog(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard mayCompactLog else { return }
-        let sliceEnd = LogIndex(rawValue: raft.log.base.index.rawValue + Self.entriesPerCompaction)
-        raft.step(.compact(through: min(snapshots.mayCompact, raft.log.applied, sliceEnd)), into: &output.raft)
-        executeRaftEffects(&output)
+        let sliceEnd = raft.compacted + 10 * options.work.slice
+        consensus.step(.compact(through: min(snapshots.mayCompact, applied, sliceEnd)), into: &output)
     }
 
     // MARK: For followers
@@ -111,14 +99,7 @@ extension Member {
         output.effects.append(.sendSnapshot(output.offers.count - 1))
     }
 
-    /// Reports whether a snapshot reached its follower.
-    package mutating func snapshotReported(to peer: MemberID, delivered: Bool, into output: inout Output) {
-        guard failure == nil else { return }
-        snapshots.offersInFlight = max(0, snapshots.offersInFlight - 1)
-        raft.step(.snapshotReported(to: peer, delivered: delivered), into: &output.raft)
-        executeRaftEffects(&output)
-        compactLog(into: &output)
-    }
+    mutating func noteEndOfOffer() { snapshots.offersInFlight = max(0, snapshots.offersInFlight - 1) }
 
     /// Remembers that a leader's snapshot has replaced this member's data.
     mutating func noteReplacement(at index: LogIndex) { snapshots.last = index }

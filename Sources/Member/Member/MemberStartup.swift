@@ -65,9 +65,11 @@ extension Member {
         var raft = Raft(id: id, options: options.raft, restoring: memory)
         raft.trace = trace
         raft.traceStart()
-        self.init(
-            id: id, cluster: cluster, options: options, applied: memory.applied, raft: raft, state: state, hub: hub,
+        let consensus = ConsensusHalf(raft, applied: memory.applied, options)
+        let serving = ServingHalf(
+            id: id, cluster: cluster, options: options, raft: consensus.status, state: state, hub: hub,
             numbers: RequestNumbers(member: id, startedAt: requestSeed), trace: trace)
+        self.init(consensus, serving)
     }
 
     /// Throws if the database contains entries that are not in the log, or the log begins too late for it.
@@ -89,20 +91,26 @@ extension Member {
                 + "Restore this member from a snapshot, or remove it and add it again with an empty directory.")
     }
 
-    /// Must be the first call, once. Begins to apply the entries that are known to be committed. After an expensive
-    /// one, that can take many turns. Meanwhile, this member already takes part in the cluster.
+    /// Must be the first call, once. Begins to apply the entries that are known to be committed. That can take
+    /// many turns. Meanwhile, this member already takes part in the cluster.
     package mutating func start(into output: inout Output) {
-        if options.flaws.contains(.forgetsAppliedIndex) { forgetAppliedIndex() }
-        raft.step(.applied(through: raft.log.applied), into: &output.raft)
-        executeRaftEffects(&output)
-        lastOfStart = lastToApply
-        defragment(above: options.defragmentsAtStartAbove)
+        servingIfHere?.start(&consensus, into: &output)
         finishTurn(into: &output)
+    }
+}
+
+extension ServingHalf {
+    fileprivate mutating func start(_ consensus: inout ConsensusHalf, into output: inout Output) {
+        if options.flaws.contains(.forgetsAppliedIndex) { forgetAppliedIndex() }
+        consensus.step(.applied(through: applied), into: &output)
+        follow(&consensus, into: &output)
+        lastOfStart = raft.lastToApply
+        defragment(above: options.defragmentsAtStartAbove)
     }
 
     /// Once those entries are applied, corrects the database, and starts a campaign if this member is the only voter.
-    mutating func finishStart(into output: inout Output) {
-        guard let last = lastOfStart, applied >= last, failure == nil else { return }
+    mutating func finishStart(_ consensus: inout ConsensusHalf, into output: inout Output) {
+        guard let last = lastOfStart, applied >= last else { return }
         lastOfStart = nil
         do throws(StopReason) {
             try state.prepare()
@@ -111,9 +119,6 @@ extension Member {
         } catch {
             return fail(error.description, into: &output)
         }
-        if isOnlyVoter {
-            raft.step(.campaign, into: &output.raft)
-            executeRaftEffects(&output)
-        }
+        if raft.isOnlyVoter { consensus.step(.campaign, into: &output) }
     }
 }

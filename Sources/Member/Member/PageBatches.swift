@@ -15,6 +15,7 @@
 // They wait in one queue. At the end of a turn, a waiting operation closes the current batch, whatever its age. Each
 // batch is one numbered transaction of the database file. When that transaction is durable, the operation continues.
 //
+// IN ETCD    server/storage/backend/batch_tx.go: batchTx.
 // READ NEXT  PinnedVersions.swift
 
 import Backend
@@ -71,7 +72,7 @@ struct PageBatches {
     fileprivate var closingIsIssued = false
 }
 
-extension Member {
+extension ServingHalf {
     // MARK: Waiting
 
     /// Continues an operation once everything applied so far is in the database file.
@@ -86,21 +87,18 @@ extension Member {
     /// Writes the last batch before the shutdown.
     mutating func closeDatabase() { pages.isClosing = true }
 
-    /// Whether the shutdown that `stop` began is complete, so that the process may exit.
-    package var isClosed: Bool { pages.isClosing && pages.inFlight == 0 && pages.closingIsIssued }
+    /// Whether the last batch is on disk.
+    var isClosed: Bool { pages.isClosing && pages.inFlight == 0 && pages.closingIsIssued }
 
     // MARK: Batches
 
     /// Whether another batch may be written. After a leader's snapshot has replaced the log, the shell replaces the
-    /// database (`adopt`), so the old one must not be written any more. And no batch ends within an entry.
-    var mayIssuePages: Bool {
-        pages.inFlight < state.backend.limits.batchesInFlight && applied >= raft.log.base.index
-            && !state.isWriting
-    }
+    /// database (`adopt`), so the old one must not be written any more.
+    var mayIssuePages: Bool { pages.inFlight < state.backend.limits.batchesInFlight && applied >= raft.compacted }
 
     /// Closes the current batch if it is due, or if an operation waits for it.
-    mutating func issuePages(into output: inout Output) {
-        guard failure == nil, mayIssuePages else { return }
+    mutating func issuePages(_ consensus: ConsensusHalf, into output: inout Output) {
+        guard mayIssuePages else { return }
         do throws(BoltError) {
             let why = reason
             let usual: TraceCommitReason = state.backend.changes >= state.backend.limits.changes ? .changes : .interval
@@ -115,7 +113,7 @@ extension Member {
         for place in pages.waiting.indices where pages.waiting[place].transaction == nil {
             pages.waiting[place].transaction = pages.issued
             switch pages.waiting[place].operation {
-            case .offer, .save: pages.waiting[place].members = memberSnapshot
+            case .offer, .save: pages.waiting[place].members = memberSnapshot(consensus)
             case .copy, .hash, .reply, .defragmentation: break
             }
         }
@@ -154,17 +152,16 @@ extension Member {
 
     /// Passes batches to the shell once the log on disk contains their entries (Member-M6).
     mutating func releasePages(into output: inout Output) {
-        while let first = pages.held.first, first.last <= raft.log.durable {
+        while let first = pages.held.first, first.last <= raft.durable {
             output.batches.append(pages.held.removeFirst().batch)
             output.effects.append(.pages(output.batches.count - 1))
         }
     }
 
-    /// Reports that the oldest batch in flight is durable. `bytes` and `nanoseconds` are for the trace.
-    package mutating func pagesDurable(
+    /// Reports that the oldest batch in flight is durable.
+    mutating func pagesDurable(
         _ transaction: UInt64, bytes: Int = 0, nanoseconds: UInt64 = 0, into output: inout Output
     ) {
-        guard failure == nil else { return }
         let issued = pages.events.isEmpty ? EventSequence.none : pages.events.removeFirst()
         trace.cause = trace.emit(
             PagesDurable(transaction: transaction, sizeBytes: bytes, nanoseconds: nanoseconds), because: issued)
@@ -172,7 +169,6 @@ extension Member {
         pages.durable = transaction
         pages.inFlight -= 1
         continueOperations(into: &output)
-        executeRaftEffects(&output)
         trace.cause = .none
         if isClosed { trace.emit(MemberStopped(reason: "shutdown")) }
     }
@@ -180,7 +176,7 @@ extension Member {
     /// Continues the operations whose batch is durable now. If a leader's snapshot has replaced the log, they wait for
     /// the new database: the old one could be gone before the shell reads a version of it.
     private mutating func continueOperations(into output: inout Output) {
-        guard !pages.waiting.isEmpty, applied >= raft.log.base.index else { return }
+        guard !pages.waiting.isEmpty, applied >= raft.compacted else { return }
         let durable = pages.inFlight == 0 ? .max : pages.durable
         let isDue = { (waiting: PageBatches.Waiting) in waiting.transaction.map { $0 <= durable } ?? false }
         let due = pages.waiting.filter(isDue)

@@ -16,7 +16,7 @@
 //
 // The number of passwords in progress is limited, because computing a hash costs much more than sending a request.
 //
-// READ NEXT  Grants.swift
+// READ NEXT  AlarmCalls.swift
 
 import Auth
 package import Bytes
@@ -78,7 +78,7 @@ struct Passwords {
     fileprivate var areFull: Bool { count >= 1000 || byteCount >= 16 << 20 }
 }
 
-extension Member {
+extension ServingHalf {
     /// Begins a call that contains a password.
     mutating func takePassword(
         _ kind: Command.Kind, _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
@@ -140,9 +140,8 @@ extension Member {
         passwords.byteCount -= call.byteCount
     }
 
-    /// Reports the hash that the effect `password` has requested; nil if the password cannot be hashed.
-    package mutating func passwordHashed(_ id: RequestID, _ hash: ByteSlice?, into output: inout Output) {
-        guard failure == nil, let call = takeCall(id) else { return }
+    mutating func passwordHashed(_ id: RequestID, _ hash: ByteSlice?, into output: inout Output) {
+        guard let call = takeCall(id) else { return }
         guard let hash else { return reject(id, .invalidAuthManagement, name: call.name, into: &output) }
         identity = call.identity
         defer { identity = Identity() }
@@ -160,12 +159,10 @@ extension Member {
         }
     }
 
-    /// Reports whether the password was right. `token` contains random letters for a new token. It is empty if the
-    /// shell signs the tokens.
-    package mutating func passwordCompared(
+    mutating func passwordCompared(
         _ id: RequestID, isRight: Bool, token: String, into output: inout Output
     ) {
-        guard failure == nil, var call = takeCall(id), case .logIn(let request) = call.kind else { return }
+        guard var call = takeCall(id), case .logIn(let request) = call.kind else { return }
         guard isRight else { return reject(id, .authenticationFailed, name: call.name, into: &output) }
         call.isSigned = token.isEmpty
         let login = InternalAuthenticateRequest(name: request.name, simpleToken: token)

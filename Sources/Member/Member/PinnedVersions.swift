@@ -11,7 +11,7 @@
 // READ NEXT  MemberSnapshots.swift
 
 import Backend
-package import BoltFile
+import BoltFile
 import Bytes
 import Identifiers
 import StateMachine
@@ -24,9 +24,9 @@ struct PinnedVersions {
     fileprivate var replaced: [UInt64] = []
 }
 
-extension Member {
+extension ServingHalf {
     /// The number of readers of pinned versions.
-    package var pinnedVersionCount: Int { pins.current.count + pins.replaced.count }
+    var pinnedVersionCount: Int { pins.current.count + pins.replaced.count }
 
     /// Each backup costs 256 KB, and the clients of a defragmentation are all answered in one turn.
     private static let fileRequestLimit = 256
@@ -36,12 +36,9 @@ extension Member {
         pinnedVersionCount + pages.waitingCount + defragmenting.clients.count >= Self.fileRequestLimit
     }
 
-    /// Requests a version of the database that contains everything applied so far. The effect `.pinned` follows when it
-    /// is durable. Balance it with `unpin`.
-    package mutating func pin(as id: RequestID) { waitForPages(to: .copy(id), id, .none) }
+    mutating func pin(as id: RequestID) { waitForPages(to: .copy(id), id, .none) }
 
-    /// Releases a pinned version, so that its pages can be reused.
-    package mutating func unpin(_ version: FrozenVersion) {
+    mutating func unpin(_ version: FrozenVersion) {
         // The old and the new database may have pinned transactions with the same number. Then the first release counts
         // for the old one, so pages of the new one stay pinned until both are released.
         let transaction = version.meta.transaction

@@ -22,7 +22,8 @@
 // afterwards it may be committed whatever the client does. Clients get the error "too many requests" when the number or
 // the total size of pending entries is at its limit, and when applying lags too far behind committing.
 //
-// READ NEXT  RaftEffects.swift
+// IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request by itself.
+// READ NEXT  ConsensusHalf.swift
 
 import Backend
 import Bytes
@@ -140,18 +141,14 @@ struct Proposals {
     fileprivate var current = PendingEntries()
     /// Until when a leader may collect entries for the next proposal.
     fileprivate var collectsUntil: Int64 = 0
-    /// Set when Raft rejects the current proposal.
-    fileprivate var isRejected = false
-
-    mutating func noteRejection() { isRejected = true }
 
     fileprivate var steps: Int { pending.steps + current.steps }
 }
 
-extension Member {
+extension ServingHalf {
     /// The error for new writes while applying lags too far behind committing or too many entries are pending.
     var backlogRejection: APIError? {
-        let backlog = raft.log.committed > applied ? raft.log.committed - applied : 0
+        let backlog = raft.committed > applied ? raft.committed - applied : 0
         let isFull = proposals.pending.isFull(limit: options.waitingRequests)
         return backlog > options.backlogEntries || isFull ? .tooManyRequests : nil
     }
@@ -211,9 +208,7 @@ extension Member {
         return true
     }
 
-    /// How many places of its queues this member has visited to remove requests. Tests use it to show that cancelling a
-    /// request does not cost more when others wait.
-    package var queueSteps: Int { waiting.taken + numbers.steps + proposals.steps }
+    var queueSteps: Int { waiting.taken + numbers.steps + proposals.steps }
 
     // MARK: Commands of this member
 
@@ -233,9 +228,11 @@ extension Member {
         return (InternalRaftRequest(command: command, header: RequestHeader(id: number)).encoded(), number)
     }
 
-    /// Appends commands to the log of this leader, and never forwards them to another one (Member-L2). Returns false if
-    /// Raft rejects them, for example during a leadership transfer.
-    mutating func proposeHere(_ commands: [InternalRaftRequest.Command], into output: inout Output) -> Bool {
+    /// Appends commands to the log of this leader, and never forwards them to another one (Member-L2). Returns the index
+    /// of the last one, or nil if Raft rejects them, for example during a leadership transfer.
+    mutating func proposeHere(
+        _ commands: [InternalRaftRequest.Command], _ consensus: inout ConsensusHalf, into output: inout Output
+    ) -> LogIndex? {
         for command in commands {
             let number = numbers.next()
             var header = RequestHeader(id: number)
@@ -246,28 +243,27 @@ extension Member {
             proposals.current.add(Entry(data: request.encoded()), number, for: nil)
         }
         defer { proposals.current.removeAll() }
-        return proposeCurrent(into: &output)
+        return proposeCurrent(&consensus, into: &output) ? consensus.status.last : nil
     }
 
     // MARK: Proposing
 
     /// Whether this leader waits for more entries before it proposes the next batch.
     private var isCollecting: Bool {
-        isLeader && raft.log.last.index >= raft.log.committed + 8 && now < proposals.collectsUntil
-            && !raft.configuration.isOnlyVoter(id)
+        isLeader && raft.last >= raft.committed + 8 && now < proposals.collectsUntil && !raft.isOnlyVoter
     }
 
     /// When the collected entries are proposed at the latest. Nil if none are being collected.
     var nextProposal: Int64? { !proposals.pending.isEmpty && isCollecting ? proposals.collectsUntil : nil }
 
     /// Proposes the pending entries if there is a leader.
-    mutating func proposePending(into output: inout Output) {
+    mutating func proposePending(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard !proposals.pending.isEmpty, raft.leader != .none, !isCollecting else { return }
         proposals.collectsUntil = now + 10
         proposals.pending.pack(waiting)
         // Swapping two buffers avoids copying the entries, and keeps the capacity of both.
         swap(&proposals.pending, &proposals.current)
-        if !proposeCurrent(into: &output) {
+        if !proposeCurrent(&consensus, into: &output) {
             // The rejected entries stay pending for the next leader, before those that were added in the meantime.
             swap(&proposals.pending, &proposals.current)
             proposals.pending.append(proposals.current)
@@ -276,18 +272,16 @@ extension Member {
     }
 
     /// Returns false if Raft rejects the entries, for example during a leadership transfer.
-    private mutating func proposeCurrent(into output: inout Output) -> Bool {
-        let last = raft.log.last.index
-        proposals.isRejected = false
-        raft.step(.propose(proposals.current.entries), into: &output.raft)
-        if trace.isOn { reportProposed(proposals.current, after: last) }
-        executeRaftEffects(&output)
-        return !proposals.isRejected
+    private mutating func proposeCurrent(_ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
+        let last = consensus.status.last
+        let isAccepted = consensus.propose(proposals.current.entries, into: &output)
+        if trace.isOn { reportProposed(proposals.current, after: last, consensus.status) }
+        return isAccepted
     }
 
     /// Reports each proposed entry: with its index if this member leads, and without one if it was sent to the leader.
-    private mutating func reportProposed(_ batch: PendingEntries, after last: LogIndex) {
-        let isOurs = raft.role == .leader && raft.log.last.index >= last + batch.entries.count
+    private mutating func reportProposed(_ batch: PendingEntries, after last: LogIndex, _ raft: RaftStatus) {
+        let isOurs = raft.isLeader && raft.last >= last + batch.entries.count
         for place in batch.entries.indices {
             let origin = batch.origins[place]
             let request = origin.request.flatMap { waiting[$0] }

@@ -23,14 +23,14 @@
 
 import Bytes
 import EtcdAPI
-package import Identifiers
-package import Membership
+import Identifiers
+import Membership
 import Raft
 import RaftMessages
 import StateMachine
 import Trace
 
-extension Member {
+extension ServingHalf {
     /// An entry that this member has proposed.
     fileprivate struct OwnEntry {
         let number: UInt64
@@ -82,16 +82,16 @@ extension Member {
     }
 
     /// Proposes what the cluster does not know yet, if that is possible now.
-    mutating func publish(into output: inout Output) {
+    mutating func publish(_ consensus: ConsensusHalf, into output: inout Output) {
         publishing.expire(since: now - options.requestMilliseconds)
         if let time = publishing.nextVersionRequest, time <= now { publishing.isStale = true }
         guard publishing.isStale else { return }
         warnAboutQuorum(into: &output)
         guard raft.leader != .none else { return }
         // A member that joins must first apply the entry that adds it.
-        guard state.membership[id] != nil, raft.log.term(at: raft.log.committed) == raft.term else { return }
+        guard state.membership[id] != nil, raft.isTermCommitted else { return }
         publishing.isStale = false
-        let isNamed = publishName()
+        let isNamed = publishName(hasLog: consensus.isOfCurrentTerm(raft.durable))
         checkVersion(into: &output)
         if isNamed, state.membership.version != nil, !publishing.isReady {
             publishing.isReady = true
@@ -106,23 +106,10 @@ extension Member {
         if let warning { output.warn(warning) }
     }
 
-    /// The members, with all names and client URLs in the log.
-    package var announcedMembers: Membership {
-        var members = state.membership
-        let first = max(applied.next, raft.log.first)
-        // Thousands of large transactions can wait to be applied, and `Command` finds their kind without decoding them.
-        let announcements = raft.log.entries.dropFirst(first - raft.log.first).filter { entry in
-            guard let kind = try? Command(entry).kind else { return false }
-            return kind == .v2 || kind == .clusterMemberAttrSet || kind == .clusterVersionSet
-        }
-        members.readAttributes(in: Array(announcements))
-        return members
-    }
-
-    private mutating func publishName() -> Bool {
+    private mutating func publishName(hasLog: Bool) -> Bool {
         if publishing.nameEntry != nil { return false }
         let isFirst = state.membership.own?.clientURLs.isEmpty ?? true
-        if isFirst, raft.log.term(at: raft.log.durable) != raft.term {
+        if isFirst, !hasLog {
             // No entry of this leader is on the disk yet. The next turn tries again.
             publishing.isStale = true
             return false
@@ -150,11 +137,9 @@ extension Member {
         }
     }
 
-    /// Reports the server versions of the other members, as they have replied at /version. Members that did not reply
-    /// are missing.
-    package mutating func versionsReported(_ versions: [MemberID: String], into output: inout Output) {
+    mutating func versionsReported(_ versions: [MemberID: String], into output: inout Output) {
         let others = state.membership.peers.filter { $0.id != id }
-        guard failure == nil, isLeader, publishing.versionEntry == nil,
+        guard isLeader, publishing.versionEntry == nil,
             let next = ClusterVersion.next(after: state.membership.version, servers: others.map { versions[$0.id] })
         else { return }
         let number = numbers.next()

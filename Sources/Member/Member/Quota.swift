@@ -62,7 +62,7 @@ struct Quota {
     }
 }
 
-extension Member {
+extension ServingHalf {
     /// Whether a write of this cost fits.
     mutating func hasSpace(for cost: Int) -> Bool {
         cost < options.quotaBytes

@@ -11,6 +11,7 @@
 // With millions of keys, restoring takes seconds, so it happens on another thread. Meanwhile the member continues as a
 // follower, and serves serializable reads from its old data. It applies no entries and writes no pages.
 //
+// IN ETCD    server/etcdserver/server.go: applySnapshot.
 // READ NEXT  MemberChanges.swift
 
 import Auth
@@ -26,9 +27,15 @@ import Trace
 import Watch
 
 /// The state that a leader's database contains.
-package struct RestoredState: ~Copyable {
-    fileprivate var state: StateMachine
-    fileprivate let snapshot: Snapshot
+package final class RestoredState {
+    /// Nil once the member has taken it.
+    fileprivate var state: StateMachine?
+    fileprivate let index: LogIndex
+
+    fileprivate init(_ state: consuming StateMachine, at index: LogIndex) {
+        self.state = consume state
+        self.index = index
+    }
 }
 
 /// Restores states for one member, on any thread.
@@ -36,54 +43,46 @@ package struct StateRestorer: Sendable {
     fileprivate let id: MemberID
     fileprivate let cluster: ClusterID
     fileprivate let options: Member.Options
-    fileprivate let seed: UInt64
 
     /// Restores the state from the database that came with this snapshot. Throws if it cannot be used.
     package func restore(_ backend: consuming Backend, _ snapshot: Snapshot) throws -> RestoredState {
         let members = try Membership(clusterID: cluster, ownID: id, snapshot: snapshot.data.view)
         var state = try StateMachine(
-            restoring: backend, membership: members, leases: options.leases, seed: seed, trace: .off)
+            restoring: backend, membership: members, leases: options.leases, seed: options.raft.seed, trace: .off)
         state.auth.hashPassword = options.hashPassword
         try state.repairMembers()
-        return RestoredState(state: state, snapshot: snapshot)
+        return RestoredState(state, at: snapshot.metadata.index)
     }
 }
 
 extension Member {
     /// For the effect `.restore`.
-    package var restorer: StateRestorer {
-        StateRestorer(id: id, cluster: cluster, options: options, seed: state.store.seed)
-    }
+    package var restorer: StateRestorer { StateRestorer(id: id, cluster: cluster, options: options) }
 
     /// Whether the log continues after this snapshot. If not, the leader has sent a newer one in the meantime.
     package func needs(_ snapshot: Snapshot) -> Bool { snapshot.metadata.index >= raft.log.base.index }
+}
 
-    /// Replaces this member's data by those that came with a leader's snapshot, which it `needs`. The shell must have
-    /// finished all batches of the old database.
-    package mutating func adopt(_ restored: consuming RestoredState, into output: inout Output) {
-        guard failure == nil else { return }
-        endApplying()
+extension ServingHalf {
+    mutating func adopt(_ restored: RestoredState, into output: inout Output) {
+        guard let new = restored.state.take() else { return }
+        expensive.entry = nil
         endLongReads(into: &output)
         endCompactions(into: &output)
         restartDefragmentation()
         notePinsOfReplacedDatabase()
         restartBatches()
-        let index = restored.snapshot.metadata.index
-        replaceState(by: restored)
+        replaceState(by: new)
         hub.storeReplaced(state.store)
-        applied = index
-        lastToApply = max(lastToApply, applied)
+        applied = restored.index
         noteReplacement(at: applied)
         noteMembership(into: &output)
-        raft.step(.applied(through: applied), into: &output.raft)
-        serveAppliedReads(into: &output)
-        executeRaftEffects(&output)
     }
 
-    private mutating func replaceState(by restored: consuming RestoredState) {
+    private mutating func replaceState(by new: consuming StateMachine) {
         let (authRevision, tokens) = (state.auth.revision, state.auth.tokens)
         longReads.discarded += state.auth.memoryInParts
-        state = restored.state
+        state = new
         state.report(to: trace)
         trace.emit(
             StoreRestored(

@@ -23,18 +23,19 @@
 import Bytes
 import EtcdAPI
 import Identifiers
+import MVCC
 import Membership
 import Raft
 import StateMachine
 import Trace
 
-extension Member {
-    /// The most waiting requests that one step examines or rejects.
-    static let requestsPerSlice = 2_000
+extension ServingHalf {
+    /// When the next request times out.
+    var nextDeadline: Int64? { waiting.oldestSince.map { $0 + options.requestMilliseconds } }
 
     /// Rejects a slice of the requests that have waited too long.
     mutating func expireRequests(into output: inout Output) {
-        for _ in 0..<Self.requestsPerSlice {
+        for _ in 0..<options.work.slice {
             guard let request = waiting.takeOldest(since: now - options.requestMilliseconds) else { return }
             reject(request.id, error(for: request), name: request.name, into: &output)
         }
@@ -63,7 +64,7 @@ extension Member {
 
     /// The error for a proposed request that has waited since `since`.
     private func timeout(of since: Int64) -> APIError {
-        if let elected = leadership.electedAt, since > elected - 2 * options.electionMilliseconds, since < elected {
+        if let elected = raft.electedAt, since > elected - 2 * options.electionMilliseconds, since < elected {
             return .timeoutLeaderFail
         }
         let isReached: Bool
@@ -71,9 +72,9 @@ extension Member {
         case .none: return .timeout
         case id:
             let members = state.membership.peers.map(\.id)
-            let reached = members.filter { $0 == id || isConnected(to: $0, since: since) }
+            let reached = members.filter { $0 == id || raft.isConnected(to: $0, since: since) }
             isReached = reached.count >= members.count / 2 + 1
-        default: isReached = isConnected(to: raft.leader, since: since)
+        default: isReached = raft.isConnected(to: raft.leader, since: since)
         }
         return isReached ? .timeout : .timeoutConnectionLost
     }

@@ -22,11 +22,12 @@
 // that is then taken writes nothing.
 //
 // COST     a serializable read of one key: the store's work and 40 ns. A put, until it is in the batch: one allocation.
+// IN ETCD    server/etcdserver/api/v3rpc/key.go checks a request, and server/etcdserver/v3_server.go serves it.
 // READ NEXT  ProposalBatches.swift
 
 import Alarms
 import Auth
-package import Bytes
+import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
@@ -49,19 +50,14 @@ extension Member {
         /// Any other call whose request is proposed unchanged, as a command of this kind.
         case command(Command.Kind)
     }
+}
 
-    /// Starts a call. The output receives exactly one response or error for `id`, now or in a later turn, unless the
-    /// call is cancelled. `message` is not used after this function returns. `connection` is any number that differs
-    /// from those of other clients.
-    package mutating func request(
-        _ method: Method, _ message: ByteView, as id: RequestID, from credentials: Credentials = .none,
+extension ServingHalf {
+    mutating func request(
+        _ method: Method, _ message: ByteView, as id: RequestID, from credentials: Credentials,
         over connection: UInt64 = 0, into output: inout Output
     ) {
         self.connection = connection
-        guard failure == nil else {
-            output.reject(id, .stopped)
-            return
-        }
         if checksUsers {
             guard admit(method, message, id, credentials, into: &output) else { return }
         }
@@ -93,8 +89,6 @@ extension Member {
                 case .authRoleAdd:
                     let error = Auth.check(newName: try AuthRoleAddRequest(decoding: message).name)
                     try propose(kind, message, id, name, unless: error, into: &output)
-                case .authRoleGrantPermission, .authUserGrantRole:
-                    try propose(kind, message, id, name, unless: try admitGrant(kind, message), into: &output)
                 case .authStatus:
                     // Members with etcd 3.4 would crash when they apply this command.
                     let error: APIError? = hasOlderMembers ? .notCapable : nil
@@ -110,8 +104,7 @@ extension Member {
         if identity.revision > 0 { identity = Identity() }
     }
 
-    /// Cancels a call. Its entry is dropped if it was not proposed yet; otherwise it may still be applied.
-    package mutating func cancel(_ id: RequestID) {
+    mutating func cancel(_ id: RequestID) {
         guard let request = waiting.take(id) else { return }
         if request.name != .none { trace.emit(RequestCancelled(request: request.name), because: request.name) }
         switch request.work {
@@ -120,7 +113,7 @@ extension Member {
         case .slices(let read): abandon(read, id)
         case .lease(let call): forget(call)
         case .password(let call): forget(call)
-        case .pages, .compaction, .defragmentation, .leader, .login: break
+        case .pages, .compaction, .defragmentation, .leader, .login, .errand: break
         }
     }
 
@@ -192,7 +185,7 @@ extension Member {
         } else if request.serializable || isCurrent {
             // With this event, a diagram can show why the read did not have to wait.
             if trace.isOn, !request.serializable {
-                trace.emit(ReadIndexKnown(batch: 0, index: raft.log.committed, applied: applied))
+                trace.emit(ReadIndexKnown(batch: 0, index: raft.committed, applied: applied))
             }
             serveRange(request, id, isStream: isStream, name: name, into: &output)
         } else {

@@ -21,9 +21,9 @@
 //
 // COST     Adding and removing a request are a few array accesses each, however many requests wait.
 // RULES    Member-W1  A request that leaves the table gets exactly one response, unless it was cancelled.
+// IN ETCD    pkg/wait: a map from request numbers to the channels on which goroutines wait.
 // READ NEXT  RequestDeadlines.swift
 
-import Bytes
 import Identifiers
 import Trace
 
@@ -60,11 +60,13 @@ struct WaitingRequests {
         indirect case password(PasswordCall)
         /// The login of its token is applied (Callers.swift).
         case login
+        /// An errand has evaluated the comparisons of its transaction (LongReads.swift).
+        case errand
 
         fileprivate var hasDeadline: Bool {
             switch self {
             case .entry, .leader, .lease: true
-            case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login: false
+            case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login, .errand: false
             }
         }
     }

@@ -7,8 +7,9 @@
 //     before a compaction  events must be sent before the compaction removes them from the store
 //     one slice per turn   for watchers that read old revisions, or that lag because their stream was full
 //
-// A write's response and its events leave in the same turn, the response first, unless the watcher lags, so a client
-// that writes and watches on the same connection sees them in this order. (etcd does not guarantee it.)
+// A write's response and its events leave in the same turn, the response first, unless the watcher lags or the
+// events are very many, so a client that writes and watches on the same connection sees them in this order. (etcd does
+// not guarantee it.)
 //
 // BACKPRESSURE. The hub counts the bytes that it has passed to the shell for each stream, and stops at a limit. The
 // shell calls `watchDrained` when all of them were sent.
@@ -17,94 +18,130 @@
 
 import Backend
 import BoltFile
-package import Bytes
+import Bytes
+import Containers
 import EtcdAPI
 import Identifiers
 import MVCC
 import Protobuf
 import StateMachine
 import Trace
-package import Watch
+import Watch
 
-extension Member {
-    package mutating func openWatch(_ stream: WatchStreamID) {
-        guard failure == nil else { return }
-        hub.open(stream, nowMilliseconds: now)
-    }
+extension ServingHalf {
+    mutating func openWatch(_ stream: WatchStreamID) { hub.open(stream, nowMilliseconds: now) }
 
-    /// Handles a client's message on a watch stream: create a watcher, cancel one, or request progress.
-    package mutating func watchRequest(
-        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials = .none, into output: inout Output
+    mutating func watchRequest(
+        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials, into output: inout Output
     ) {
-        guard failure == nil else { return }
         if options.flaws.contains(.watchesFromNow), let flawed = withoutStartRevision(message) {
             return withExtendedLifetime(flawed) { watchRequest(stream, flawed.view, from: credentials, into: &output) }
         }
         let header = header
+        var slice = Budget(turn.isOverworked ? 0 : options.work.expensive)
         do throws(WireError) {
             var error: APIError?
             if checksUsers {
                 guard try admitWatch(stream, message, credentials, &error) else { return }
             }
-            try hub.request(
-                message, on: stream, unless: error, state.store, header, budget: workLeft, into: &output.bytes)
+            try hub.request(message, on: stream, unless: error, state.store, header, &slice)
         } catch {
             output.effects.append(.malformedWatch(stream, output.wireErrors.count))
             output.wireErrors.append(error)
         }
-        orderReplies(into: &output)
+        turn.count(slice)
+        sendWatchReplies(Budget(1), into: &output)
     }
 
-    /// Returns false if the stream has more than `limit` watchers. Call it again to remove the next ones.
-    @discardableResult
-    package mutating func closeWatch(_ stream: WatchStreamID, limit: Int = .max) -> Bool {
-        hub.close(stream, limit: limit)
+    /// A stream can have a million watchers, so removing them may continue in the next turns.
+    mutating func closeWatch(_ stream: WatchStreamID) {
+        var slice = turn.firstSlice
+        if hub.close(stream, &slice) != .finished { closingStreams.append(stream) }
+        turn.count(slice)
     }
 
-    /// Reports that everything in the outputs for this stream was sent.
-    package mutating func watchDrained(_ stream: WatchStreamID) { hub.drained(stream) }
+    // MARK: Each turn
 
-    /// Sends the watchers the events of all revisions since the last call, as far as the turn's limit allows it.
-    mutating func notifyWatchers(into output: inout Output) {
-        guard state.store.revision > hub.notified, failure == nil else { return }
-        do throws(StoreError) {
-            let header = header
-            try hub.notify(state.store, state.backend, header, budget: workLeft, into: &output.bytes)
-            orderReplies(into: &output)
-        } catch { watchingFailed(error, into: &output) }
+    var nextWatchersTurn: Int64? {
+        guard expensive.watchers == nil else { return nil }
+        let hasWork = hub.notified < state.store.revision || hub.hasWork || hub.isSendingProgress
+        return hasWork || !hub.replies.isEmpty || !closingStreams.isEmpty ? .atOnce : hub.nextWakeMilliseconds
     }
 
     /// Sends new events, a slice of old ones to watchers that lag, and progress notifications that are due.
     mutating func updateWatchers(into output: inout Output) {
-        notifyWatchers(into: &output)
         let header = header
-        if hub.hasWork, failure == nil {
-            do throws(StoreError) {
-                try hub.catchUp(
-                    state.store, state.backend, header, budget: workLeft, into: &output.bytes)
-                orderReplies(into: &output)
-            } catch { watchingFailed(error, into: &output) }
-        }
-        guard failure == nil else { return }
-        hub.advance(toMilliseconds: now, header, budget: workLeft, into: &output.bytes)
-        orderReplies(into: &output)
+        var slice = turn.rest
+        while let stream = closingStreams.last, hub.close(stream, &slice) == .finished { closingStreams.removeLast() }
+        turn.count(slice)
+        if notifyWatchers(into: &output) == .finished, hub.hasWork, mayAddReplies { catchUpWatchers(into: &output) }
+        slice = Budget(mayAddReplies ? options.work.slice : 0)
+        _ = hub.advance(toMilliseconds: now, header, &slice)
+        turn.count(slice)
+        sendWatchReplies(Budget(options.work.turn), into: &output)
     }
 
-    private mutating func watchingFailed(_ error: StoreError, into output: inout Output) {
+    /// After an errand, very many responses may wait. The hub adds no more until most of them are sent.
+    private var mayAddReplies: Bool { expensive.watchers == nil && hub.replies.count < options.work.slice }
+
+    /// Sends the synced watchers the events of all revisions since the last call, as far as the turn allows it.
+    mutating func notifyWatchers(into output: inout Output) -> Progress {
+        guard hub.notified < state.store.revision else { return .finished }
+        guard mayAddReplies else { return .unfinished }
+        var slice = turn.rest
+        defer { turn.count(slice) }
+        do throws(StoreError) {
+            let header = header
+            let progress = try hub.notify(state.store, state.backend, header, &slice, limit: options.work.expensive)
+            if progress == .expensive { expensive.watchers = .notify }
+            return progress
+        } catch { watchingFailed(error, into: &output) }
+        return .unfinished
+    }
+
+    private mutating func catchUpWatchers(into output: inout Output) {
+        var slice = Budget(options.work.history)
+        do throws(StoreError) {
+            let header = header
+            let progress = try hub.catchUp(state.store, state.backend, header, &slice, limit: options.work.expensive)
+            if progress == .expensive { expensive.watchers = .catchUp }
+        } catch { watchingFailed(error, into: &output) }
+        turn.count(slice)
+    }
+
+    /// On an errand: repeats the call that was expensive, for one revision of any size.
+    mutating func updateExpensiveWatchers() -> StoreError? {
+        let header = header
+        var one = Budget(1)
+        do throws(StoreError) {
+            switch expensive.watchers.take() {
+            case .notify: _ = try hub.notify(state.store, state.backend, header, &one, limit: .max)
+            case .catchUp: _ = try hub.catchUp(state.store, state.backend, header, &one, limit: .max)
+            case nil: break
+            }
+        } catch { return error }
+        return nil
+    }
+
+    mutating func watchingFailed(_ error: StoreError, into output: inout Output) {
         fail("the database cannot be read for watchers: \(error)", into: &output)
     }
 
-    private mutating func orderReplies(into output: inout Output) {
-        guard !hub.replies.isEmpty else { return }
-        for reply in hub.replies {
-            if reply.isLong {
+    /// Passes the next responses to the shell. Sending one takes about as long as writing a change.
+    private mutating func sendWatchReplies(_ budget: Budget, into output: inout Output) {
+        var budget = budget
+        while !budget.isSpent, let reply = hub.replies.popFirst() {
+            switch reply.message {
+            case .short(let message):
+                output.effects.append(.watch(reply.stream, from: output.bytes.count, count: message.count))
+                output.bytes.append(message)
+                budget.spend(Store.costOfChange, bytes: message.count)
+            case .long(let parts):
                 output.effects.append(.watchLong(reply.stream, output.longReplies.count))
-                output.longReplies.append(hub.longReplies[reply.from])
-            } else {
-                output.effects.append(.watch(reply.stream, from: reply.from, count: reply.count))
+                output.longReplies.append(parts)
+                budget.spend(options.work.slice)
             }
         }
-        hub.replies.removeAll(keepingCapacity: true)
-        hub.longReplies.removeAll()
+        turn.count(budget)
     }
 }

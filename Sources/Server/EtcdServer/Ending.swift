@@ -85,7 +85,7 @@ final class Ending {
         isClosing = true
         server.trace.exportRest { [unowned self] in
             server.enter()
-            server.member.stop(into: &server.output)
+            server.member.stop()
         }
     }
 

@@ -68,8 +68,6 @@ struct Metrics {
     var compactions = Histogram(from: 100_000, buckets: 14)
     /// Durations of the turns of the event loop with a slice of a compaction. Other requests waited that long.
     var compactionPauses = Histogram(buckets: 13)
-    /// The value of `Member.compactionSlices` after the last turn.
-    var compactionSlices = 0
     /// When the last compaction ended, on the wall clock. 0 after a start.
     var lastCompaction: Int64 = 0
     /// The share of each command in the time of its turn.
@@ -260,13 +258,13 @@ private struct Metric {
                 }
             },
             .gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.") {
-                Int($0.member.store.compacted.rawValue)
+                Int($0.member.compacted.rawValue)
             },
             .gauge("etcd_debugging_mvcc_current_revision", "The current revision of the store.") {
                 Int($0.member.revision.rawValue)
             },
             .counter("etcd_debugging_mvcc_db_compaction_keys_total", "Old revisions that compactions have deleted.") {
-                $0.member.store.compactedChanges
+                $0.member.compactedChanges
             },
             .gauge("etcd_debugging_mvcc_db_compaction_last", "When the last compaction ended, in seconds since 1970.") {
                 Int($0.metrics.lastCompaction / 1_000_000_000)
@@ -280,18 +278,18 @@ private struct Metric {
                 help: "Durations of compactions."
             ) { $0.metrics.compactions.samples(unit: 1e6) },
             .counter("etcd_debugging_mvcc_events_total", "Events sent to watchers.") { $0.member.sentEvents },
-            .gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.") { $0.member.store.existingKeyCount },
+            .gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.") { $0.member.existingKeyCount },
             .gauge("etcd_debugging_mvcc_pending_events_total", "Events that clients have not taken yet.") {
                 $0.member.pendingEvents
             },
             .counter("etcd_debugging_mvcc_range_total", "The same as etcd_mvcc_range_total.") {
-                $0.member.store.operations.gets
+                $0.member.operations.gets
             },
             .gauge("etcd_debugging_mvcc_slow_watcher_total", "Watchers that have not received all events yet.") {
                 $0.member.laggingWatcherCount
             },
             .gauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Size of the keys and values of all puts.") {
-                $0.member.store.operations.putBytes
+                $0.member.operations.putBytes
             },
             .gauge("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.") { $0.handlers.watches.count },
             .gauge("etcd_debugging_mvcc_watcher_total", "Watchers.") { $0.member.watcherCount },
@@ -346,19 +344,19 @@ private struct Metric {
             .gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the database file that are in use.") {
                 $0.member.backendBytesInUse
             },
-            .counter("etcd_mvcc_delete_total", "Deletions.") { $0.member.store.operations.deletions },
+            .counter("etcd_mvcc_delete_total", "Deletions.") { $0.member.operations.deletions },
             .histogram("etcd_mvcc_hash_duration_seconds", "Durations of hashing the database.") {
                 $0.metrics.databaseHashes
             },
             .histogram("etcd_mvcc_hash_rev_duration_seconds", "Durations of hashing the keys at a revision.") {
                 $0.metrics.keyHashes
             },
-            .counter("etcd_mvcc_put_total", "Puts.") { $0.member.store.operations.puts },
+            .counter("etcd_mvcc_put_total", "Puts.") { $0.member.operations.puts },
             .counter("etcd_mvcc_range_total", "Gets, including those that other operations need.") {
-                $0.member.store.operations.gets
+                $0.member.operations.gets
             },
             .counter("etcd_mvcc_txn_total", "Transactions with several operations.") {
-                $0.member.store.operations.transactions
+                $0.member.operations.transactions
             },
             Metric(name: "etcd_network_active_peers", type: "gauge", help: "Whether other members are connected.") {
                 server in

@@ -33,7 +33,7 @@ internal import Files
 internal import GRPC
 internal import HTTP
 internal import Identifiers
-internal import MVCC
+package import MVCC
 internal import Member
 internal import MemberStorage
 internal import Membership
@@ -67,8 +67,10 @@ struct StartedParts: ~Copyable {
 }
 
 extension EtcdServer {
-    /// Starts a server. Call `run` to serve clients.
-    package static func start(_ settings: Settings, log: ServerLog) throws(StartFailure) -> EtcdServer {
+    /// Starts a server. Call `run` to serve clients. Only simulations choose other limits for `work`.
+    package static func start(
+        _ settings: Settings, log: ServerLog, work: WorkLimits = WorkLimits()
+    ) throws(StartFailure) -> EtcdServer {
         var settings = settings
         try settings.useOwnCertificates(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {
@@ -83,7 +85,7 @@ extension EtcdServer {
         let reports = Mailbox<StorageReport>(on: loop) { batch in
             for report in batch { relay.server?.take(report) }
         }
-        let parts = try restoreMember(directory, settings, log, listeners, reports)
+        let parts = try restoreMember(directory, settings, work, log, listeners, reports)
         let server = EtcdServer(parts, settings: settings, log: log, loop: loop)
         relay.server = server
         listeners.connect(to: server)
@@ -100,7 +102,7 @@ extension EtcdServer {
     // MARK: Restoring the member
 
     private static func restoreMember(
-        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ log: ServerLog, _ listeners: Listeners,
+        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ work: WorkLimits, _ log: ServerLog, _ listeners: Listeners,
         _ reports: Mailbox<StorageReport>
     ) throws(StartFailure) -> StartedParts {
         log.warnAboutOtherFiles(in: settings.directory)
@@ -155,7 +157,7 @@ extension EtcdServer {
         try rejectLaterVersion(backend, members, storage.memory.entries)
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
         var member = try Member(
-            id: id, cluster: cluster, options: settings.memberOptions, memory: storage.memory, backend: backend,
+            id: id, cluster: cluster, options: settings.memberOptions(work), memory: storage.memory, backend: backend,
             membership: members,
             requestSeed: UInt64(SystemClock.wallNanoseconds / 1_000_000), trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
@@ -250,7 +252,7 @@ extension EtcdServer {
     /// Says that too little of the database is free for `--experimental-bootstrap-defrag-threshold-megabytes`.
     private func reportSkippedDefragmentation() {
         guard settings.bootstrapDefragMegabytes > 0, !member.isDefragmenting else { return }
-        let (size, used) = (member.backendBytes, member.backend.usedByteCount)
+        let (size, used) = (member.backendBytes, member.backendBytesInUse)
         log.info("Skipping defragmentation") {
             $0.number("current-db-size-bytes", size)
             $0.number("current-db-size-in-use-bytes", used)
@@ -333,8 +335,9 @@ extension Settings {
             reserving: quotaBytes < 0 ? 1 << 40 : max(10 << 30, 2 * min(quotaBytes, 1 << 39)))
     }
 
-    fileprivate var memberOptions: Member.Options {
+    fileprivate func memberOptions(_ work: WorkLimits) -> Member.Options {
         var options = Member.Options()
+        options.work = work
         options.raft.electionTicks = electionTicks
         options.raft.preVote = preVote
         options.electsEarly = electsEarly

@@ -119,14 +119,11 @@ final class SlowRequests {
     }
 
     /// Call this when the effects of a turn have been executed.
-    func reportTurn(applying commands: [Member.Output.Applied], since turnBegan: UInt64) {
+    func reportTurn(applying commands: [Member.Output.Applied], compacting: Bool, since turnBegan: UInt64) {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
         if !commands.isEmpty { server.metrics.count(commands, in: time) }
-        if server.member.compactionSlices != server.metrics.compactionSlices {
-            server.metrics.compactionSlices = server.member.compactionSlices
-            server.metrics.compactionPauses.add(time)
-        }
+        if compacting { server.metrics.compactionPauses.add(time) }
         if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {
             slowWork.append((end, commands.isEmpty ? ["requests"] : Set(commands.map(\.name))))
         }

@@ -63,7 +63,7 @@ extension EtcdServer: TurnParticipant {
         loop.count(input: member.lastTurnWork * 16)
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
-        slowRequests.reportTurn(applying: inFlight.applied, since: turnBegan)
+        slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
         inFlight.removeAll()
         disks.submitLogWrites()
         ending.stopIfFileWasTruncated()
@@ -103,6 +103,8 @@ extension EtcdServer: TurnParticipant {
         case .unimplemented(let id): fail(id, GRPCStatus(.unimplemented, "this server does not support this request"))
         case .malformedWatch(let stream, let place):
             handlers.watches[stream.rawValue]?.fail(.malformed(inFlight.wireErrors[place]))
+        case .rejectWatch(let stream, let error): handlers.watches[stream.rawValue]?.fail(error.status)
+        case .errand: if let errand = inFlight.errand { errands.run(errand) }
         case .saveSnapshot(let place): save(inFlight.snapshots[place])
         case .pinned(let id, let place): SnapshotCall.begin(id, inFlight.versions[place], on: self)
         case .releaseLog: removeOldFiles()
@@ -218,7 +220,7 @@ extension EtcdServer: TurnParticipant {
         disks.logWrites.saveSnapshot(snapshot)
     }
 
-    func removeOldFiles() { disks.removeOldFiles(settings, applied: member.backend.durableApplied.index) }
+    func removeOldFiles() { disks.removeOldFiles(settings, applied: member.durableApplied) }
 
     /// Passes a report of a storage thread to the member.
     func take(_ report: StorageReport) {
@@ -277,18 +279,13 @@ extension EtcdServer: TurnParticipant {
 
     private func adopt(_ restored: Handover<RestoredState>, _ new: DatabaseFile<FileSystem>, _ snapshot: Snapshot) {
         guard let state = restored.take(), member.needs(snapshot) else { return }
-        // The member reads the old database until it has the new one.
-        let old = disks.database
-        disks.database = new
-        member.adopt(state, into: &output)
-        withExtendedLifetime(old) {}
+        member.adopt(state, keeping: exchange(&disks.database, with: new), into: &output)
         log.info("applied the leader's snapshot") { $0.number("snapshot-index", snapshot.metadata.index.rawValue) }
     }
 
     // MARK: The next turn
 
     private func scheduleNextTurn() {
-        if member.hasWork { return timers.scheduleTurn(at: now) }
-        if let next = member.nextWakeMilliseconds { timers.scheduleTurn(at: next) }
+        if let next = member.nextWakeMilliseconds { timers.scheduleTurn(at: max(now, next)) }
     }
 }

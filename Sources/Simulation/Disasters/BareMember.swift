@@ -101,9 +101,9 @@ final class BareMember {
     /// `start` is the last entry that the picture leaves out.
     func state(after start: LogIndex) -> MemberState {
         guard let raft = member?.raft else { return MemberState(wasRemoved: wasRemoved) }
-        let isCongested = member?.backend.isCongested ?? false
+        let isCongested = member?.state.backend.isCongested ?? false
         let keys = raft.log.base.index > start ? member?.keys ?? [] : []
-        let saved = member?.backend.durableApplied.index ?? .zero
+        let saved = member?.durableApplied ?? .zero
         return MemberState(
             role: raft.role, term: raft.term, vote: raft.vote, base: raft.log.base.index, snapshotKeys: keys,
             entries: raft.log.entries.filter { $0.index > start }, committed: raft.log.committed,
@@ -234,7 +234,7 @@ extension Member {
     fileprivate var keys: [String] {
         var keys: [String] = []
         do {
-            var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+            var history = try History(of: state.backend, from: KeyRevision(main: .zero, sub: 0))
             while history.isValid {
                 keys.append(try history.pair().key.lossyText)
                 try history.next()

@@ -14,10 +14,12 @@
 import Backend
 import EtcdAPI
 import Identifiers
+import Leases
 import Member
 import Membership
 import Raft
 import RaftMessages
+import StateMachine
 
 /// The state that must be equal on all members that have applied the same entries.
 struct ReplicatedState: Hashable {
@@ -68,17 +70,15 @@ extension Cluster {
     /// already contain entries after `applied`. After a snapshot from the leader, Raft has the snapshot's configuration
     /// before the database is replaced.
     private func checkState(of member: SimulatedMember, _ configuration: Raft.Configuration) {
-        guard let applied = member.member?.applied, let stored = member.member?.backend.applied.index,
-            let revision = member.member?.revision, let peers = member.member?.membership.peers,
-            let alarms = member.member?.alarms, let authRevision = member.member?.authRevision,
-            let leases = member.member?.leaseIDs,
-            applied != member.checkedState, applied >= stored, applied >= member.raft?.log.base.index ?? .zero,
-            member.member?.failure == nil
+        guard member.member?.isAway == false, member.member?.hasFailed == false, let summary = member.member?.summary,
+            let stored = member.member?.state.backend.applied.index, case let applied = summary.applied,
+            applied != member.checkedState, applied >= stored, applied >= member.raft?.log.base.index ?? .zero
         else { return }
         member.checkedState = applied
+        let (alarms, leases) = (summary.alarms, member.member?.state.leases.ids ?? [])
         let state = ReplicatedState(
-            revision: revision, peers: peers, alarms: alarms, authRevision: authRevision, leases: leases,
-            configuration: configuration)
+            revision: summary.revision, peers: summary.membership.peers, alarms: alarms,
+            authRevision: summary.authRevision, leases: leases, configuration: configuration)
         if let other = states[applied], other != state {
             fail(
                 .equalEntriesMakeEqualStates,

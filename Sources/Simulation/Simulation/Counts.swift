@@ -38,6 +38,8 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case batches = "page batches"
     /// Databases that were made smaller.
     case defragmentations
+    /// Expensive work for which the serving half of a member was away.
+    case errands
     /// Alarms that operators raised, and hashes that a leader compared with its own.
     case alarms = "alarms raised", comparisons = "compared hashes"
     /// Users that operators deleted.

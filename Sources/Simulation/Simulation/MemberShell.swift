@@ -7,6 +7,7 @@
 //     input --> Member --> effects:  persist, saveSnapshot   the log is written after the turn, and synced later
 //                                    pages, restore          a queue; each step is an event of its own
 //                                    send, sendSnapshot      the network
+//                                    errand                  runs a little later, as an event of its own
 //                                    reply, watch            a client (Clients.swift)
 //
 // THE STEPS of writing to disk are those of the server (MemberStorage.swift). Other events happen between them, and the
@@ -29,6 +30,7 @@ import Membership
 package import Raft
 import RaftMessages
 import RandomGenerator
+import StateMachine
 import Trace
 
 /// One whole member of a simulated cluster, running or not.
@@ -148,7 +150,8 @@ package final class SimulatedMember {
     package var raft: Raft? { member?.raft }
     /// Nil while the process is down.
     package var role: Raft.Role? { member?.raft.role }
-    /// The keys and values of this member, which may lag behind the others. Empty while the process is down.
+    /// The keys and values of this member, which may lag behind the others. Empty while the process is down. Do not
+    /// ask during an errand.
     package var values: [String: String] { member?.values ?? [:] }
     /// The revision of this member's keys; 0 while the process is down.
     var revision: Int64 { member?.revision.rawValue ?? 0 }
@@ -158,7 +161,7 @@ package final class SimulatedMember {
     /// Opens the files on the disk, as the server does. Then the member can be started.
     func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(StorageStop) {
         var options = options
-        if flaws.contains(.worksWithoutPause) { (options.turnWork, options.sliceKeys) = (1 << 40, 1 << 40) }
+        if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 40, 1 << 40) }
         let own = bootstrap.membership
         let first = FirstEntries(of: own.ownID, in: own.clusterID, bootstrap.entries, bootstrap.hardState)
         let unsynced =
@@ -247,8 +250,13 @@ package final class SimulatedMember {
         if let index = durable.ownSnapshot { member.snapshotStored(index, into: &output) }
     }
 
+    /// Call this after each turn. The member learns of a durable batch only when its serving half is here.
+    func noteDurablePages() {
+        if let index = member?.durableApplied { synced.databaseBecameDurable(index) }
+    }
+
     func purge() throws(StorageStop) {
-        let applied = member?.backend.durableApplied.index ?? .zero
+        let applied = member?.durableApplied ?? .zero
         try storing { _ = try log?.purge(keepingLogs: 2, snapshots: 2, applied: applied) }
     }
 
@@ -273,7 +281,6 @@ package final class SimulatedMember {
             guard steps.isEmpty else { return }
             steps = CommitStep.allCases[...]
             member.pagesDurable(batch.transaction, into: &output)
-            synced.databaseBecameDurable(member.backend.durableApplied.index)
         case .restore(let snapshot):
             try storing {
                 let new = try directory.restoreDatabase(of: snapshot.metadata.index)
@@ -283,14 +290,10 @@ package final class SimulatedMember {
             pageWork[0] = .adopt(snapshot)
             return
         case .adopt(let snapshot):
-            // The member reads the old database until it has the new one.
-            let old = database
             if let state = restored.take(), member.needs(snapshot) {
-                database = replacement
-                member.adopt(state, into: &output)
+                member.adopt(state, keeping: exchange(&database, with: replacement), into: &output)
             }
             replacement = nil
-            withExtendedLifetime(old) {}
         case nil: return
         }
         pageWork.removeFirst()
@@ -301,7 +304,7 @@ extension Member {
     fileprivate var values: [String: String] {
         var values: [String: String] = [:]
         do {
-            var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+            var history = try History(of: state.backend, from: KeyRevision(main: .zero, sub: 0))
             while history.isValid {
                 let pair = try history.pair()
                 values[pair.key.lossyText] = history.stored.isTombstone ? nil : pair.value.lossyText

@@ -27,6 +27,7 @@
 import Bytes
 import EtcdAPI
 import Identifiers
+import MVCC
 import Member
 import Membership
 package import Raft
@@ -58,8 +59,11 @@ package final class Chaos {
         settings.flaws = flaws
         hasUsers = seed % 3 == 0
         settings.member.snapshotCount = random.pick([12, 40, 120])
-        settings.member.turnWork = random.pick([20, 100, 10_000])
-        settings.member.sliceKeys = settings.member.turnWork / 10
+        settings.member.work.turn = random.pick([20, 100, 10_000])
+        settings.member.work.slice = settings.member.work.turn / 10
+        settings.member.work.history = settings.member.work.turn / 2
+        // Below 11, every put is expensive. Below 25, only what has several keys or several watchers.
+        settings.member.work.expensive = [24, 3, 12, 40, 11][Int(seed % 5)]
         settings.member.keptEntries = settings.member.snapshotCount / 4
         settings.member.raft.flaws = raftFlaws
         // A member removed by a joint change does not learn of it. Without these two options, it would start elections

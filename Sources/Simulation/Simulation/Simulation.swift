@@ -26,7 +26,7 @@ import BoltFile
 import Bytes
 import EtcdAPI
 package import Identifiers
-import MVCC
+package import MVCC
 package import Member
 import MemberStorage
 import Membership
@@ -246,6 +246,7 @@ package final class Cluster {
         member.member!.advance(toMilliseconds: Int64(now), into: &output)
         input(&member.member!, &output)
         member.member!.finishTurn(into: &output)
+        member.noteDurablePages()
         check(member, since: before)
         checkWork(of: member)
         do throws(StorageStop) {
@@ -257,11 +258,8 @@ package final class Cluster {
         swap(&output, &spare)
     }
 
-    /// A turn may exceed its limit by the smallest steps of what it serves: some slices, and a few keys for each
-    /// request.
     private func checkWork(of member: SimulatedMember) {
-        let work = member.member?.lastTurnWork ?? 0
-        let limit = settings.member.turnWork + 5 * settings.member.sliceKeys + 300
+        let (work, limit) = (member.member?.lastTurnWork ?? 0, settings.member.work.longestTurn)
         if work > limit {
             fail(.turnsAreShort, "a turn of member \(member.id) did \(work) units of work, and the limit is \(limit)")
         }
@@ -312,9 +310,21 @@ package final class Cluster {
             forwardLease(id, ByteSlice(copying: output.bytes.view[from..<(from + count)]), by: member)
         case .releaseLog: try member.purge()
         case .defragmented: counts[.defragmentations] += 1
-        case .malformedWatch, .pinned, .forwardPromotion, .replyPart, .password, .signToken:
+        case .errand:
+            counts[.errands] += 1
+            if let errand = output.errand { plan(errand, of: member) }
+        case .malformedWatch, .rejectWatch, .pinned, .forwardPromotion, .replyPart, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
+        }
+    }
+
+    /// Most errands are short. Some outlast an election, or the arrival of a snapshot.
+    private func plan(_ errand: Errand, of member: SimulatedMember) {
+        let duration = random.roll(40) == 0 ? random.roll(20 * settings.tickTime) : random.roll(3)
+        plan(after: duration, of: member) { [unowned self] member in
+            errand.run()
+            turn(member) { $0.takeBack(errand, into: &$1) }
         }
     }
 
@@ -337,8 +347,7 @@ package final class Cluster {
                 useDisk(of: member, member.stepPages)
             }
         }
-        let work = member.member?.hasWork ?? false
-        guard let wake = work ? Int64(now) : member.member?.nextWakeMilliseconds else { return }
+        guard let wake = member.member?.nextWakeMilliseconds else { return }
         let time = max(now, Int(wake))
         if let planned = member.turnPlannedFor, planned <= time { return }
         member.turnPlannedFor = time
@@ -513,4 +522,10 @@ extension RequestID {
     init(number: UInt64) { self.init(rawValue: (number >> 12) << 32 | number & 4095) }
 
     var number: UInt64 { (rawValue >> 32) << 12 | rawValue & 4095 }
+}
+
+extension WorkLimits {
+    /// No turn may do more. Each step that has begun is completed: an entry, a revision for watchers, a slice of each
+    /// kind, and a few keys for each request.
+    package var longestTurn: Int { 3 * turn + 3 * expensive + history + 8 * slice + 300 }
 }

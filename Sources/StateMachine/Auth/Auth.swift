@@ -21,6 +21,7 @@
 //          Auth-P2  each change of a user, role or permission increases `revision` by one. So does disabling auth.
 //          Auth-P3  a rejected change has no effect.
 //          Auth-P4  while auth is enabled, the user root exists and has the role root.
+// IN ETCD    server/auth/store.go: authStore.
 // READ NEXT  Users.swift
 // SHOWN BY   AuthTests, PermissionTests; Tests/Interop (the same commands and buckets as etcd)
 
@@ -52,28 +53,20 @@ package struct Auth {
     package internal(set) var revision: UInt64 = 1
     var users = Records<User>()
     var roles = Records<Role>()
-    var shared = SharedRanges()
     /// The tokens that this member accepts. They are kept in memory only.
     package var tokens = Tokens()
-
-    /// The work of all commands so far, in the units of Member/TurnWork.swift.
-    package var work = 0
 
     /// Hashes a password that is in the log as plain text (Users.swift). The default makes such a password unusable.
     package var hashPassword: (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
 
-    /// The change that `save` has to finish.
-    private var update: UserUpdate?
-    /// Whether there is one. Until it is finished, nothing else may be changed, and no page batch may end. (Comparing
-    /// `update` with nil would copy it, for every entry of the log.)
-    package private(set) var isChanging = false
+    /// What the last command has changed, until `save` has written it.
+    private var unsaved: [Change] = []
     /// Whether the database contains the revision.
     private var hasRevision = false
     package var trace: Tracer
 
     enum Change: Equatable {
-        case user(ByteSlice)
-        case newRole(ByteSlice), permissions(of: ByteSlice), deletedRole(ByteSlice)
+        case user(ByteSlice), role(ByteSlice)
         case enabled, disabled
     }
 
@@ -107,8 +100,7 @@ package struct Auth {
             roles.insert(Role(role))
             try cursor.next()
         }
-        var update = UserUpdate(after: nil, of: users)
-        _ = step(&update, budget: .max)
+        mergeRanges { _ in true }
     }
 
     /// Keeps the users and roles allocated after this value is gone, so that they can be freed one part at a time.
@@ -119,33 +111,28 @@ package struct Auth {
         if !hasRevision { try saveRevision(to: &backend) }
     }
 
-    /// Updates the users that the last change concerns (UserUpdates.swift), and writes it to the database. Stops after
-    /// about `budget` work.
-    package mutating func save(to backend: inout Backend, budget: Int = .max) throws(BoltError) {
-        guard var update = update.take(), let change = update.change else { return }
-        for name in step(&update, budget: budget) { try save(.user(name), to: &backend) }
-        guard update.isFinished else { return self.update = update }
-        isChanging = false
-        try save(change, to: &backend)
-        if change != .enabled { revision += 1 }
+    /// Writes the changes of the last command to the database.
+    package mutating func save(to backend: inout Backend) throws(BoltError) {
+        let changes = exchange(&unsaved, with: [])
+        guard !changes.isEmpty else { return }
+        for change in changes { try save(change, to: &backend) }
+        if changes != [.enabled] { revision += 1 }
         try saveRevision(to: &backend)
         trace.emit(AuthChanged(revision: Int(revision), enabled: isEnabled))
     }
 
-    private mutating func save(_ change: Change, to backend: inout Backend) throws(BoltError) {
+    private func save(_ change: Change, to backend: inout Backend) throws(BoltError) {
         switch change {
         case .user(let name): try save(users[name.view]?.record.encoded(), as: name, in: .authUsers, &backend)
-        case .newRole(let name), .permissions(let name), .deletedRole(let name):
-            try save(roles[name.view]?.record.encoded(), as: name, in: .authRoles, &backend)
+        case .role(let name): try save(roles[name.view]?.record.encoded(), as: name, in: .authRoles, &backend)
         case .enabled, .disabled: try save([isEnabled ? 1 : 0], as: Self.enabledKey, in: .auth, &backend)
         }
     }
 
-    private mutating func save(
+    private func save(
         _ record: ByteSlice?, as name: ByteSlice, in bucket: BackendBucket, _ backend: inout Backend
     ) throws(BoltError) {
         if let record {
-            work += record.count / 8
             try backend.put(name.view, record.view, in: bucket)
         } else {
             try backend.delete(name.view, in: bucket)
@@ -161,14 +148,20 @@ package struct Auth {
 
     // MARK: Limits
 
-    /// The size that grants may give a role or a user (Member/Grants.swift).
-    package static let largestRecord = 4 << 20
-
-    /// What a permission or a role adds to that size. Copying and encoding one takes time, however short it is.
-    package static func sizeOfGrant(_ byteCount: Int) -> Int { 128 + byteCount }
-
-    package func size(ofUser name: String) -> Int { (try? user(name))?.size ?? 0 }
-    package func size(ofRole name: String) -> Int { (try? role(name))?.size ?? 0 }
+    /// Estimates the work of a command about existing users or roles. In the worst case, it concerns all of them.
+    /// Stops counting at `limit`.
+    package func costOfChange(limit: Int) -> Int {
+        var cost = users.count + roles.count + tokens.count
+        for role in roles.all {
+            guard cost < limit else { break }
+            cost += role.cost
+        }
+        for user in users.all {
+            guard cost < limit else { break }
+            for name in user.roles where cost < limit { cost += 1 + name.count >> 10 + (roles[name.view]?.cost ?? 0) }
+        }
+        return cost
+    }
 
     /// The error for a new user or role whose name cannot be a key of the database. Such a request must not enter the
     /// log: every member would stop when it applies the entry, and again at each start. That is also true for etcd.
@@ -196,15 +189,5 @@ package struct Auth {
         changed(.disabled)
     }
 
-    mutating func changed(_ change: Change) {
-        precondition(!isChanging, "Auth-P2: a change begins before the last one is saved")
-        switch change {
-        // The merges that contain this role are outdated.
-        case .permissions, .deletedRole: shared = SharedRanges()
-        default: break
-        }
-        update = UserUpdate(after: change, of: users)
-        isChanging = true
-        work += 10
-    }
+    mutating func changed(_ change: Change) { unsaved.append(change) }
 }

@@ -12,7 +12,8 @@
 // transaction can need 16,000 checks. As in etcd, the price is paid when root changes a role: the ranges of its users
 // are merged again.
 //
-// READ NEXT  UserUpdates.swift
+// IN ETCD    server/auth/range_perm_cache.go.
+// READ NEXT  Records.swift
 
 package import Bytes
 package import EtcdAPI
@@ -66,14 +67,32 @@ extension Auth {
     package func has(_ caller: Caller, role: String) -> Bool {
         users[caller.name]?.has(ByteSlice(wire: role)) ?? false
     }
+
+    // MARK: Merging
+
+    /// The ranges of a user who has these roles.
+    func ranges(of names: [ByteSlice]) -> UserRanges {
+        let permissions = names.flatMap { roles[$0.view]?.permissions ?? [] }
+        var ranges = UserRanges()
+        for permission in permissions.sorted(by: { $0.key < $1.key }) { ranges.add(permission) }
+        return ranges
+    }
+
+    /// Merges the ranges of some users again. Those who have the same roles share the result.
+    mutating func mergeRanges(of isConcerned: (User) -> Bool) {
+        var merged: [[ByteSlice]: UserRanges] = [:]
+        for user in users.all where isConcerned(user) {
+            let ranges = merged[user.roles] ?? ranges(of: user.roles)
+            merged[user.roles] = ranges
+            users.update(user.name.view) { $0.ranges = ranges }
+        }
+    }
 }
 
 /// The keys that a user's roles together may read, and those that they may write.
 struct UserRanges {
     private(set) var readable = KeyRanges()
     private(set) var writable = KeyRanges()
-
-    var count: Int { readable.count + writable.count }
 
     /// Permissions must be added in the order of their keys.
     mutating func add(_ permission: AuthPermission) {
@@ -98,8 +117,6 @@ struct KeyRanges {
     }
 
     private var ranges: [(first: ByteSlice, end: End)] = []
-
-    fileprivate var count: Int { ranges.count }
 
     fileprivate mutating func add(_ permission: AuthPermission) {
         var end = End.before(permission.rangeEnd)

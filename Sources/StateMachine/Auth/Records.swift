@@ -5,9 +5,6 @@
 //
 //     [ alice bob carol ]  [ dave erin ]  [ frank grace heidi ivan ]          a full chunk is split into two
 //
-// Swift copies an array only when it is changed. A copy of the records therefore shares all chunks that have not changed
-// since, and a long list of names can be written from such a copy, while later entries add and delete users.
-//
 // READ NEXT  Tokens.swift
 
 internal import Bytes
@@ -27,6 +24,7 @@ struct Records<Record: AuthRecord> {
     private static var chunkSize: Int { 256 }
     /// None of them is empty.
     private(set) var chunks: [[Record]] = []
+    private(set) var count = 0
 
     /// The place of the record with this name, or the place at which to insert it. There must be a chunk.
     private func place(for name: ByteView) -> Place {
@@ -47,20 +45,18 @@ struct Records<Record: AuthRecord> {
         _modify { yield &chunks[place.chunk][place.index] }
     }
 
-    var first: Place? { chunks.isEmpty ? nil : Place() }
+    /// All records in order, as they are at this moment.
+    var all: some Sequence<Record> { chunks.joined() }
 
-    func place(after place: Place) -> Place? {
-        if place.index + 1 < chunks[place.chunk].count { return Place(chunk: place.chunk, index: place.index + 1) }
-        return place.chunk + 1 < chunks.count ? Place(chunk: place.chunk + 1) : nil
+    mutating func update(_ name: ByteView, _ change: (inout Record) -> Void) {
+        if let place = find(name) { change(&self[place]) }
     }
-
-    /// The names at this moment, one chunk at a time.
-    var names: AnyIterator<[ByteSlice]> { AnyIterator(chunks.lazy.map { $0.map { $0.name } }.makeIterator()) }
 
     /// Adds a record, or replaces the one with the same name.
     mutating func insert(_ record: Record) {
-        guard !chunks.isEmpty else { return chunks.append([record]) }
         if let place = find(record.name.view) { return self[place] = record }
+        count += 1
+        guard !chunks.isEmpty else { return chunks.append([record]) }
         let place = place(for: record.name.view)
         chunks[place.chunk].insert(record, at: place.index)
         guard chunks[place.chunk].count > Self.chunkSize else { return }
@@ -70,6 +66,7 @@ struct Records<Record: AuthRecord> {
 
     mutating func remove(_ name: ByteView) {
         guard let place = find(name) else { return }
+        count -= 1
         chunks[place.chunk].remove(at: place.index)
         if chunks[place.chunk].isEmpty { chunks.remove(at: place.chunk) }
     }

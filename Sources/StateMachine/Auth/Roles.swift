@@ -5,7 +5,7 @@
 //
 // READ NEXT  Permissions.swift
 
-package import Bytes
+import Bytes
 package import EtcdAPI
 internal import Protobuf
 
@@ -14,12 +14,12 @@ struct Role: AuthRecord {
     let name: ByteSlice
     /// In ascending order of the first key.
     private(set) var permissions: [AuthPermission]
-    /// As `Auth.largestRecord` counts it.
-    private(set) var size: Int
+    /// The work of visiting all permissions.
+    private(set) var cost: Int
 
     init(_ record: AuthRole) {
         (name, permissions) = (record.name, record.keyPermission)
-        size = permissions.reduce(0) { $0 + $1.size }
+        cost = permissions.reduce(0) { $0 + $1.cost }
     }
 
     var record: AuthRole { AuthRole(name: name, keyPermission: permissions) }
@@ -32,7 +32,7 @@ struct Role: AuthRecord {
             permissions[first].permType = permission.permType
         } else {
             permissions.insert(permission, at: permissions.countLeading { $0.key <= permission.key })
-            size += permission.size
+            cost += permission.cost
         }
     }
 
@@ -40,13 +40,13 @@ struct Role: AuthRecord {
     mutating func revoke(_ range: AuthPermission) -> Bool {
         let before = permissions.count
         permissions.removeAll { $0.hasSameRange(as: range) }
-        size -= (before - permissions.count) * range.size
+        cost -= (before - permissions.count) * range.cost
         return permissions.count < before
     }
 }
 
 extension AuthPermission {
-    var size: Int { Auth.sizeOfGrant(key.count + rangeEnd.count) }
+    fileprivate var cost: Int { 1 + (key.count + rangeEnd.count) >> 10 }
 
     fileprivate func hasSameRange(as other: AuthPermission) -> Bool { key == other.key && rangeEnd == other.rangeEnd }
 }
@@ -57,7 +57,7 @@ extension Auth {
         if name.isEmpty { throw .roleEmpty }
         if roles[name.view] != nil { throw .roleExists }
         roles.insert(Role(AuthRole(name: name)))
-        changed(.newRole(name))
+        changed(.role(name))
     }
 
     package mutating func delete(_ request: AuthRoleDeleteRequest) throws(APIError) {
@@ -65,7 +65,13 @@ extension Auth {
         if isEnabled, name == Self.root { throw .invalidAuthManagement }
         guard roles[name.view] != nil else { throw .roleNotFound }
         roles.remove(name.view)
-        changed(.deletedRole(name))
+        changed(.role(name))
+        let holders = Set(users.all.filter { $0.has(name) }.map(\.name))
+        for holder in holders.sorted() {
+            users.update(holder.view) { _ = $0.revoke(name) }
+            changed(.user(holder))
+        }
+        mergeRanges { holders.contains($0.name) }
     }
 
     package mutating func grantPermission(_ request: AuthRoleGrantPermissionRequest) throws(APIError) {
@@ -74,24 +80,25 @@ extension Auth {
         var role = try role(request.name)
         role.grant(permission)
         roles.insert(role)
-        changed(.permissions(of: role.name))
+        changed(.role(role.name))
+        mergeRanges { $0.has(role.name) }
     }
 
     package mutating func revokePermission(_ request: AuthRoleRevokePermissionRequest) throws(APIError) {
         var role = try role(request.role)
-        work += role.permissions.count
         guard role.revoke(AuthPermission(key: request.key, rangeEnd: request.rangeEnd)) else {
             throw .permissionNotGranted
         }
         roles.insert(role)
-        changed(.permissions(of: role.name))
+        changed(.role(role.name))
+        mergeRanges { $0.has(role.name) }
     }
 
     package func permissions(of request: AuthRoleGetRequest) throws(APIError) -> [AuthPermission] {
         try role(request.role).permissions
     }
 
-    package var roleNames: AnyIterator<[ByteSlice]> { roles.names }
+    package var roleNames: [String] { roles.all.map { String(wire: $0.name.view) } }
 
     func role(_ name: String) throws(APIError) -> Role {
         let name = ByteSlice(wire: name)

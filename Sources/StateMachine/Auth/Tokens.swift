@@ -36,6 +36,8 @@ package struct Tokens {
     /// How long a token is valid after its last use.
     package var lifetimeMilliseconds: Int64 = 300_000
 
+    var count: Int { known.count }
+
     /// Sets the time, and removes expired tokens once per second.
     package mutating func advance(toMilliseconds time: Int64) {
         now = time

@@ -35,14 +35,11 @@ struct User: AuthRecord {
     /// Whether the user has the role root.
     private(set) var isRoot: Bool
     var ranges = UserRanges()
-    /// As `Auth.largestRecord` counts it.
-    private(set) var size: Int
 
     init(_ record: AuthUser) {
         (name, password, options) = (record.name, record.password, record.options)
         roles = record.roles.map { ByteSlice(wire: $0) }.sorted()
         isRoot = roles.contains(Auth.root)
-        size = roles.reduce(0) { $0 + Auth.sizeOfGrant($1.count) }
     }
 
     var record: AuthUser {
@@ -58,7 +55,6 @@ struct User: AuthRecord {
     mutating func grant(_ role: ByteSlice) -> Bool {
         guard !has(role) else { return false }
         roles.insert(role, at: roles.countLeading { $0 < role })
-        size += Auth.sizeOfGrant(role.count)
         isRoot = isRoot || role == Auth.root
         return true
     }
@@ -67,7 +63,6 @@ struct User: AuthRecord {
     mutating func revoke(_ role: ByteSlice) -> Bool {
         guard has(role) else { return false }
         roles.remove(at: roles.countLeading { $0 < role })
-        size -= Auth.sizeOfGrant(role.count)
         if role == Auth.root { isRoot = false }
         return true
     }
@@ -110,6 +105,7 @@ extension Auth {
         // The role root needs no record, because it has no permissions to store.
         if role != Self.root, roles[role.view] == nil { throw .roleNotFound }
         guard user.grant(role) else { return }
+        user.ranges = ranges(of: user.roles)
         users.insert(user)
         changed(.user(user.name))
     }
@@ -119,6 +115,7 @@ extension Auth {
         if isEnabled, role == Self.root, ByteSlice(wire: request.name) == Self.root { throw .invalidAuthManagement }
         var user = try user(request.name)
         guard user.revoke(role) else { throw .roleNotGranted }
+        user.ranges = ranges(of: user.roles)
         users.insert(user)
         changed(.user(user.name))
     }
@@ -128,7 +125,7 @@ extension Auth {
         try user(request.name).record.roles
     }
 
-    package var userNames: AnyIterator<[ByteSlice]> { users.names }
+    package var userNames: [String] { users.all.map { String(wire: $0.name.view) } }
 
     func user(_ name: String) throws(APIError) -> User {
         let name = ByteSlice(wire: name)

@@ -20,6 +20,7 @@
 // COST     about 40 bytes for a lease and 30 for an attached key. A put without a lease costs one branch.
 // RULES    Leases-L1  the bucket `lease` contains exactly the leases in memory.
 //          Leases-L2  each attached key is in the list of its lease, and in no other.
+// IN ETCD    server/lease/lessor.go: the lessor, which also measures the time.
 // SHOWN BY   LeasesTests, LeaseTests; random runs of the simulator
 
 package import Backend
@@ -38,6 +39,7 @@ package struct Leases {
         package let ttl: Int64
         /// The remaining seconds at the last checkpoint (Member/LeaseClock.swift), or 0 without a checkpoint.
         package fileprivate(set) var remaining: Int64 = 0
+        package fileprivate(set) var keyCount = 0
         fileprivate var firstKey = Leases.none
     }
 
@@ -55,7 +57,7 @@ package struct Leases {
     ///     lease 7   TTL 10 s   first key --> 31 <--> 12 <--> 40    a linked list, so that attaching and detaching take
     ///     lease 9   TTL 60 s   first key --> none                  the same time however many keys a lease has
     ///
-    /// Here, 31, 12 and 40 are keys: the numbers of their entries in the store's index (MVCC/KeyTable.swift). A key
+    /// Here, 31, 12 and 40 are keys: the numbers of their rows in the store's index (MVCC/KeyTable.swift). A key
     /// keeps its number while it exists.
     private struct Link {
         var lease: LeaseID
@@ -126,22 +128,15 @@ package struct Leases {
 
     package subscript(id: LeaseID) -> Lease? { leases[id] }
 
-    /// The numbers of the keys that are attached to a lease. Nil if it has more than `limit`.
-    package func keys(of id: LeaseID, limit: Int) -> [UInt32]? {
+    /// The numbers of the keys that are attached to a lease, in any order.
+    package func keys(of id: LeaseID) -> [UInt32] {
         var keys: [UInt32] = []
-        var next = key(of: id)
-        while let key = next {
-            if keys.count == limit { return nil }
-            keys.append(key)
-            next = self.key(of: id, after: key)
+        var next = leases[id]?.firstKey ?? Self.none
+        while let link = links[next] {
+            keys.append(next)
+            next = link.next
         }
         return keys
-    }
-
-    /// The next key of a lease, or its first one. Nil at the end.
-    package func key(of id: LeaseID, after key: UInt32? = nil) -> UInt32? {
-        let next = key.map { links[$0]?.next } ?? leases[id]?.firstKey
-        return next == Self.none ? nil : next
     }
 
     /// The lease of a key.
@@ -203,14 +198,17 @@ package struct Leases {
         guard let next = leases[lease]?.firstKey else { return }
         links[key] = Link(lease: lease, previous: Self.none, next: next)
         _ = links.update(next) { $0.previous = key }
-        _ = leases.update(lease) { $0.firstKey = key }
+        _ = leases.update(lease) { ($0.firstKey, $0.keyCount) = (key, $0.keyCount + 1) }
     }
 
     private mutating func detach(_ key: UInt32, _ link: Link) {
         links[key] = nil
         _ = links.update(link.next) { $0.previous = link.previous }
         _ = links.update(link.previous) { $0.next = link.next }
-        if link.previous == Self.none { _ = leases.update(link.lease) { $0.firstKey = link.next } }
+        _ = leases.update(link.lease) { lease in
+            lease.keyCount -= 1
+            if link.previous == Self.none { lease.firstKey = link.next }
+        }
     }
 }
 

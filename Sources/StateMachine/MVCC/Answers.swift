@@ -1,94 +1,117 @@
-// Answers.swift: encoding the responses to requests, without building messages first.
+// Answers.swift: from the result of an operation to its response.
 //
-// The response to a get consists mainly of key-value pairs, which the file already stores in the encoding of the
-// response. Decoding them into Swift structs and encoding those again would copy every value twice and allocate
-// memory for each key. Instead, responses are written field by field into the caller's buffer. Each pair is copied
-// once, from the page to the buffer:
+// Every member executes a write, but only one has a client that waits for it. An operation therefore returns only a
+// small result. Where the response needs keys, the result says which ones, and at which moment of the write:
 //
-//     RangeResponse    0a 1c <header>   12 2d <pair as stored>   12 31 <pair as stored>   18 01    20 07
-//                      header           kvs                      kvs                      more     count
+//     txn at revision 91      changes      result
+//     put a=2 (prev_kv)       91_0         put; previous: a, before 91_0
+//     get a                                range: a, before 91_1
+//     delete a, b             91_1 91_2    deleted: 2
+//     get a                                range: a, before 91_3
 //
-// This file encodes only the small fields around the pairs, and the pair that a put stores.
+// The member with the client reads these ranges like any other get, in slices if they are long, and then joins them
+// with the other fields. Later entries do not wait for that.
 //
-// READ NEXT  ReplyParts.swift: long responses.
+// READ NEXT  Encoding.swift: the bytes of a response.
 
+package import Backend
 package import Bytes
 import EtcdAPI
 package import Identifiers
-package import Protobuf
+import Protobuf
 
-extension ByteBuffer {
-    /// Appends the header, which is field 1 of every response.
-    @inline(__always)
-    mutating func append(header fields: HeaderFields, revision: Revision) {
-        ResponseStart(header: fields.response(at: revision)).encode(into: &self)
+/// What an operation has done. `at` is the revision of the store after it.
+package enum OperationResult {
+    case range(at: Revision, RangeCursor)
+    case put(at: Revision, previous: RangeCursor?)
+    case deleteRange(at: Revision, deleted: Int, previous: RangeCursor?)
+    case txn(at: Revision, succeeded: Bool, [OperationResult])
+
+    /// All ranges that the response contains, in order.
+    fileprivate var ranges: [RangeCursor] {
+        switch self {
+        case .range(_, let cursor): [cursor]
+        case .put(_, let previous), .deleteRange(_, _, let previous): previous.map { [$0] } ?? []
+        case .txn(_, _, let results): results.flatMap(\.ranges)
+        }
     }
 
-    /// Appends a field with its tag and length, even if `bytes` is empty.
-    @inline(__always)
-    mutating func append(field number: UInt8, _ bytes: ByteView) {
-        append(number << 3 | 2)
-        append(varint: UInt64(bytes.count))
-        append(bytes)
-    }
-
-    /// Appends a number. Zero is omitted, as in protobuf.
-    @inline(__always)
-    mutating func append(field number: UInt8, _ value: Int64) {
-        guard value != 0 else { return }
-        append(number << 3)
-        append(varint: UInt64(bitPattern: value))
+    /// The response, once all of its ranges are read. The operations in a transaction have no `header` of their own:
+    /// they report only their revision, and a nested transaction not even that.
+    fileprivate func response(_ header: HeaderFields?) -> ReplyParts {
+        let (response, fields) = (ReplyParts(), header ?? HeaderFields())
+        switch self {
+        case .range(let revision, let cursor):
+            response.bytes.append(header: fields, revision: revision)
+            response.append(cursor.pairs)
+        case .put(let revision, let previous):
+            response.bytes.append(header: fields, revision: revision)
+            if let previous { response.append(previous.pairs) }
+        case .deleteRange(let revision, let deleted, let previous):
+            response.bytes.append(header: fields, revision: revision)
+            response.bytes.append(deleted: deleted)
+            if let previous { response.append(previous.pairs) }
+        case .txn(let revision, let succeeded, let results):
+            response.bytes.append(header: fields, revision: header == nil ? .zero : revision)
+            response.bytes.append(succeeded: succeeded)
+            for result in results { response.append(result.response(nil), to: result) }
+        }
+        return response
     }
 }
 
-/// A response with only its header.
-private struct ResponseStart: WireEncodable {
-    let header: ResponseHeader
+/// A response whose ranges are not all read yet. Continue it until it is finished, or end it with `abandon` (MVCC-C2).
+package final class ResponseCursor {
+    private let result: OperationResult
+    private let header: HeaderFields
+    fileprivate var unread: ArraySlice<RangeCursor>
 
-    func measure(into size: inout WireSize) { size.required(1, header) }
-    func write(to writer: inout WireWriter) { writer.required(1, header) }
-}
-
-/// The fields of a `KeyValue` message, which is both stored and sent. Its bytes are copied only when it is encoded.
-package struct PairFields: WireEncodable {
-    var key: ByteView
-    var created: Int64 = 0
-    var modified: Int64 = 0
-    var version: Int64 = 0
-    var value = ByteView()
-    var lease: Int64 = 0
-
-    package func measure(into size: inout WireSize) {
-        size.field(1, key)
-        size.field(2, created)
-        size.field(3, modified)
-        size.field(4, version)
-        size.field(5, value)
-        size.field(6, lease)
+    init(_ result: OperationResult, _ header: HeaderFields) {
+        (self.result, self.header, unread) = (result, header, result.ranges[...])
     }
 
-    package func write(to writer: inout WireWriter) {
-        writer.field(6, lease)
-        writer.field(5, value)
-        writer.field(4, version)
-        writer.field(3, modified)
-        writer.field(2, created)
-        writer.field(1, key)
-    }
+    /// The number of keys that the current range has found.
+    package var count: Int { unread.first?.count ?? 0 }
+
+    /// The whole response. Call this once, after the last slice.
+    package func takeResponse() -> ReplyParts { result.response(header) }
 }
 
 extension Store {
-    /// Inserts the header at the beginning of a response whose other fields are already written.
-    static func insertHeader(
-        _ header: HeaderFields, _ revision: Revision, at place: Int, _ buffer: inout ByteBuffer
-    ) {
-        var head = ByteBuffer(capacity: 64)
-        head.append(header: header, revision: revision)
-        buffer.insert(head.view, at: place)
+    /// Appends the response to the operation that was executed last. If the budget is not enough for its ranges,
+    /// appends nothing and returns a cursor.
+    package mutating func respond(
+        with result: OperationResult, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
+        into buffer: inout ByteBuffer
+    ) throws(StoreError) -> ResponseCursor? {
+        // Most responses are those of puts, and consist of the header.
+        if case .put(let revision, previous: nil) = result {
+            buffer.append(header: header, revision: revision)
+            return nil
+        }
+        let cursor = ResponseCursor(result, header)
+        guard try step(cursor, from: backend, &budget) == .finished else {
+            for range in cursor.unread { keepHistory(for: range) }
+            return cursor
+        }
+        cursor.takeResponse().takeAll(into: &buffer)
+        return nil
     }
-}
 
-extension PairFields {
-    /// The pair in the event of a deletion.
-    package init(deleted key: ByteView, at revision: Revision) { self.init(key: key, modified: revision.rawValue) }
+    /// Reads the next slice of a response.
+    package mutating func step(
+        _ cursor: ResponseCursor, from backend: borrowing Backend, _ budget: inout Budget
+    ) throws(StoreError) -> Progress {
+        while let range = cursor.unread.first {
+            if budget.isSpent { return .unfinished }
+            if try step(range, from: backend, &budget) == .finished { cursor.unread.removeFirst() }
+            range.pairs.endPart()
+        }
+        return .finished
+    }
+
+    /// Ends a response early. Further calls have no effect.
+    package mutating func abandon(_ cursor: ResponseCursor) {
+        for range in cursor.unread { abandon(range) }
+    }
 }

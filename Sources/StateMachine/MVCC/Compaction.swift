@@ -10,17 +10,18 @@
 //     c   14_0                                 50_0 t |               C is 50: a deletion at C is kept for watchers
 //
 // TWO PHASES. Executing the log entry only stores C in `compacted` and in the file. From then on, the member rejects
-// reads at older revisions. Each member deletes the old revisions at its own pace, in steps of a fraction of a
+// reads at older revisions. Each member deletes the old revisions at its own pace, in slices of a fraction of a
 // millisecond:
 //
-//     scheduled mark -> index, entry by entry -> file up to C, some revisions per step --> finished mark
+//     scheduled mark -> index, row by row -> file up to C, some revisions per slice --> finished mark
 //     (same batch as                                                                       (same batch as
 //      the log entry)                                                                       the last deletion)
 //
-// The marks are the entries `scheduledCompactRev` and `finishedCompactRev` in the bucket `meta`. Their value is C.
+// The marks are the keys `scheduledCompactRev` and `finishedCompactRev` in the bucket `meta`. Their value is C.
 //
-// RULES    MVCC-G1  No step deletes anything while a long read is in progress at a revision before C.
+// RULES    MVCC-G1  No slice deletes anything while a long read is in progress at a revision before C.
 //          MVCC-G2  The finished mark is written only when everything that had to be deleted up to C is deleted.
+// IN ETCD    server/storage/mvcc/kvstore_compaction.go: scheduleCompaction.
 // READ NEXT  KeyspaceHash.swift: comparing the history of two members.
 
 package import Backend
@@ -34,7 +35,7 @@ import Trace
 struct Compaction {
     enum Phase {
         case idle
-        /// Trimming the index. Entries below `next` are done.
+        /// Trimming the index. Rows below `next` are done.
         case index(next: Int)
         /// Deleting from the file. Revisions before `next` are done.
         case file(next: KeyRevision)
@@ -54,7 +55,7 @@ struct Compaction {
     var hash: UInt32 = 0
     /// For keys with many changes after C: the revision to keep, or nil to delete all.
     var busyKeys: [UInt32: KeyRevision?] = [:]
-    /// Whether any key exists at revision C.
+    /// Whether any revision up to C is kept, if only a deletion at C.
     var keepsAny = false
     /// For the trace: the event that started the compaction, and the numbers of revisions kept and removed.
     var event = EventSequence.none
@@ -104,24 +105,23 @@ extension Store {
     /// receives its response when this has reached its revision and the backend's batch is on disk.
     package var finishedCompaction: Revision { compaction.finished }
 
-    /// Continues the compaction by at most `budget` revisions of the file, or a few times as many index entries.
-    /// Call it between log entries.
+    /// Deletes the next slice of the old revisions. Call it between log entries.
     ///
     /// After a crash during a compaction, the scheduled revision is greater than the finished one, and the next start
-    /// repeats the compaction. Each step deletes older revisions than the next one, and a crash cannot separate the
-    /// deletions of a step. Hence, if any change of a key up to C is left, the newest of them is left too, and the
+    /// repeats the compaction. Each slice deletes older revisions than the next one, and a crash cannot separate the
+    /// deletions of a slice. Hence, if any change of a key up to C is left, the newest of them is left too, and the
     /// rebuilt index leads to the same decisions.
-    package mutating func compactionStep(in backend: inout Backend, budget: Int = 1000) throws(StoreError) {
-        if compaction.chain != KeyTable.none {
-            compaction.chain = index.free(compaction.chain, limit: 4 * budget).rest
-            return
-        }
-        if isCompactionWaiting || isWriting { return }
+    package mutating func compactionStep(in backend: inout Backend, _ budget: inout Budget) throws(StoreError)
+        -> Progress
+    {
+        freeChain(&budget)
+        guard !isCompactionWaiting, !budget.isSpent else { return isCompacting ? .unfinished : .finished }
         switch compaction.phase {
         case .idle: break
-        case .index(let next): cutIndex(from: next, budget: 4 * budget)
-        case .file(let next): try cutFile(from: next, in: &backend, budget: budget)
+        case .index(let next): cutIndex(from: next, &budget)
+        case .file(let next): try cutFile(from: next, in: &backend, &budget)
         }
+        return isCompacting ? .unfinished : .finished
     }
 
     private mutating func mark(_ name: ByteView, _ target: Revision, in backend: inout Backend) throws(StoreError) {
@@ -133,29 +133,27 @@ extension Store {
 
     // MARK: Index
 
-    private mutating func cutIndex(from first: Int, budget: Int) {
-        var left = budget
+    /// A key can have a million changes, so even freeing them may take several slices.
+    private mutating func freeChain(_ budget: inout Budget) {
+        let (rest, count) = index.free(compaction.chain, limit: budget.left)
+        compaction.chain = rest
+        budget.spend(count)
+    }
+
+    private mutating func cutIndex(from first: Int, _ budget: inout Budget) {
         var next = first
-        while next < index.entryLimit, left > 0 {
-            let chain = index.cut(UInt32(next), at: compacted.rawValue)
-            if !compaction.keepsAny { compaction.keepsAny = index.exists(UInt32(next), at: compacted.rawValue) }
-            if trace.isOn, index.table.isUsed(UInt32(next)),
-                index.table.newestChange(UInt32(next), at: compacted.rawValue) != nil
-            {
+        while next < index.rowLimit, !budget.isSpent {
+            let row = UInt32(next)
+            compaction.chain = index.cut(row, at: compacted.rawValue)
+            if index.table.isUsed(row), index.table.newestChange(row, at: compacted.rawValue) != nil {
+                compaction.keepsAny = true
                 compaction.kept += 1
             }
             next += 1
-            left -= 1
-            guard chain != KeyTable.none else { continue }
-            let (rest, count) = index.free(chain, limit: left)
-            left -= count
-            if rest != KeyTable.none {
-                // This key has a long history. The next steps free the rest of it.
-                compaction.chain = rest
-                break
-            }
+            budget.spend()
+            freeChain(&budget)
         }
-        if next < index.entryLimit {
+        if next < index.rowLimit {
             compaction.phase = .index(next: next)
         } else {
             compaction.phase = .file(next: KeyRevision(main: .zero, sub: 0))
@@ -167,17 +165,21 @@ extension Store {
     // MARK: File
 
     /// Examines the next revisions up to C and deletes those that the index no longer contains.
-    private mutating func cutFile(from first: KeyRevision, in backend: inout Backend, budget: Int) throws(StoreError) {
+    private mutating func cutFile(
+        from first: KeyRevision, in backend: inout Backend, _ budget: inout Budget
+    ) throws(StoreError) {
         var gone: [StoredKey] = []
         var next: KeyRevision?
         var history = try History(of: backend, from: first)
-        var left = budget
+        var examined = 0
         while history.isValid, history.stored.revision.main <= compacted {
-            if left == 0 {
+            if budget.isSpent {
                 next = history.stored.revision
                 break
             }
-            left -= 1
+            examined += 1
+            // Examining a revision, and probably deleting it.
+            budget.spend(2, bytes: history.value.count)
             if try !keeps(history) { gone.append(history.stored) }
             try history.next()
         }
@@ -190,7 +192,7 @@ extension Store {
             }
         }
         compactedChanges += gone.count
-        if trace.isOn { reportStep(examined: budget - left, gone) }
+        if trace.isOn { reportStep(examined: examined, gone) }
         if let next { compaction.phase = .file(next: next) } else { try finish(in: &backend) }
     }
 
@@ -219,11 +221,11 @@ extension Store {
     /// with each new one. The compaction therefore searches only once for such a key, and stores the result in
     /// `busyKeys`.
     private mutating func revisionToKeep(of key: ByteView) -> KeyRevision? {
-        guard let entry = index.entry(of: key) else { return index.newestChange(of: key, at: compacted.rawValue) }
-        if let known = compaction.busyKeys[entry] { return known }
-        let found = index.table.newestChange(entry, at: compacted.rawValue)?.revision
-        if index.table.hasChanges(entry, moreThan: Compaction.busyAbove, after: compacted.rawValue) {
-            compaction.busyKeys.updateValue(found, forKey: entry)
+        guard let row = index.row(of: key) else { return index.newestChange(of: key, at: compacted.rawValue) }
+        if let known = compaction.busyKeys[row] { return known }
+        let found = index.table.newestChange(row, at: compacted.rawValue)?.revision
+        if index.table.hasChanges(row, moreThan: Compaction.busyAbove, after: compacted.rawValue) {
+            compaction.busyKeys.updateValue(found, forKey: row)
         }
         return found
     }

@@ -54,13 +54,13 @@ extension Store {
         }
     }
 
-    /// Calls `body` for each key that has a lease, with its entry in the index.
+    /// Calls `body` for each key that has a lease, with its row in the index.
     package func forEachKeyWithLease(
         in backend: borrowing Backend, _ body: (UInt32, LeaseID) -> Void
     ) throws(StoreError) {
-        for entry in 0..<UInt32(index.entryLimit) where index.table.isUsed(entry) {
-            guard let found = index.table.find(entry, at: revision.rawValue), found.place.hasLease else { continue }
-            body(entry, try pair(found, from: backend).lease)
+        for row in 0..<UInt32(index.rowLimit) where index.table.isUsed(row) {
+            guard let found = index.table.find(row, at: revision.rawValue), found.place.hasLease else { continue }
+            body(row, try pair(found, from: backend).lease)
         }
     }
 

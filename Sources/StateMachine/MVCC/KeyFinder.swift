@@ -1,4 +1,4 @@
-// KeyFinder.swift: a hash table from keys to their entries.
+// KeyFinder.swift: a hash table from keys to their rows.
 //
 // Gets and puts usually name a single key. KeyOrder.swift would need three or four steps down a tree to find it; a
 // hash table needs one. But an ordinary hash table grows by copying everything at once. With millions of keys, that
@@ -15,12 +15,12 @@
 // all three bits of the directory, so the directory is doubled first. That is cheap, because the directory has only
 // a few words per table.
 //
-//     slot      hash, 32 bits | entry + 1, 32 bits          0: free
+//     slot      hash, 32 bits | row + 1, 32 bits          0: free
 //
-// The hash is stored next to the entry, so a lookup compares keys only if all 32 bits are equal, and splitting a table
+// The hash is stored next to the row, so a lookup compares keys only if all 32 bits are equal, and splitting a table
 // does not need the keys.
 //
-// COST     In a large store a lookup loads three cache lines: slot, entry and key. Memory: 8 bytes per key, plus
+// COST     In a large store a lookup loads three cache lines: slot, row and key. Memory: 8 bytes per key, plus
 //          about as much for free slots.
 // READ NEXT  KeyOrder.swift: finding all keys of a range.
 
@@ -70,21 +70,21 @@ struct KeyFinder: ~Copyable {
             let word = places[first + place]
             if word == 0 { return nil }
             if UInt32(truncatingIfNeeded: word >> 32) == hash {
-                let entry = UInt32(truncatingIfNeeded: word) - 1
-                if keys.key(entry) == key { return entry }
+                let row = UInt32(truncatingIfNeeded: word) - 1
+                if keys.key(row) == key { return row }
             }
             place = (place + 1) & (Self.tableCount - 1)
         }
     }
 
-    /// Adds an entry. `hash` is the hash of its key, which must not be in the table yet.
-    mutating func insert(_ entry: UInt32, _ hash: UInt32) {
+    /// Adds a row. `hash` is the hash of its key, which must not be in the table yet.
+    mutating func insert(_ row: UInt32, _ hash: UInt32) {
         var table = table(of: hash)
         while tables[table].taken >= Self.tableLimit {
             split(table)
             table = self.table(of: hash)
         }
-        put(UInt64(hash) << 32 | UInt64(entry + 1), into: table)
+        put(UInt64(hash) << 32 | UInt64(row + 1), into: table)
     }
 
     private mutating func put(_ word: UInt64, into table: Int) {
@@ -129,15 +129,15 @@ struct KeyFinder: ~Copyable {
         for word in words { put(word, into: word >> UInt64(63 - bits) & 1 == 1 ? other : table) }
     }
 
-    /// Removes an entry. Later entries of the same probe sequence move up, so that no search ends too early.
-    mutating func remove(_ entry: UInt32, _ hash: UInt32) {
+    /// Removes a row. Later rows of the same probe sequence move up, so that no search ends too early.
+    mutating func remove(_ row: UInt32, _ hash: UInt32) {
         let table = table(of: hash)
         let first = table << Self.tableBits
         let mask = Self.tableCount - 1
-        let word = UInt64(hash) << 32 | UInt64(entry + 1)
+        let word = UInt64(hash) << 32 | UInt64(row + 1)
         var hole = Int(hash) & mask
         while places[first + hole] != word {
-            precondition(places[first + hole] != 0, "an entry is not in the slots that its hash selects")
+            precondition(places[first + hole] != 0, "a row is not in the slots that its hash selects")
             hole = (hole + 1) & mask
         }
         var place = hole
@@ -145,7 +145,7 @@ struct KeyFinder: ~Copyable {
             place = (place + 1) & mask
             let next = places[first + place]
             if next == 0 { break }
-            // An entry may move to the hole unless its preferred slot is between the hole and its current slot.
+            // A row may move to the hole unless its preferred slot is between the hole and its current slot.
             let home = Int(next >> 32) & mask
             if (place - home) & mask >= (place - hole) & mask {
                 places[first + hole] = next

@@ -1,24 +1,25 @@
 // KeyIndex.swift: the index in memory, which finds the revisions of a key.
 //
-// It consists of three data structures. (In this module, an ENTRY without "log" is an entry of this index.)
+// It consists of three data structures.
 //
-//     KeyTable    one entry per key, with the revisions of its changes
-//     KeyFinder   a hash table from a key to its entry              for gets, puts and comparisons of single keys
-//     KeyOrder    a B+tree of the entries in key order              for ranges
+//     KeyTable    one row per key, with the revisions of its changes
+//     KeyFinder   a hash table from a key to its row              for gets, puts and comparisons of single keys
+//     KeyOrder    a B+tree of the rows in key order              for ranges
 //
 // A new key is added to all three, and a compaction may remove it from all three. A put of an existing key needs one
-// hash lookup and changes only the key's entry in KeyTable.
+// hash lookup and changes only the key's row in KeyTable.
 //
-// COST     For a million keys of 8 bytes: 40 bytes per entry, 8 for the key, 17 in KeyFinder and 14 in KeyOrder,
+// COST     For a million keys of 8 bytes: 40 bytes per row, 8 for the key, 17 in KeyFinder and 14 in KeyOrder,
 //          which is 79 MB in total.
-// READ NEXT  KeyTable.swift: what an entry contains.
+// IN ETCD    server/storage/mvcc/index.go: treeIndex, a B-tree with one keyIndex for each key.
+// READ NEXT  KeyTable.swift: what a row contains.
 
 import Bytes
 import Containers
 import Identifiers
 
 struct KeyIndex: ~Copyable {
-    /// The largest sub revision that an entry can store.
+    /// The largest sub revision that a row can store.
     static let maximumSub: Int64 = (1 << 30) - 1
 
     private(set) var table = KeyTable()
@@ -34,91 +35,92 @@ struct KeyIndex: ~Copyable {
 
     /// The number of keys, including deleted keys that have not been compacted yet.
     var count: Int { table.count }
-    /// All entry numbers are below this limit.
-    var entryLimit: Int { table.entries.count }
+    /// All row numbers are below this limit.
+    var rowLimit: Int { table.rows.count }
     /// The memory used by the index.
     var byteCount: Int { table.byteCount + finder.byteCount + order.byteCount }
 
     // MARK: Lookup
 
     @inline(__always)
-    func entry(of key: ByteView) -> UInt32? { finder.find(key, in: table) }
+    func row(of key: ByteView) -> UInt32? { finder.find(key, in: table) }
 
     /// The revision of the newest change of a key up to `revision`. An empty key stands for a raise of the revision.
     func newestChange(of key: ByteView, at revision: Int64) -> KeyRevision? {
         guard !key.isEmpty else { return raise }
-        return entry(of: key).flatMap { table.newestChange($0, at: revision)?.revision }
+        return row(of: key).flatMap { table.newestChange($0, at: revision)?.revision }
     }
 
     /// The newest put of a key at `revision`, and before the change `sub` of it. Returns nil if the key did not exist
     /// then.
     @inline(__always)
     func find(_ key: ByteView, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
-        guard let entry = finder.find(key, in: table) else { return nil }
-        return table.find(entry, at: revision, before: sub)
+        guard let row = finder.find(key, in: table) else { return nil }
+        return table.find(row, at: revision, before: sub)
     }
 
-    /// Whether the key of an entry exists at `revision`.
-    func exists(_ entry: UInt32, at revision: Int64) -> Bool {
-        table.isUsed(entry) && table.find(entry, at: revision) != nil
+    /// Whether the key of a row exists at `revision`.
+    func exists(_ row: UInt32, at revision: Int64) -> Bool {
+        table.isUsed(row) && table.find(row, at: revision) != nil
     }
 
     /// The bytes of a key. Valid until the index changes.
     @inline(__always)
-    func key(_ entry: UInt32) -> ByteView { table.key(entry) }
+    func key(_ row: UInt32) -> ByteView { table.key(row) }
 
-    /// The position of the first key that is >= `key`.
-    func position(notBelow key: ByteView) -> OrderPosition { order.position(notBelow: key, table) }
-
-    /// The position after the last key of a range.
-    func position(of end: RangeEnd) -> OrderPosition {
+    /// Calls `body` for the rows of a range in key order, until it returns false. Rows of deleted keys are included.
+    @inline(__always)
+    func forEachRow<Failure>(
+        from key: ByteView, to end: RangeEnd, _ body: (UInt32) throws(Failure) -> Bool
+    ) throws(Failure) {
+        var last = OrderPosition.end
         switch end {
-        case .open: .end
-        case .before(let key): order.position(notBelow: key, table)
-        case .point: preconditionFailure("a single key has no end")
+        case .point:
+            if let row = row(of: key) { _ = try body(row) }
+            return
+        case .before(let end):
+            if end <= key { return }
+            last = order.position(notBelow: end, table)
+        case .open: break
         }
+        var position = order.position(notBelow: key, table)
+        while position != last, !position.isEnd, try body(order.row(at: position)) { position = order.next(position) }
     }
-
-    @inline(__always)
-    func entry(at position: OrderPosition) -> UInt32 { order.entry(at: position) }
-
-    @inline(__always)
-    func next(_ position: OrderPosition) -> OrderPosition { order.next(position) }
 
     // MARK: Changes
 
-    /// Records a put. Returns the key's entry, the revision that created the key, the number of puts since then, and
+    /// Records a put. Returns the key's row, the revision that created the key, the number of puts since then, and
     /// whether the key had a lease before.
     @inline(__always)
     mutating func put(
         _ key: ByteView, at revision: KeyRevision, hasLease: Bool
-    ) -> (entry: UInt32, created: Int64, version: Int64, hadLease: Bool) {
+    ) -> (row: UInt32, created: Int64, version: Int64, hadLease: Bool) {
         let hash = finder.hash(key)
-        let entry: UInt32
+        let row: UInt32
         if let known = finder.find(key, hash, in: table) {
-            entry = known
+            row = known
         } else {
-            entry = add(key, hash)
-            order.insert(entry, table)
+            row = add(key, hash)
+            order.insert(row, table)
         }
-        let before = table.entries[entry]
+        let before = table.rows[row]
         let version = before.version + 1
         let created = before.version == 0 ? revision.main.rawValue : before.created
-        table.record(entry, at: revision, created: created, version: version, hasLease: hasLease)
-        return (entry, created, version, before.place.hasLease)
+        table.record(row, at: revision, created: created, version: version, hasLease: hasLease)
+        return (row, created, version, before.place.hasLease)
     }
 
     private mutating func add(_ key: ByteView, _ hash: UInt32) -> UInt32 {
-        let entry = table.add(key)
-        finder.insert(entry, hash)
-        return entry
+        let row = table.add(key)
+        finder.insert(row, hash)
+        return row
     }
 
     /// Records a deletion. The key must exist. Returns whether it had a lease.
-    mutating func delete(_ entry: UInt32, at revision: KeyRevision) -> Bool {
-        let hadLease = table.entries[entry].place.hasLease
-        precondition(table.entries[entry].version > 0, "MVCC-K3: deleting a key that does not exist")
-        table.record(entry, at: revision, created: 0, version: 0, hasLease: false)
+    mutating func delete(_ row: UInt32, at revision: KeyRevision) -> Bool {
+        let hadLease = table.rows[row].place.hasLease
+        precondition(table.rows[row].version > 0, "MVCC-K3: deleting a key that does not exist")
+        table.record(row, at: revision, created: 0, version: 0, hasLease: false)
         return hadLease
     }
 
@@ -129,8 +131,8 @@ struct KeyIndex: ~Copyable {
     @inline(__always)
     mutating func restore(_ key: ByteView, at revision: KeyRevision, created: Int64, version: Int64, hasLease: Bool) {
         let hash = finder.hash(key)
-        let entry = finder.find(key, hash, in: table) ?? add(key, hash)
-        table.record(entry, at: revision, created: created, version: version, hasLease: hasLease)
+        let row = finder.find(key, hash, in: table) ?? add(key, hash)
+        table.record(row, at: revision, created: created, version: version, hasLease: hasLease)
     }
 
     /// Sorts all keys. Call it once, after everything has been read.
@@ -140,16 +142,16 @@ struct KeyIndex: ~Copyable {
 
     // MARK: Compaction
 
-    /// Removes the changes of one entry that a compaction at `revision` does not keep. Returns them as a linked list,
+    /// Removes the changes of one row that a compaction at `revision` does not keep. Returns them as a linked list,
     /// which the caller must pass to `free`.
-    mutating func cut(_ entry: UInt32, at revision: Int64) -> UInt32 {
-        guard table.isUsed(entry) else { return KeyTable.none }
-        let (chain, isEmpty) = table.cut(entry, at: revision)
+    mutating func cut(_ row: UInt32, at revision: Int64) -> UInt32 {
+        guard table.isUsed(row) else { return KeyTable.none }
+        let (chain, isEmpty) = table.cut(row, at: revision)
         if isEmpty {
-            let hash = finder.hash(table.key(entry))
-            order.remove(entry, table)
-            finder.remove(entry, hash)
-            table.remove(entry)
+            let hash = finder.hash(table.key(row))
+            order.remove(row, table)
+            finder.remove(row, hash)
+            table.remove(row)
         }
         return chain
     }

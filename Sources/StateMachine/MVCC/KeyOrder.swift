@@ -1,6 +1,6 @@
 // KeyOrder.swift: all keys in order, for ranges.
 //
-// This is a B+tree in memory. Its elements are the 4-byte numbers of entries. Searching compares keys, and fetching
+// This is a B+tree in memory. Its elements are the 4-byte numbers of rows. Searching compares keys, and fetching
 // a key takes two memory accesses that are likely to miss the cache. Among a million keys, a search would need
 // about forty of them. To avoid most of them, each element is stored together with eight bytes of its key.
 // Neighbouring keys often begin with the same bytes, so each node stores how many bytes all its keys share and
@@ -36,7 +36,7 @@ struct OrderPosition: Equatable {
     var isEnd: Bool { node == KeyTable.none }
 }
 
-/// An id is the number of an entry, and stands for its key. A branch contains the id of the first key of each child. If
+/// An id is the number of a row, and stands for its key. A branch contains the id of the first key of each child. If
 /// the first key of a leaf changes, the branches above it are updated. An insertion splits full nodes on its way down,
 /// so there is always space for a new sibling. A node that becomes too empty is merged with a neighbour or receives
 /// some of its elements.
@@ -127,7 +127,7 @@ struct KeyOrder: ~Copyable {
     }
 
     @inline(__always)
-    func entry(at position: OrderPosition) -> UInt32 { id(position.node, position.index) }
+    func row(at position: OrderPosition) -> UInt32 { id(position.node, position.index) }
 
     @inline(__always)
     func next(_ position: OrderPosition) -> OrderPosition {
@@ -185,9 +185,9 @@ struct KeyOrder: ~Copyable {
 
     /// Inserts an element into a node that is not full.
     private mutating func insert(
-        _ entry: UInt32, child: UInt32?, at index: Int, in node: UInt32, _ keys: borrowing KeyTable
+        _ row: UInt32, child: UInt32?, at index: Int, in node: UInt32, _ keys: borrowing KeyTable
     ) {
-        let key = keys.key(entry)
+        let key = keys.key(row)
         let count = count(node)
         let skip = Int(heads[node].skip)
         if skip > 0 {
@@ -198,7 +198,7 @@ struct KeyOrder: ~Copyable {
         words.move(from: place, to: place + 1, count: count - index)
         ids.move(from: place, to: place + 1, count: count - index)
         words[place] = key.word(after: Int(heads[node].skip))
-        ids[place] = entry
+        ids[place] = row
         if let child {
             let place = Int(heads[node].link) * Self.capacity + index
             children.move(from: place, to: place + 1, count: count - index)
@@ -235,28 +235,28 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Insertion
 
-    /// Inserts an entry. Its key must not be in the tree yet.
-    mutating func insert(_ entry: UInt32, _ keys: borrowing KeyTable) {
-        let key = keys.key(entry)
+    /// Inserts a row. Its key must not be in the tree yet.
+    mutating func insert(_ row: UInt32, _ keys: borrowing KeyTable) {
+        let key = keys.key(row)
         if count(root) == Self.capacity {
             let old = root
             root = makeNode(isLeaf: false)
             insert(id(old, 0), child: old, at: 0, in: root, keys)
         }
-        insert(entry, key, below: root, keys)
+        insert(row, key, below: root, keys)
     }
 
-    /// Inserts an entry into a leaf below `node`, which is not full.
-    private mutating func insert(_ entry: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
+    /// Inserts a row into a leaf below `node`, which is not full.
+    private mutating func insert(_ row: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
         if heads[node].isLeaf {
-            return insert(entry, child: nil, at: search(node, key, keys).index, in: node, keys)
+            return insert(row, child: nil, at: search(node, key, keys).index, in: node, keys)
         }
         var index = childIndex(node, key, keys)
         if count(child(node, index)) == Self.capacity {
             split(index, of: node, key, keys)
             index = childIndex(node, key, keys)
         }
-        insert(entry, key, below: child(node, index), keys)
+        insert(row, key, below: child(node, index), keys)
         updateElement(index, of: node, keys)
     }
 
@@ -291,9 +291,9 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Removal
 
-    /// Removes an entry. Its key must still be in the table.
-    mutating func remove(_ entry: UInt32, _ keys: borrowing KeyTable) {
-        remove(entry, keys.key(entry), below: root, keys)
+    /// Removes a row. Its key must still be in the table.
+    mutating func remove(_ row: UInt32, _ keys: borrowing KeyTable) {
+        remove(row, keys.key(row), below: root, keys)
         while !heads[root].isLeaf, count(root) == 1 {
             let old = root
             root = child(old, 0)
@@ -301,14 +301,14 @@ struct KeyOrder: ~Copyable {
         }
     }
 
-    private mutating func remove(_ entry: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
+    private mutating func remove(_ row: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
         if heads[node].isLeaf {
             let (index, isExact) = search(node, key, keys)
-            precondition(isExact && id(node, index) == entry, "MVCC-O1: a key is not where it belongs")
+            precondition(isExact && id(node, index) == row, "MVCC-O1: a key is not where it belongs")
             return removeElement(index, from: node)
         }
         let index = childIndex(node, key, keys)
-        remove(entry, key, below: child(node, index), keys)
+        remove(row, key, below: child(node, index), keys)
         if count(child(node, index)) < Self.fewest, count(node) > 1 {
             rebalance(index == 0 ? 0 : index - 1, of: node, keys)
         } else {
@@ -351,7 +351,7 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Building
 
-    /// Builds the tree from entries in key order. The tree must be empty.
+    /// Builds the tree from rows in key order. The tree must be empty.
     mutating func build(_ sorted: [UInt32], _ keys: borrowing KeyTable) {
         precondition(count(root) == 0 && heads[root].isLeaf, "a tree is only built once, while it is empty")
         guard !sorted.isEmpty else { return }

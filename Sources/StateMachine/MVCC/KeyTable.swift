@@ -1,10 +1,10 @@
 // KeyTable.swift: the revisions of each key.
 //
 // The file is ordered by revision, but requests name keys. The index connects the two: for each key, this table
-// stores when the key was changed. The values remain in the file. KeyFinder.swift finds the entry of a key, and
-// KeyOrder.swift iterates over the entries in key order.
+// stores when the key was changed. The values remain in the file. KeyFinder.swift finds the row of a key, and
+// KeyOrder.swift iterates over the rows in key order.
 //
-//     entry 7   key ----> "/app/leader" in the arena, which contains the bytes of all keys (Bytes/KeyArena.swift)
+//     row 7   key ----> "/app/leader" in the arena, which contains the bytes of all keys (Containers/KeyArena.swift)
 //               newest    main 90, sub 0     created 41, version 4           enough to answer most requests
 //               history --> 88_0 --> 61_0 --> 41_0 --> 40_0 t --> 12_3       16 bytes each, newest first
 //                                                      ^ a deletion: older changes belong to an earlier generation
@@ -22,15 +22,15 @@
 //          MVCC-K2  `created` and `version` are those of the newest put. Both are 0 if the newest change is a deletion.
 //          MVCC-K3  Only an existing key can be deleted. After a compaction at revision C, the history of a key begins
 //              with a put, or with a deletion at exactly C.
-// READ NEXT  KeyFinder.swift: finding the entry of a key. It and the two files after it make the index fast; to
+// READ NEXT  KeyFinder.swift: finding the row of a key. It and the two files after it make the index fast; to
 //            understand a get, you can skip to RangePlan.swift.
 
 import Bytes
 import Containers
 import Identifiers
 
-struct KeyEntry: BitwiseCopyable {
-    /// The address of the key's bytes in the arena; 0 if the entry is free.
+struct KeyRow: BitwiseCopyable {
+    /// The address of the key's bytes in the arena; 0 if the row is free.
     var key: UInt64
     /// The main revision of the newest change.
     var main: Int64
@@ -40,7 +40,7 @@ struct KeyEntry: BitwiseCopyable {
     var version: Int64
     /// The sub revision and flags of the newest change.
     var place: ChangePlace
-    /// The previous change. If the entry is free: the next free entry.
+    /// The previous change. If the row is free: the next free row.
     var older: UInt32
 }
 
@@ -66,7 +66,7 @@ struct OlderChange: BitwiseCopyable {
 
 /// The newest change of a key at some revision.
 struct FoundChange: BitwiseCopyable {
-    var entry: UInt32
+    var row: UInt32
     var place: ChangePlace
     var main: Int64
     /// Both 0 if this is not the key's newest change. They must then be read from the file.
@@ -76,16 +76,16 @@ struct FoundChange: BitwiseCopyable {
     var revision: KeyRevision { KeyRevision(main: Revision(rawValue: main), sub: place.sub) }
 }
 
-/// The entries of all keys, identified by their number.
+/// The rows of all keys, identified by their number.
 struct KeyTable: ~Copyable {
     static let none = UInt32.max
 
-    private(set) var entries = Slab<KeyEntry>()
+    private(set) var rows = Slab<KeyRow>()
     private var history = Slab<OlderChange>()
     private(set) var arena = KeyArena()
-    private var freeEntry = KeyTable.none
+    private var freeRow = KeyTable.none
     private var freeChange = KeyTable.none
-    /// The number of entries in use.
+    /// The number of rows in use.
     private(set) var count = 0
     /// The number of keys whose newest change is a put.
     private(set) var existingCount = 0
@@ -93,66 +93,66 @@ struct KeyTable: ~Copyable {
     private(set) var olderCount = 0
 
     @inline(__always)
-    func key(_ entry: UInt32) -> ByteView { arena.view(entries[entry].key) }
+    func key(_ row: UInt32) -> ByteView { arena.view(rows[row].key) }
 
-    func isUsed(_ entry: UInt32) -> Bool { entries[entry].key != 0 }
+    func isUsed(_ row: UInt32) -> Bool { rows[row].key != 0 }
 
     // MARK: Changes
 
     /// Adds a key. Its first change must be recorded next.
     mutating func add(_ key: ByteView) -> UInt32 {
-        let entry = KeyEntry(
+        let row = KeyRow(
             key: arena.insert(key), main: 0, created: 0, version: 0,
             place: ChangePlace(sub: 0, isTombstone: false, hasLease: false), older: Self.none)
         count += 1
-        guard freeEntry != Self.none else {
-            let number = entries.append(entry)
+        guard freeRow != Self.none else {
+            let number = rows.append(row)
             precondition(number < Int(Self.none), "more than four billion keys")
             return UInt32(number)
         }
-        let number = freeEntry
-        freeEntry = entries[number].older
-        entries[number] = entry
+        let number = freeRow
+        freeRow = rows[number].older
+        rows[number] = row
         return number
     }
 
     /// Removes a key. Its history must have been removed before.
-    mutating func remove(_ entry: UInt32) {
-        arena.remove(entries[entry].key)
-        entries[entry].key = 0
-        entries[entry].older = freeEntry
-        freeEntry = entry
+    mutating func remove(_ row: UInt32) {
+        arena.remove(rows[row].key)
+        rows[row].key = 0
+        rows[row].older = freeRow
+        freeRow = row
         count -= 1
     }
 
     /// Moves the newest change to the list of older changes, because a new one follows.
     @inline(__always)
-    mutating func push(_ entry: UInt32) {
-        let newest = entries[entry]
-        // A new entry has no change yet. It is recognised by version 0 without a deletion mark, because in files of
+    mutating func push(_ row: UInt32) {
+        let newest = rows[row]
+        // A new row has no change yet. It is recognised by version 0 without a deletion mark, because in files of
         // other programs even revision 0 may be in use.
         if newest.version == 0, !newest.place.isTombstone { return }
         let change = OlderChange(main: newest.main, place: newest.place, older: newest.older)
         olderCount += 1
         if freeChange == Self.none {
-            entries[entry].older = UInt32(history.append(change))
+            rows[row].older = UInt32(history.append(change))
         } else {
             let number = freeChange
             freeChange = history[number].older
             history[number] = change
-            entries[entry].older = number
+            rows[row].older = number
         }
     }
 
     /// Records a put, or a deletion if `version` is 0.
     @inline(__always)
-    mutating func record(_ entry: UInt32, at revision: KeyRevision, created: Int64, version: Int64, hasLease: Bool) {
-        existingCount += (version > 0 ? 1 : 0) - (entries[entry].version > 0 ? 1 : 0)
-        push(entry)
-        entries[entry].main = revision.main.rawValue
-        entries[entry].place = ChangePlace(sub: revision.sub, isTombstone: version == 0, hasLease: hasLease)
-        entries[entry].created = created
-        entries[entry].version = version
+    mutating func record(_ row: UInt32, at revision: KeyRevision, created: Int64, version: Int64, hasLease: Bool) {
+        existingCount += (version > 0 ? 1 : 0) - (rows[row].version > 0 ? 1 : 0)
+        push(row)
+        rows[row].main = revision.main.rawValue
+        rows[row].place = ChangePlace(sub: revision.sub, isTombstone: version == 0, hasLease: hasLease)
+        rows[row].created = created
+        rows[row].version = version
     }
 
     // MARK: Lookup
@@ -160,28 +160,28 @@ struct KeyTable: ~Copyable {
     /// The newest put of the key at `revision`. Returns nil if the key did not exist then. With `sub`, only the changes
     /// of `revision` before that one are visible.
     @inline(__always)
-    func find(_ entry: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
-        guard let found = newestChange(entry, at: revision, before: sub), !found.place.isTombstone else { return nil }
+    func find(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
+        guard let found = newestChange(row, at: revision, before: sub), !found.place.isTombstone else { return nil }
         return found
     }
 
     /// The newest change of the key at `revision`, which may be a deletion.
     @inline(__always)
-    func newestChange(_ entry: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
-        let newest = entries[entry]
+    func newestChange(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
+        let newest = rows[row]
         guard newest.main > revision || newest.main == revision && newest.place.sub >= sub else {
             return FoundChange(
-                entry: entry, place: newest.place, main: newest.main, created: newest.created, version: newest.version)
+                row: row, place: newest.place, main: newest.main, created: newest.created, version: newest.version)
         }
-        return olderChange(entry, newest.older, at: revision, before: sub)
+        return olderChange(row, newest.older, at: revision, before: sub)
     }
 
-    private func olderChange(_ entry: UInt32, _ first: UInt32, at revision: Int64, before sub: Int64) -> FoundChange? {
+    private func olderChange(_ row: UInt32, _ first: UInt32, at revision: Int64, before sub: Int64) -> FoundChange? {
         var number = first
         while number != Self.none {
             let change = history[number]
             guard change.main > revision || change.main == revision && change.place.sub >= sub else {
-                return FoundChange(entry: entry, place: change.place, main: change.main)
+                return FoundChange(row: row, place: change.place, main: change.main)
             }
             number = change.older
         }
@@ -190,9 +190,9 @@ struct KeyTable: ~Copyable {
 
     /// Whether the key has more than `limit` changes after `revision`. Inlined for the same reason as `generation`.
     @inline(__always)
-    func hasChanges(_ entry: UInt32, moreThan limit: Int, after revision: Int64) -> Bool {
-        guard entries[entry].main > revision else { return false }
-        var number = entries[entry].older
+    func hasChanges(_ row: UInt32, moreThan limit: Int, after revision: Int64) -> Bool {
+        guard rows[row].main > revision else { return false }
+        var number = rows[row].older
         for _ in 0..<limit {
             guard number != Self.none, history[number].main > revision else { return false }
             number = history[number].older
@@ -205,8 +205,8 @@ struct KeyTable: ~Copyable {
     ///
     /// Inlined, because a call would copy the table to the stack.
     @inline(__always)
-    func generation(of entry: UInt32, limit: Int, compacted: Int64) -> Int {
-        let newest = entries[entry]
+    func generation(of row: UInt32, limit: Int, compacted: Int64) -> Int {
+        let newest = rows[row]
         // If the generation began after the last compaction, each of its puts is still in the history, so the
         // history is known to be too long.
         if newest.version > limit, newest.created > compacted { return 0 }
@@ -227,10 +227,10 @@ struct KeyTable: ~Copyable {
     /// everything after it. If that change is a deletion before `revision`, it is removed too. A deletion at
     /// exactly `revision` is kept, for watchers that start there. Returns the removed changes as a linked list for
     /// `free`, and whether the key has no changes left.
-    mutating func cut(_ entry: UInt32, at revision: Int64) -> (chain: UInt32, isEmpty: Bool) {
-        let newest = entries[entry]
+    mutating func cut(_ row: UInt32, at revision: Int64) -> (chain: UInt32, isEmpty: Bool) {
+        let newest = rows[row]
         if newest.main <= revision {
-            entries[entry].older = Self.none
+            rows[row].older = Self.none
             return (newest.older, newest.place.isTombstone && newest.main < revision)
         }
         // `last` is the oldest change after `revision`.
@@ -243,7 +243,7 @@ struct KeyTable: ~Copyable {
         guard number != Self.none else { return (Self.none, false) }
         let kept = history[number]
         if kept.place.isTombstone, kept.main < revision {
-            if last == Self.none { entries[entry].older = Self.none } else { history[last].older = Self.none }
+            if last == Self.none { rows[row].older = Self.none } else { history[last].older = Self.none }
             return (number, false)
         }
         history[number].older = Self.none
@@ -266,6 +266,6 @@ struct KeyTable: ~Copyable {
         return (number, done)
     }
 
-    /// The memory used by all entries, older changes and keys.
-    var byteCount: Int { entries.byteCount + history.byteCount + arena.byteCount }
+    /// The memory used by all rows, older changes and keys.
+    var byteCount: Int { rows.byteCount + history.byteCount + arena.byteCount }
 }

@@ -16,10 +16,11 @@
 //                     a deletion at exactly C             not included: only newer versions of etcd keep it
 //
 // AN EXCEPTION, as in etcd: if no key exists at R, then every pair that compaction C has kept is included, whether
-// or not a read at R returns it.
+// or not a read at R returns it. A key that R has deleted counts as missing here, even if R has then put it again.
 //
-// COST     About 0.4 ns per byte and 60 ns per revision, in steps. A compaction after C waits until the hash is
+// COST     About 0.4 ns per byte and 60 ns per revision, in slices. A compaction after C waits until the hash is
 //          finished.
+// IN ETCD    server/storage/mvcc/hash.go: kvHasher.
 // READ NEXT  IndexRestore.swift: starting with an existing file.
 
 package import Backend
@@ -50,7 +51,7 @@ package final class HashCursor {
     package internal(set) var result: KeyspaceHash
 
     enum Phase {
-        /// Searching for a key that exists at R. The entries below `next` have been examined.
+        /// Searching for a key that exists at R. The rows below `next` have been examined.
         case search(next: Int)
         case file(next: KeyRevision)
         case done
@@ -63,11 +64,15 @@ package final class HashCursor {
     /// etcd starts with the hash of the bucket's name.
     static let start: UInt32 = CRC32C.checksum("key")
 
-    init(_ result: KeyspaceHash) { self.result = result }
+    /// The revision of the store when the hash was requested. Clients that ask for the newest hash read it from the
+    /// header of the response, which therefore must not contain a later one.
+    private let current: Revision
 
-    package func response(header: ResponseHeader) -> HashKVResponse {
+    init(_ result: KeyspaceHash, current: Revision) { (self.result, self.current) = (result, current) }
+
+    package func response(_ header: HeaderFields) -> HashKVResponse {
         HashKVResponse(
-            header: header, hash: result.hash, compactRevision: result.compacted, hashRevision: result.revision)
+            header: header.response(at: current), hash: result.hash, compactRevision: result.compacted, hashRevision: result.revision)
     }
 }
 
@@ -76,7 +81,7 @@ extension Store {
     package mutating func openHash(at wanted: Revision) throws(StoreError) -> HashCursor {
         if wanted > revision { throw .rejected(.futureRevision) }
         if wanted > .zero, let known = compactionHashes.first(where: { $0.revision == wanted }) {
-            let cursor = HashCursor(known)
+            let cursor = HashCursor(known, current: revision)
             cursor.phase = .done
             cursor.isOpen = false
             return cursor
@@ -86,33 +91,31 @@ extension Store {
         // (MVCC-G1).
         readers[compacted.rawValue, default: 0] += 1
         let cursor = HashCursor(
-            .init(revision: wanted == .zero ? revision : wanted, compacted: compacted, hash: HashCursor.start))
+            .init(revision: wanted == .zero ? revision : wanted, compacted: compacted, hash: HashCursor.start),
+            current: revision)
         cursor.keepsAny = index.raise != nil
         return cursor
     }
 
-    /// Continues by up to `budget` revisions. Returns true when the hash is finished.
+    /// Computes the next slice of a hash.
     package mutating func step(
-        _ cursor: HashCursor, in backend: borrowing Backend, budget: Int = 1000
-    ) throws(StoreError) -> Bool {
-        switch cursor.phase {
-        case .done: break
-        case .search(let next):
-            searchKeys(cursor, from: next, budget: 4 * budget)
-            return false
-        case .file(let next):
-            do throws(StoreError) {
-                try hashFile(cursor, from: next, in: backend, budget: budget)
-            } catch {
-                abandon(cursor)
-                throw error
-            }
-        }
-        guard case .done = cursor.phase else { return false }
+        _ cursor: HashCursor, from backend: borrowing Backend, _ budget: inout Budget
+    ) throws(StoreError) -> Progress {
+        if case .search(let next) = cursor.phase { searchKeys(cursor, from: next, &budget) }
+        if case .file(let next) = cursor.phase { try hashFile(cursor, from: next, in: backend, &budget) }
+        guard case .done = cursor.phase else { return .unfinished }
         abandon(cursor)
         let result = cursor.result
         trace.emit(HashComputed(revision: result.revision, compacted: result.compacted, hash: UInt64(result.hash)))
-        return true
+        return .finished
+    }
+
+    /// Computes a whole hash without a pause.
+    package mutating func hash(at wanted: Revision, from backend: borrowing Backend) throws(StoreError) -> KeyspaceHash {
+        let cursor = try openHash(at: wanted)
+        var budget = Budget.unlimited
+        _ = try step(cursor, from: backend, &budget)
+        return cursor.result
     }
 
     /// Ends a hash early. Further calls have no effect.
@@ -122,28 +125,29 @@ extension Store {
         release(reader: cursor.result.compacted.rawValue)
     }
 
-    private mutating func searchKeys(_ cursor: HashCursor, from first: Int, budget: Int) {
-        let limit = min(index.entryLimit, budget > index.entryLimit ? index.entryLimit : first + budget)
-        for entry in first..<max(first, limit) where index.exists(UInt32(entry), at: cursor.result.revision.rawValue) {
-            cursor.keepsAny = true
-            break
+    private func searchKeys(_ cursor: HashCursor, from first: Int, _ budget: inout Budget) {
+        for row in first..<index.rowLimit where !cursor.keepsAny {
+            if budget.isSpent { return cursor.phase = .search(next: row) }
+            budget.spend()
+            cursor.keepsAny = isKept(UInt32(row), at: cursor.result.revision.rawValue)
         }
-        let isDone = cursor.keepsAny || limit == index.entryLimit
-        cursor.phase = isDone ? .file(next: KeyRevision(main: .zero, sub: 0)) : .search(next: limit)
+        cursor.phase = .file(next: KeyRevision(main: .zero, sub: 0))
     }
 
-    private mutating func hashFile(
-        _ cursor: HashCursor, from first: KeyRevision, in backend: borrowing Backend, budget: Int
+    /// Whether a key exists at a revision that has not deleted it.
+    private func isKept(_ row: UInt32, at revision: Int64) -> Bool {
+        guard index.table.isUsed(row), let put = index.table.find(row, at: revision) else { return false }
+        let before = index.table.newestChange(row, at: put.main, before: put.place.sub)
+        return !(before?.main == revision && before?.place.isTombstone == true)
+    }
+
+    private func hashFile(
+        _ cursor: HashCursor, from first: KeyRevision, in backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) {
         var history = try History(of: backend, from: first)
-        var left = budget
         while history.isValid, history.stored.revision.main <= cursor.result.revision {
-            if left == 0 {
-                cursor.phase = .file(next: history.stored.revision)
-                return
-            }
-            left -= 1
-            work += 1
+            if budget.isSpent { return cursor.phase = .file(next: history.stored.revision) }
+            budget.spend(bytes: history.value.count)
             if try counts(history, cursor) {
                 let hash = CRC32C.checksum(history.storedBytes, continuing: cursor.result.hash)
                 cursor.result.hash = CRC32C.checksum(history.value, continuing: hash)

@@ -28,6 +28,7 @@
 //          MVCC-V3  Every change is recorded in both the index and the file.
 //          MVCC-V4  Keys and values are returned as views, which point to memory of the index or to pages of the file.
 //                   They are valid until the next change of the store or the backend.
+// IN ETCD    server/storage/mvcc/kvstore.go: store.
 // READ NEXT  PutAndDelete.swift: put and delete.
 
 import Bytes
@@ -63,8 +64,8 @@ package struct Change: Sendable {
     package let isDelete: Bool
     /// For a put: the lease that the key is now attached to.
     package let lease: LeaseID
-    /// The key's entry in the index. The key keeps this number while it exists.
-    package let entry: UInt32
+    /// The key's row in the index. The key keeps this number while it exists.
+    package let row: UInt32
 }
 
 /// How often keys were read and written since the store was opened, for the server's metrics.
@@ -98,6 +99,13 @@ package struct OperationCounts: Sendable {
 
     mutating func beginTransaction() { before = all }
     mutating func endTransaction() { if all > before + 1 { transactions += 1 } }
+
+    /// If a transaction can write, its comparisons count as a transaction of their own.
+    mutating func endComparisons(of txn: TxnRequest.View) {
+        guard all > before, !RequestCheck.isReadOnly(txn) else { return }
+        endTransaction()
+        beginTransaction()
+    }
 }
 
 /// All keys with their history.
@@ -114,14 +122,12 @@ package struct Store: ~Copyable {
     /// The revision of the last compaction; -1 before the first one. Reads at older revisions are rejected.
     package internal(set) var compacted: Revision
     package var trace: Tracer
-    /// The changes of the last write, in order. Empty if it changed nothing. Of a long write: those of its last step.
+    /// The changes of the last write, in order. Empty if it changed nothing.
     package internal(set) var changes: [Change] = []
     /// Whether any of these keys has a lease, or had one before.
     package internal(set) var concernsLeases = false
 
     package internal(set) var operations = OperationCounts()
-    /// The work since the store was opened: keys visited, changes written and kilobytes copied (Reading.swift).
-    package internal(set) var work = 0
     /// The number of revisions that compactions have deleted since the store was opened.
     package internal(set) var compactedChanges = 0
 
@@ -133,10 +139,6 @@ package struct Store: ~Copyable {
     package internal(set) var compactionHashes: [KeyspaceHash] = []
     /// Reused memory for encoding the pair that is about to be stored.
     var scratch = ByteBuffer(capacity: 4096)
-    /// The write in progress, or the last one (Transactions.swift).
-    var write = WriteProgress()
-    /// Reused memory for short responses to transactions.
-    let shortReply = ReplyParts()
 
     init(index: consuming KeyIndex, revision: Revision, compacted: Revision, finished: Revision, trace: Tracer) {
         self.index = index
@@ -156,6 +158,14 @@ package struct Store: ~Copyable {
     package var olderChangeCount: Int { index.table.olderCount }
     /// The memory used by the index.
     package var indexBytes: Int { index.byteCount }
+
+    /// Empties `changes`, and releases its memory if the last write was unusually large.
+    mutating func clearChanges() {
+        if changes.capacity > 4096 { changes = [] }
+        // Most writes have one change, and `removeAll` needs about 80 instructions even for that.
+        while changes.popLast() != nil {}
+        concernsLeases = false
+    }
 
     /// Checks the rules of the index, for tests. Returns a description of the first problem.
     package func check() -> String? { index.check() }

@@ -11,17 +11,19 @@
 // Revisions ascend, so every write goes to the last leaf of the B+tree, which is already in memory. A put looks up the
 // key in the index, encodes the pair, and copies it into the page. It stores about 40 bytes in addition to the value.
 //
-// RETURNING THE PREVIOUS PAIR (`prev_kv`). It is still in the history after the write, so it is read then.
+// RETURNING THE PREVIOUS PAIR (`prev_kv`). It is still in the history after the write, and is read then
+// (Answers.swift).
 //
 // REJECTED WRITES. A put may fail because its lease does not exist, or because it wants to keep the value of a key
 // that does not exist. Both are checked before anything is changed. All members have the same state, so they all
 // decide the same way.
 //
+// IN ETCD    server/storage/mvcc/kvstore_txn.go: storeTxnWrite. A pair is a `KeyValue`.
 // READ NEXT  KeyRevision.swift: what 90_0 is in the file.
 
 package import Backend
 import BoltFile
-package import Bytes
+import Bytes
 import Containers
 package import EtcdAPI
 package import Identifiers
@@ -29,81 +31,98 @@ import Protobuf
 import Trace
 
 extension Store {
-    /// The revision that the current write creates.
-    var writing: Revision { revision.next }
-
     // MARK: Requests
 
-    /// Executes a put and appends the complete `PutResponse`.
     package mutating func put(
-        _ request: PutRequest.View, to backend: inout Backend, header: HeaderFields, hasLease: (LeaseID) -> Bool,
-        into buffer: inout ByteBuffer
-    ) throws(StoreError) {
+        _ request: PutRequest.View, in backend: inout Backend, hasLease: (LeaseID) -> Bool
+    ) throws(StoreError) -> OperationResult {
         if request.lease != .none, !hasLease(request.lease) { throw .rejected(.leaseNotFound) }
-        if request.ignoreValue || request.ignoreLease, index.find(request.key, at: revision.rawValue) == nil {
-            throw .rejected(.keyNotFound)
-        }
+        if lacksKey(for: request) { throw .rejected(.keyNotFound) }
         beginWrite()
-        try execute(request, in: &backend)
+        let result = try execute(request, in: &backend)
         finishWrite()
-        buffer.append(header: header, revision: revision)
-        if request.prevKV { try appendPrevious(of: request.key, at: revision, 0, from: backend, into: &buffer) }
+        return result
     }
 
-    /// Appends the pair that a put has replaced, if there was one. `revision` and `sub` are those of the put.
-    func appendPrevious(
-        of key: ByteView, at revision: Revision, _ sub: Int64, from backend: borrowing Backend,
-        into buffer: inout ByteBuffer
-    ) throws(StoreError) {
-        guard let found = index.find(key, at: revision.rawValue, before: sub) else { return }
-        buffer.append(field: 2, try storedPair(found.revision, from: backend))
+    package mutating func deleteRange(
+        _ request: DeleteRangeRequest.View, in backend: inout Backend
+    ) throws(StoreError) -> OperationResult {
+        beginWrite()
+        let result = try execute(request, in: &backend)
+        finishWrite()
+        return result
     }
+
+    /// Deletes the keys of a lease that has ended, given their rows in the index. All members must number the changes
+    /// in the same way, so they are deleted in key order.
+    package mutating func deleteKeys(_ rows: [UInt32], in backend: inout Backend) throws(StoreError) {
+        beginWrite()
+        for row in rows.sorted(by: { index.key($0) < index.key($1) }) {
+            operations.countDeletion()
+            try delete(row, in: &backend)
+        }
+        finishWrite()
+    }
+
+    // MARK: One revision
 
     mutating func beginWrite() {
         clearChanges()
-        write.changeCount = 0
         operations.beginTransaction()
-    }
-
-    /// Clears the list of changes. Releases its memory if the last write was unusually large.
-    mutating func clearChanges() {
-        if changes.capacity > 4096 { changes = [] }
-        // Most writes have one change, and `removeAll` needs about 80 instructions even for that.
-        while changes.popLast() != nil {}
-        concernsLeases = false
     }
 
     /// Increases the revision if the write has changed anything (MVCC-V1).
     mutating func finishWrite() {
         operations.endTransaction()
-        if write.changeCount > 0 { revision = writing }
+        revision = revisionSoFar
+    }
+
+    /// During a write: the revision that the store would have if the write ended now.
+    var revisionSoFar: Revision { changes.isEmpty ? revision : revision.next }
+
+    /// During a write: the revision and the sub revision that its next change gets.
+    var nextChange: KeyRevision { KeyRevision(main: revision.next, sub: Int64(changes.count)) }
+
+    // MARK: One operation
+
+    /// Whether a put wants to keep the value or the lease of a key that does not exist.
+    func lacksKey(for put: PutRequest.View) -> Bool {
+        (put.ignoreValue || put.ignoreLease) && index.find(put.key, at: revision.rawValue) == nil
     }
 
     /// Executes a put whose conditions have been checked.
-    mutating func execute(_ request: PutRequest.View, in backend: inout Backend) throws(StoreError) {
-        var value = request.value
-        var lease = request.lease
+    mutating func execute(_ request: PutRequest.View, in backend: inout Backend) throws(StoreError) -> OperationResult {
+        var (value, lease) = (request.value, request.lease)
         if request.prevKV || request.ignoreValue || request.ignoreLease { operations.countGet() }
+        // A transaction can delete a key and then put it with `ignore_value`, if the deletion has a range without end
+        // (RequestCheck.swift). etcd panics then; this server stores an empty value.
         if request.ignoreValue || request.ignoreLease, let found = index.find(request.key, at: .max) {
             if request.ignoreValue { value = try pair(found, from: backend).value }
             if request.ignoreLease { lease = try pair(found, from: backend).lease }
         }
-        // A transaction can delete a key and then put it with `ignore_value`, if the deletion has a range without end
-        // (RequestCheck.swift). etcd panics here; this server stores an empty value instead.
         operations.countPut(bytes: request.key.count + value.count)
+        let previous = request.prevKV ? RangeCursor(RangePlan(.replacedPair, request.key, before: nextChange)) : nil
         try write(request.key, value, lease, to: &backend)
+        return .put(at: revisionSoFar, previous: previous)
+    }
+
+    mutating func execute(
+        _ request: DeleteRangeRequest.View, in backend: inout Backend
+    ) throws(StoreError) -> OperationResult {
+        operations.countDeletion()
+        if request.prevKV { operations.countGet() }
+        let plan = RangePlan(.deletedPairs, request.key, to: RangeEnd(request.rangeEnd), before: nextChange)
+        var rows: [UInt32] = []
+        index.forEachRow(from: plan.key, to: plan.end) { row in
+            if index.exists(row, at: .max) { rows.append(row) }
+            return true
+        }
+        for row in rows { try delete(row, in: &backend) }
+        let previous = request.prevKV && !rows.isEmpty ? RangeCursor(plan) : nil
+        return .deleteRange(at: revisionSoFar, deleted: rows.count, previous: previous)
     }
 
     // MARK: One change
-
-    /// The revision of the next change.
-    @inline(__always)
-    private mutating func nextRevision() -> KeyRevision {
-        // A change takes about as long as visiting ten keys.
-        work += 10
-        defer { write.changeCount += 1 }
-        return KeyRevision(main: writing, sub: write.changeCount)
-    }
 
     /// Adds a new version of a key to the index and the file.
     @inline(__always)
@@ -111,8 +130,8 @@ extension Store {
         _ key: ByteView, _ value: ByteView, _ lease: LeaseID, to backend: inout Backend
     ) throws(StoreError) {
         guard 1...KeyArena.maximumLength ~= key.count else { throw .impossibleKey(bytes: key.count) }
-        let at = nextRevision()
-        let (entry, created, version, hadLease) = index.put(key, at: at, hasLease: lease != .none)
+        let at = nextChange
+        let (row, created, version, hadLease) = index.put(key, at: at, hasLease: lease != .none)
         if hadLease || lease != .none { concernsLeases = true }
         scratch.removeAll()
         PairFields(
@@ -120,25 +139,19 @@ extension Store {
             lease: lease.rawValue
         ).encode(into: &scratch)
         try store(StoredKey(at), to: &backend)
-        let change = Change(revision: at, isDelete: false, lease: lease, entry: entry)
+        let change = Change(revision: at, isDelete: false, lease: lease, row: row)
         changes.append(change)
-        if trace.isOn {
-            // `value` may refer to a page that has been moved by the write. The stored pair in `scratch` contains a
-            // copy of the value, at the end and followed only by the lease.
-            let tail = lease == .none ? 0 : 1 + varintSize(UInt64(bitPattern: lease.rawValue))
-            let end = scratch.count - tail
-            report(change, created: created, version: version, value: scratch.view[(end - value.count)..<end])
-        }
+        if trace.isOn { reportPut(change, created: created, version: version, valueBytes: value.count) }
     }
 
     /// Adds a deletion to the index and the file.
-    mutating func delete(_ entry: UInt32, in backend: inout Backend) throws(StoreError) {
-        let at = nextRevision()
-        if index.delete(entry, at: at) { concernsLeases = true }
+    private mutating func delete(_ row: UInt32, in backend: inout Backend) throws(StoreError) {
+        let at = nextChange
+        if index.delete(row, at: at) { concernsLeases = true }
         scratch.removeAll()
-        PairFields(key: index.key(entry)).encode(into: &scratch)
+        PairFields(key: index.key(row)).encode(into: &scratch)
         try store(StoredKey(at, isTombstone: true), to: &backend)
-        let change = Change(revision: at, isDelete: true, lease: .none, entry: entry)
+        let change = Change(revision: at, isDelete: true, lease: .none, row: row)
         changes.append(change)
         if trace.isOn { report(change, created: 0, version: 0, value: ByteView()) }
     }

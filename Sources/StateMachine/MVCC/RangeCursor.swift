@@ -1,118 +1,83 @@
-// RangeCursor.swift: a get that is executed in several steps.
+// RangeCursor.swift: a get that is read in slices.
 //
-//     caller  range() -> cursor      put, put, get      step(cursor)      put      step(cursor) -> true: finished
-//     reads   keys a...f                                keys g...m                 keys n...z
-//             at revision 90         91  92             at 90             93       at 90
+//     caller  step(cursor)      put, put, get      step(cursor)      put      step(cursor) -> finished
+//     reads   keys a...f                           keys g...m                 keys n...z
+//             at revision 90    91  92             at 90             93       at 90
 //
-// Other requests are executed between two steps, but the cursor continues to read at its own revision. It does not
+// Other requests are executed between two slices, but the cursor continues to read at its own revision. It does not
 // see their puts, and it still finds keys that they delete. Positions in the index and views of pages do become
 // invalid, so the cursor keeps a copy of the key at which it continues.
 //
 // COMPACTION. A client that started reading before a compaction must receive the complete result, which is why the
 // store records the revisions at which cursors read. A compaction takes effect immediately for new requests, which can
-// no longer read older revisions, but it deletes nothing until these cursors are finished. A cursor that is never
-// finished would block compactions forever; hence rule MVCC-C2.
+// no longer read older revisions, but it deletes nothing until these cursors are finished.
 //
 // RULES    MVCC-C1  Only the store that created a cursor may continue it.
-//          MVCC-C2  A cursor must be continued until it is finished, or ended with `abandon`.
+//          MVCC-C2  A cursor must be continued until it is finished, or ended with `abandon`. Otherwise it would block
+//                   compactions forever.
+// IN ETCD    a read transaction of the backend does the same: storeTxnRead in server/storage/mvcc/kvstore_txn.go.
 // READ NEXT  Sorting.swift: results that are not in key order.
 
 package import Backend
-package import Bytes
+import Bytes
 package import EtcdAPI
 package import Identifiers
 
-/// A get in progress.
+/// What a get has to read, and how far it has come.
 package final class RangeCursor {
-    /// The response so far, without what was already taken.
-    package let reply = ReplyParts()
-    package internal(set) var isFinished = false
+    /// The encoded pairs so far.
+    package let pairs = ReplyParts()
+    var plan: RangePlan
+    var progress: RangeProgress
+    /// The oldest revision that it needs, while the store keeps that revision for it.
+    fileprivate var kept: Int64?
+    /// `plan` points into these copies, because the bytes of the request are soon gone.
+    private let key: ByteSlice
+    private let rangeEnd: ByteSlice?
+
+    init(_ plan: RangePlan, _ progress: RangeProgress = RangeProgress()) {
+        key = ByteSlice(copying: plan.key)
+        rangeEnd = if case .before(let end) = plan.end { ByteSlice(copying: end) } else { nil }
+        (self.plan, self.progress) = (plan, progress)
+        self.plan.key = key.view
+        if let rangeEnd { self.plan.end = .before(rangeEnd.view) }
+    }
+
     /// The revision at which the cursor reads.
-    package let at: Revision
+    package var at: Revision { Revision(rawValue: plan.at) }
     /// The number of keys found so far.
     package var count: Int { progress.count }
-
-    var progress: RangeProgress
-    private let key: ByteSlice
-    private let rangeEnd: ByteSlice
-    var plan: RangePlan
-    let header: HeaderFields
-    let revision: Revision
-    /// Whether the pairs are taken with `takePiece`, for the call RangeStream of newer etcd versions. It sends the
-    /// result of a get as a stream of responses.
-    var isStreamed = false
-    var isOpen = true
-
-    init(
-        _ request: RangeRequest.View, _ plan: RangePlan, _ progress: RangeProgress, revision: Revision,
-        header: HeaderFields, written: ByteView
-    ) {
-        key = ByteSlice(copying: request.key)
-        rangeEnd = ByteSlice(copying: request.rangeEnd)
-        self.plan = plan
-        self.progress = progress
-        self.header = header
-        self.revision = revision
-        at = Revision(rawValue: plan.at)
-        reply.bytes.append(written)
-        // The request's bytes are only valid during this call, so the plan must refer to the copies.
-        self.plan.key = key.view
-        self.plan.end = RangeEnd(rangeEnd.view)
-    }
-
-    /// Moves everything written since the last call into `buffer` as one `RangeStreamResponse`. The last one also
-    /// contains the header, `more` and `count`. Appends nothing if nothing new was written.
-    package func takePiece(into buffer: inout ByteBuffer) {
-        guard isStreamed, !reply.bytes.isEmpty else { return }
-        buffer.append(field: 1, reply.bytes.view)
-        reply.bytes.removeAll()
-    }
 }
 
 extension Store {
-    /// Starts a get whose pairs are taken with `takePiece`. Call `step` to read the first ones.
-    package mutating func openRange(
-        streaming request: RangeRequest.View, header: HeaderFields
-    ) throws(StoreError) -> RangeCursor {
+    /// Starts a get whose pairs the caller takes while they are read, for the call RangeStream of etcd 3.7.
+    package mutating func openRange(streaming request: RangeRequest.View) throws(StoreError) -> RangeCursor {
         operations.countGet()
-        let plan = try RangePlan(request, current: revision, compacted: compacted)
-        let cursor = RangeCursor(
-            request, plan, RangeProgress(), revision: revision, header: header, written: ByteView())
-        cursor.isStreamed = true
-        readers[plan.at, default: 0] += 1
+        let cursor = RangeCursor(try RangePlan(request, current: revision, compacted: compacted))
+        keepHistory(for: cursor)
         return cursor
     }
 
-    /// Continues a get, and stops when it has done about `budget` more work. Returns true at its end.
+    /// Reads the next slice of a get.
     package mutating func step(
-        _ cursor: RangeCursor, from backend: borrowing Backend, budget: Int = 1000
-    ) throws(StoreError) -> Bool {
-        precondition(cursor.isOpen, "MVCC-C2: a finished cursor was continued")
-        let start = cursor.reply.bytes.count
-        let isDone: Bool
-        do throws(StoreError) {
-            isDone = try advance(
-                &cursor.progress, cursor.plan, from: backend, until: limit(after: budget), into: &cursor.reply.bytes)
-        } catch {
-            abandon(cursor)
-            throw error
-        }
-        countWork(bytes: cursor.reply.bytes.count - start)
-        // A stream is taken in pieces.
-        if !cursor.isStreamed { cursor.reply.endPart() }
-        guard isDone else { return false }
-        if cursor.isStreamed { Self.insertHeader(cursor.header, cursor.revision, at: 0, &cursor.reply.bytes) }
-        close(cursor.progress, cursor.plan, &cursor.reply.bytes)
-        cursor.isFinished = true
-        abandon(cursor)
-        return true
+        _ cursor: RangeCursor, from backend: borrowing Backend, _ budget: inout Budget
+    ) throws(StoreError) -> Progress {
+        let progress = try read(cursor.plan, &cursor.progress, from: backend, &budget, into: &cursor.pairs.bytes)
+        if progress == .finished { abandon(cursor) }
+        return progress
     }
 
-    /// Ends a cursor early (MVCC-C2). Further calls have no effect.
+    /// Keeps compactions from deleting what the cursor still has to read.
+    mutating func keepHistory(for cursor: RangeCursor) {
+        // A read in the middle of a revision also sees pairs that this revision has replaced.
+        let oldest = cursor.plan.sub == .max ? cursor.plan.at : cursor.plan.at - 1
+        cursor.kept = oldest
+        readers[oldest, default: 0] += 1
+    }
+
+    /// Ends a cursor (MVCC-C2). Further calls have no effect.
     package mutating func abandon(_ cursor: RangeCursor) {
-        guard cursor.isOpen else { return }
-        cursor.isOpen = false
-        release(reader: cursor.at.rawValue)
+        if let revision = cursor.kept.take() { release(reader: revision) }
     }
 
     /// Removes a revision from `readers`.

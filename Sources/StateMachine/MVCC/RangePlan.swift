@@ -57,6 +57,10 @@ struct RangePlan {
         }
     }
 
+    /// The response for which the pairs are read.
+    enum Purpose { case get, replacedPair, deletedPairs }
+
+    var purpose = Purpose.get
     var key: ByteView
     var end: RangeEnd
     /// The revision to read at.
@@ -73,8 +77,6 @@ struct RangePlan {
     /// What to sort by; nil if no sorting is needed, because keys are found in the wanted order.
     var sortTarget: RangeRequest.SortTarget?
     var isDescending: Bool
-    /// The field of the response that contains the pairs.
-    var field: UInt8 = 2
 
     /// Throws if the revision cannot be read. `current` is the newest revision.
     @inline(__always)
@@ -99,21 +101,12 @@ struct RangePlan {
         }
     }
 
-    /// The pairs that a deletion has deleted, as of the change before `sub`.
-    init(pairsBefore deletion: DeleteRangeRequest.View, at revision: Revision, _ sub: Int64) {
-        key = deletion.key
-        end = RangeEnd(deletion.rangeEnd)
-        at = revision.rawValue
-        self.sub = sub
+    /// The pairs that a put or a deletion is about to replace, for `prev_kv`. `change` is its first change.
+    init(_ purpose: Purpose, _ key: ByteView, to end: RangeEnd = .point, before change: KeyRevision) {
+        (self.purpose, self.key, self.end) = (purpose, key, end)
+        (at, sub) = (change.main.rawValue, change.sub)
         limit = .max
         (keysOnly, countOnly, isDescending) = (false, false, false)
         filters = Filters(minimumModified: 0, maximumModified: 0, minimumCreated: 0, maximumCreated: 0)
-        field = 3
-    }
-
-    /// Whether the range ends before it begins.
-    var isEmpty: Bool {
-        if case .before(let end) = end { return end <= key }
-        return false
     }
 }

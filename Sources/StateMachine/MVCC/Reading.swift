@@ -8,16 +8,14 @@
 // newest put. (For older puts, and for keys with a lease, the file is read after all.) And pairs are stored in the
 // encoding in which they are sent, so reading a pair means copying it.
 //
-// LONG RANGES. One thread executes all requests, and a range of a million keys would delay the others for a second.
-// Everything that can take long is therefore done in steps, and the store counts its work: a key that is visited, a
-// change that is written and a kilobyte that is copied count as one each. A step ends when its budget is used up. A
-// range that needs more becomes a `RangeCursor`, which the caller continues between other requests. The cursor reads at
-// its original revision, so the result is the same.
+// LONG RANGES. `read` visits keys until its budget is spent, and the next call continues at the next key. Every call
+// reads at the revision of the plan, so the writes in between do not change the result.
 //
 // COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so every get examines
 // the whole range.
 //
-// READ NEXT  Answers.swift: encoding the response.
+// IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
+// READ NEXT  Budget.swift: long work in slices.
 
 package import Backend
 import BoltFile
@@ -27,9 +25,9 @@ package import Identifiers
 import Protobuf
 import Trace
 
-/// The state of a get between two steps.
+/// The state of a get between two slices.
 struct RangeProgress {
-    /// The key at which the next step continues. Nil before the first step.
+    /// The key at which the next slice continues. Nil before the first one.
     var resumeAt: ByteSlice?
     /// The number of keys found in the range.
     var count = 0
@@ -37,7 +35,7 @@ struct RangeProgress {
     var taken = 0
     /// Whether the range contains more pairs than the limit allows.
     var hasMore = false
-    /// The keys to be sorted that this step has found.
+    /// The keys to be sorted that this slice has found.
     var gathered: [FoundChange] = []
     /// The sorted keys that have not been written yet (Sorting.swift).
     var runs: [SortedRun] = []
@@ -46,100 +44,67 @@ struct RangeProgress {
 }
 
 extension Store {
-    /// The number of bytes after which a step ends.
-    static var sliceBytes: Int { 1 << 20 }
-
-    // MARK: Work
-
-    /// The value of `work` at which a step with this budget ends.
-    func limit(after budget: Int) -> Int { work.addingReportingOverflow(budget).overflow ? .max : work + budget }
-
-    /// Copying a kilobyte takes about as long as visiting a key.
-    mutating func countWork(bytes: Int) { work += bytes >> 10 }
-
-    // MARK: Ranges
-
-    /// Executes a get and appends the complete `RangeResponse`. If it takes more work than `budget`, or the response
-    /// reaches `sliceBytes` before the last key, it appends nothing and returns a cursor. Call `step` with it until it
-    /// is finished.
+    /// Executes a get and appends the complete `RangeResponse`. If the budget is not enough, appends nothing and
+    /// returns a cursor that continues from there.
     package mutating func range(
-        _ request: RangeRequest.View, from backend: borrowing Backend, header: HeaderFields, budget: Int = 1000,
+        _ request: RangeRequest.View, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
-    ) throws(StoreError) -> RangeCursor? {
+    ) throws(StoreError) -> ResponseCursor? {
         operations.countGet()
         let plan = try RangePlan(request, current: revision, compacted: compacted)
         let start = buffer.count
         buffer.append(header: header, revision: revision)
-        do throws(StoreError) {
-            var progress = RangeProgress()
-            if try advance(&progress, plan, from: backend, until: limit(after: budget), into: &buffer) {
-                close(progress, plan, &buffer)
-                return nil
-            }
-            let cursor = RangeCursor(
-                request, plan, progress, revision: revision, header: header, written: buffer.view.dropFirst(start))
-            readers[plan.at, default: 0] += 1
-            buffer.truncate(to: start)
-            return cursor
-        } catch {
-            buffer.truncate(to: start)
-            throw error
-        }
+        let firstPair = buffer.count
+        var progress = RangeProgress()
+        if try read(plan, &progress, from: backend, &budget, into: &buffer) == .finished { return nil }
+        let cursor = RangeCursor(plan, progress)
+        cursor.pairs.bytes.append(buffer.view.dropFirst(firstPair))
+        buffer.truncate(to: start)
+        keepHistory(for: cursor)
+        return ResponseCursor(.range(at: revision, cursor), header)
     }
 
-    /// Appends the fields that follow the pairs.
-    @inline(__always)
-    mutating func close(_ progress: RangeProgress, _ plan: RangePlan, _ buffer: inout ByteBuffer) {
-        buffer.append(field: 3, progress.hasMore ? 1 : 0)
-        buffer.append(field: 4, Int64(progress.count))
-        if trace.isOn { report(progress, plan) }
-    }
-
-    /// Finds the next keys of a get, or writes the next sorted pairs, until `work` reaches `limit`. Returns true when
-    /// all pairs are written.
-    mutating func advance(
-        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, until limit: Int,
+    /// Appends the next pairs of a get. After the last one, appends the count.
+    func read(
+        _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Bool {
-        if case .point = plan.end {
-            work += 1
-            if let found = index.find(plan.key, at: plan.at, before: plan.sub) {
-                try take(found, &progress, plan, from: backend, into: &buffer)
-            }
-            return true
-        }
-        let most = buffer.count + Self.sliceBytes
+    ) throws(StoreError) -> Progress {
         if !progress.isGathered {
-            let isLast = try visit(&progress, plan, from: backend, until: limit, most, into: &buffer)
-            try endRun(&progress, plan, from: backend)
-            guard isLast else { return false }
-            progress.isGathered = true
+            try visitKeys(plan, &progress, from: backend, &budget, into: &buffer)
+            if plan.sortTarget != nil { try endRun(&progress, plan, from: backend, &budget) }
+            guard progress.isGathered else { return .unfinished }
         }
-        if plan.sortTarget == nil { return true }
-        return try writeSorted(&progress, plan, from: backend, until: limit, most, into: &buffer)
+        if plan.sortTarget != nil, try writeSorted(&progress, plan, from: backend, &budget, into: &buffer) != .finished {
+            return .unfinished
+        }
+        if plan.purpose == .get {
+            buffer.append(hasMore: progress.hasMore, count: progress.count)
+            if trace.isOn { report(progress, plan) }
+        }
+        return .finished
     }
 
-    /// Visits the next keys of a range. Returns true after the last one.
+    /// Visits the next keys of a range, at least one.
     @inline(__always)
-    private mutating func visit(
-        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, until limit: Int,
-        _ most: Int, into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Bool {
-        if plan.isEmpty { return true }
-        var position = index.position(notBelow: progress.resumeAt?.view ?? plan.key)
-        let end = index.position(of: plan.end)
-        while position != end, !position.isEnd {
-            if work >= limit || buffer.count >= most {
-                progress.resumeAt = ByteSlice(copying: index.key(index.entry(at: position)))
+    private func visitKeys(
+        _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
+        into buffer: inout ByteBuffer
+    ) throws(StoreError) {
+        let (first, spent) = (progress.resumeAt.take(), budget.spent)
+        try index.forEachRow(from: first?.view ?? plan.key, to: plan.end) { (row) throws(StoreError) in
+            if budget.isSpent, budget.spent > spent {
+                progress.resumeAt = ByteSlice(copying: index.key(row))
                 return false
             }
-            work += 1
-            if let found = index.table.find(index.entry(at: position), at: plan.at, before: plan.sub) {
+            let before = buffer.count
+            if let found = index.table.find(row, at: plan.at, before: plan.sub) {
                 try take(found, &progress, plan, from: backend, into: &buffer)
             }
-            position = index.next(position)
+            budget.spend(bytes: buffer.count - before)
+            return true
         }
-        return true
+        withExtendedLifetime(first) {}
+        progress.isGathered = progress.resumeAt == nil
     }
 
     /// Counts a key. If it belongs in the response, writes its pair or adds it to the keys to be sorted.
@@ -178,21 +143,23 @@ extension Store {
         return filters.pass(modified: found.main, created: created)
     }
 
-    /// Calls `body` for the next keys that exist, in their order, with their entries in the index. Returns the key at
-    /// which to continue; nil at the end.
-    package mutating func visitKeys(
-        from first: ByteView, budget: Int, _ body: (UInt32, ByteView) -> Void
-    ) -> ByteSlice? {
-        let limit = limit(after: budget)
-        var position = index.position(notBelow: first)
-        while !position.isEnd {
-            let entry = index.entry(at: position)
-            if work >= limit { return ByteSlice(copying: index.key(entry)) }
-            work += 1
-            if index.exists(entry, at: revision.rawValue) { body(entry, index.key(entry)) }
-            position = index.next(position)
+    /// Calls `body` for the next keys that exist, in their order, with their rows in the index. `next` is the key at
+    /// which to begin, and afterwards the one at which to continue.
+    package func forEachKey(
+        from next: inout ByteSlice, _ budget: inout Budget, _ body: (UInt32, ByteView) -> Void
+    ) -> Progress {
+        var rest: ByteSlice?
+        index.forEachRow(from: next.view, to: .open) { row in
+            if budget.isSpent {
+                rest = ByteSlice(copying: index.key(row))
+                return false
+            }
+            budget.spend()
+            if index.exists(row, at: .max) { body(row, index.key(row)) }
+            return true
         }
-        return nil
+        next = rest ?? ByteSlice()
+        return rest == nil ? .finished : .unfinished
     }
 
     // MARK: Pairs
@@ -203,19 +170,17 @@ extension Store {
         _ found: FoundChange, _ plan: RangePlan, from backend: borrowing Backend, into buffer: inout ByteBuffer
     ) throws(StoreError) {
         guard plan.keysOnly else {
-            return buffer.append(field: plan.field, try storedPair(found.revision, from: backend))
+            return buffer.append(pair: try storedPair(found.revision, from: backend), for: plan.purpose)
         }
         var fields = PairFields(
-            key: index.key(found.entry), created: found.created, modified: found.main, version: found.version)
+            key: index.key(found.row), created: found.created, modified: found.main, version: found.version)
         if found.version == 0 || found.place.hasLease {
             let pair = try pair(found, from: backend)
             fields.created = pair.createRevision.rawValue
             fields.version = pair.version
             fields.lease = pair.lease.rawValue
         }
-        buffer.append(0x12)
-        buffer.append(varint: UInt64(fields.encodedSize))
-        fields.encode(into: &buffer)
+        buffer.append(pair: fields, for: plan.purpose)
     }
 
     /// The encoded pair of a put, as a view of the page.
@@ -243,9 +208,9 @@ extension Store {
         return try storedPair(found.revision, from: backend)
     }
 
-    /// The key of a change. Valid until the next write or step of a compaction.
-    package func key(of change: Change) -> ByteView { index.key(change.entry) }
+    /// The key of a change. Valid until the next write or slice of a compaction.
+    package func key(of change: Change) -> ByteView { index.key(change.row) }
 
-    /// The key with this entry in the index. Valid until the next write or step of a compaction.
-    package func key(_ entry: UInt32) -> ByteView { index.key(entry) }
+    /// The key with this row in the index. Valid until the next write or slice of a compaction.
+    package func key(_ row: UInt32) -> ByteView { index.key(row) }
 }

@@ -4,36 +4,26 @@
 // buffer grows, and each copy would delay other requests. Instead, it is a list of parts of about 256 KB. The sender
 // takes them one by one, as fast as the client reads.
 //
-// LENGTHS. In Protobuf, the length of a nested message comes before its content, but is known only afterwards. The
-// writer stores the place where the content begins, and inserts the length there. This moves the bytes of one part at
-// most:
+// In Protobuf, the length of a nested message comes before its content. A nested response is therefore completed first,
+// and then appended to the outer one, which takes over its parts without copying them.
 //
-//     [ header, pairs ... | response 1 begins ...... ]  [ ..... ]  [ ... response 1 ends | response 2 begins ...
-//                         ^ its length is inserted here
-//
-// READ NEXT  RangeCursor.swift: gets that read many keys.
+// READ NEXT  Costs.swift: what a write will cost.
 
 package import Bytes
 
 /// A completed part of a response.
 package final class ReplyPart {
-    package fileprivate(set) var bytes: ByteBuffer
+    package let bytes: ByteBuffer
 
     fileprivate init(_ bytes: consuming ByteBuffer) { self.bytes = bytes }
 }
 
 /// A response, or the part of it that is written and not taken yet.
 package final class ReplyParts {
-    /// A place between two bytes.
-    struct Place {
-        fileprivate let part: Int
-        fileprivate let offset: Int
-        /// The number of bytes before it.
-        fileprivate let before: Int
-    }
-
     /// The approximate size of one part.
     private static let partBytes = 256 << 10
+    /// A shorter response is copied into an outer one.
+    private static let copiedBytes = 1 << 10
 
     /// The last part. The response is appended to it.
     package var bytes = ByteBuffer()
@@ -44,34 +34,42 @@ package final class ReplyParts {
 
     package init() {}
 
+    /// Splits a copy of a message into parts.
+    package init(copying message: ByteView) {
+        for start in stride(from: 0, to: message.count, by: Self.partBytes) {
+            bytes.append(message[start..<min(start + Self.partBytes, message.count)])
+            endPart()
+        }
+    }
+
     /// The size of everything that is left to take.
     package var byteCount: Int { fullBytes + bytes.count }
 
     // MARK: Writing
 
-    /// The end of the response so far.
-    var end: Place { Place(part: full.count, offset: bytes.count, before: byteCount) }
-
-    /// How many bytes follow this place.
-    func count(since place: Place) -> Int { byteCount - place.before }
-
-    func insert(_ head: ByteView, at place: Place) {
-        if place.part == full.count { return bytes.insert(head, at: place.offset) }
-        full[place.part]?.bytes.insert(head, at: place.offset)
-        fullBytes += head.count
-    }
-
-    /// Inserts the beginning of the response, which was not known before.
-    package func insertFirst(_ head: ByteView) { insert(head, at: Place(part: 0, offset: 0, before: 0)) }
-
     /// Begins a new part if the last one is large enough.
     package func endPart() {
         guard bytes.count >= Self.partBytes else { return }
+        let size = bytes.count
+        closePart()
         // The next part will probably be about as large.
-        var part = ByteBuffer(capacity: bytes.count + bytes.count / 4)
-        swap(&part, &bytes)
-        fullBytes += part.count
-        full.append(ReplyPart(part))
+        bytes.reserve(min(size + size / 4, 8 * Self.partBytes))
+    }
+
+    /// Moves another response to the end of this one.
+    func append(_ other: ReplyParts) {
+        guard other.byteCount > Self.copiedBytes else { return other.takeAll(into: &bytes) }
+        closePart()
+        while let part = other.takePart() { add(part) }
+    }
+
+    private func closePart() {
+        if !bytes.isEmpty { add(ReplyPart(exchange(&bytes, with: ByteBuffer()))) }
+    }
+
+    private func add(_ part: ReplyPart) {
+        fullBytes += part.bytes.count
+        full.append(part)
     }
 
     // MARK: Taking
@@ -83,14 +81,13 @@ package final class ReplyParts {
             fullBytes -= full[taken]?.bytes.count ?? 0
             return full[taken].take()
         }
-        guard !bytes.isEmpty else { return nil }
-        var last = ByteBuffer()
-        swap(&last, &bytes)
-        return ReplyPart(last)
+        return bytes.isEmpty ? nil : ReplyPart(exchange(&bytes, with: ByteBuffer()))
     }
 
     /// Appends the whole finished response. Only for short ones.
     package func takeAll(into buffer: inout ByteBuffer) {
-        while let part = takePart() { buffer.append(part.bytes.view) }
+        while taken < full.count, let part = takePart() { buffer.append(part.bytes.view) }
+        buffer.append(bytes.view)
+        bytes.removeAll()
     }
 }

@@ -20,6 +20,7 @@
 //
 // COST     O(n log n) for n operations without nested transactions. Each nested one sorts the deleted ranges again. A
 //          single put, as in most transactions of Kubernetes, allocates nothing.
+// IN ETCD    server/etcdserver/api/v3rpc/key.go: checkTxnRequest, checkIntervals.
 // READ NEXT  History.swift: reading all revisions.
 
 import Bytes

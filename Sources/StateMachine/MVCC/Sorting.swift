@@ -7,20 +7,20 @@
 //     found      [ a: mod 9, version 1 | b: mod 4, version 7 | c: mod 9, version 2 ]
 //     by MOD     [ b | a | c ]                      equal elements stay in key order
 //
-// SORTING IN STEPS. Sorting a million keys at once would delay other requests, so each step sorts the keys that it has
+// SORTING IN SLICES. Sorting a million keys at once would delay other requests, so each slice sorts the keys that it has
 // found into a run. Afterwards the runs are merged while pairs are written: a heap contains the first element of each
 // run, and the smallest of them is written next:
 //
 //     runs       [ 4 7 9 ]  [ 2 3 8 ]  [ 5 6 ]      heap: 2, 4, 5     write 2, then 3, 4, 5, ...
 //
-// Between two steps, only the position in each run is kept. Other requests may change the pages that contain the
-// values, so each step looks up the first elements again.
+// Between two slices, only the position in each run is kept. Other requests may change the pages that contain the
+// values, so each slice looks up the first elements again.
 //
 // etcd does not define the order of equal elements. We return them in key order, for ascending and descending sorts.
 //
-// COST     n log n comparisons of numbers. Sorting by VALUE also reads the file for each key, and in each step once
+// COST     n log n comparisons of numbers. Sorting by VALUE also reads the file for each key, and in each slice once
 //          per run.
-// READ NEXT  Comparing.swift: the conditions of a transaction.
+// READ NEXT  Transactions.swift: several operations as one.
 
 import Backend
 import Bytes
@@ -50,16 +50,16 @@ struct SortedRun {
     fileprivate var first: FoundChange? { next < keys.count ? keys[next] : nil }
 }
 
-extension Store {
+extension RangePlan {
     /// In sorted order, the pairs are on random pages of the file, so reading one takes longer than visiting a key.
     /// Sorting reads them a second time, unless the index has the field.
-    private mutating func countPairs(_ count: Int, _ plan: RangePlan) {
-        work += (plan.sortTarget == .key || plan.sortTarget == .mod ? 2 : 4) * count
-    }
+    fileprivate var costOfSortedPair: Int { sortTarget == .key || sortTarget == .mod ? 2 : 4 }
+}
 
-    /// Ends a step: sorts the keys that it has found.
-    mutating func endRun(
-        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend
+extension Store {
+    /// Ends a slice: sorts the keys that it has found.
+    func endRun(
+        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) {
         guard let target = plan.sortTarget, !progress.gathered.isEmpty else { return }
         var keys: [FoundChange] = []
@@ -80,38 +80,37 @@ extension Store {
             return order == 0 ? left.place < right.place : (order < 0) != isDescending
         }
         progress.runs.append(SortedRun(keys: words.prefix(kept).map { keys[$0.place] }))
-        if target != .mod { countPairs(keys.count, plan) }
+        if target != .mod { budget.spend(keys.count * plan.costOfSortedPair) }
     }
 
-    /// Writes the next pairs in sorted order, after all keys have been found. Returns true when all pairs are written.
-    mutating func writeSorted(
-        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, until limit: Int,
-        _ most: Int, into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Bool {
+    /// Writes the next pairs in sorted order, after all keys have been found.
+    func writeSorted(
+        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, _ budget: inout Budget,
+        into buffer: inout ByteBuffer
+    ) throws(StoreError) -> Progress {
         var merge = try merge(of: progress, plan, from: backend)
-        // If there are very many runs, write more pairs per step. Otherwise most of the time would be spent on
-        // looking up their first elements.
-        work += merge.heads.count
-        let limit = max(limit, self.limit(after: merge.heads.count))
-        let (heads, taken) = (merge.heads.count, progress.taken)
-        defer { countPairs(heads + progress.taken - taken, plan) }
+        // With very many runs, the slice is longer. Otherwise it would only look up their first elements.
+        let lookups = merge.heads.count * plan.costOfSortedPair
+        var slice = Budget(max(budget.left, lookups))
+        defer { budget.spend(lookups + slice.spent) }
         while let run = merge.first, let found = progress.runs[run].first {
             if progress.taken == plan.limit {
                 progress.hasMore = true
                 break
             }
-            if work >= limit || buffer.count >= most { return false }
-            work += 1
+            if slice.isSpent { return .unfinished }
+            let before = buffer.count
             progress.taken += 1
             progress.runs[run].next += 1
             try write(found, plan, from: backend, into: &buffer)
+            slice.spend(plan.costOfSortedPair, bytes: buffer.count - before)
             if let next = progress.runs[run].first {
                 merge.replaceFirst(with: try word(of: next, plan.sortTarget, from: backend))
             } else {
                 merge.removeFirst()
             }
         }
-        return true
+        return .finished
     }
 
     private func merge(
@@ -128,7 +127,7 @@ extension Store {
     private func word(
         of found: FoundChange, _ target: RangeRequest.SortTarget?, from backend: borrowing Backend
     ) throws(StoreError) -> SortWord {
-        if target == .key { return SortWord(value: index.key(found.entry)) }
+        if target == .key { return SortWord(value: index.key(found.row)) }
         if target == .value { return SortWord(value: try pair(found, from: backend).value) }
         if target == .mod { return SortWord(number: found.main) }
         if found.version == 0 {

@@ -26,16 +26,25 @@ extension Store {
     mutating func report(_ change: Change, created: Int64, version: Int64, value: ByteView) {
         trace.emit(
             RevisionWrittenOf(
-                key: index.key(change.entry), change: change.isDelete ? .delete : .put,
+                key: index.key(change.row), change: change.isDelete ? .delete : .put,
                 main: change.revision.main, sub: Int(change.revision.sub), create: Revision(rawValue: created),
-                version: Int(version), generation: generation(of: change.entry),
+                version: Int(version), generation: generation(of: change.row),
                 lease: change.lease, value: value.prefix(min(value.count, 32)), valueBytes: value.count))
+    }
+
+    /// Reports the put whose pair is in `scratch`. The value of the request may be gone, because with `ignore_value` it
+    /// was a view of a page that the write has moved. In the pair, only the lease follows the value.
+    @inline(__always)
+    mutating func reportPut(_ change: Change, created: Int64, version: Int64, valueBytes: Int) {
+        let leaseBytes = change.lease == .none ? 0 : 1 + varintSize(UInt64(bitPattern: change.lease.rawValue))
+        let end = scratch.count - leaseBytes
+        report(change, created: created, version: version, value: scratch.view[(end - valueBytes)..<end])
     }
 
     /// The generation of the key that a change belongs to; 0 if it would take too long to determine.
     @inline(__always)
-    private func generation(of entry: UInt32) -> Int {
-        index.table.generation(of: entry, limit: Self.historyLimit, compacted: compacted.rawValue)
+    private func generation(of row: UInt32) -> Int {
+        index.table.generation(of: row, limit: Self.historyLimit, compacted: compacted.rawValue)
     }
 
     @inline(never)
@@ -53,14 +62,6 @@ extension Store {
             RangeEvaluated(
                 key: TraceBytes(plan.key), rangeEnd: TraceBytes(rangeEnd), revision: Revision(rawValue: plan.at),
                 found: progress.count, returned: progress.taken))
-    }
-
-    @inline(never)
-    func report(_ request: TxnRequest.View, holds: Bool) {
-        trace.emit(
-            TxnDecided(
-                compares: request.compare.count, succeeded: holds,
-                operations: holds ? request.success.count : request.failure.count))
     }
 
     @inline(never)

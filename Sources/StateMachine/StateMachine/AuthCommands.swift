@@ -4,30 +4,30 @@
 // entry, and encodes the responses. As in etcd, even requests that only read are log entries, so their responses
 // contain every change that was acknowledged before.
 //
-// A list of all users or roles can be long. Only the member with the waiting client writes it, in slices (`NameList`).
-//
-// READ NEXT  KeyReads.swift
+// READ NEXT  CommandCosts.swift
 
 import Auth
 import BoltFile
-package import Bytes
-package import EtcdAPI
+import Bytes
+import EtcdAPI
 import Identifiers
-package import MVCC
+import MVCC
 import Protobuf
 
 extension StateMachine {
-    /// Applies a change, or its first step. Returns the error if it was rejected.
     mutating func changeUsers(
-        _ command: Command, _ header: HeaderFields, _ budget: Int, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> APIError? {
-        if let error = try beginChange(command) { return error }
-        try continueChange(header, budget, into: &bytes)
-        return nil
+        _ command: Command, _ header: HeaderFields, into bytes: inout ByteBuffer
+    ) throws(StopReason) -> Outcome {
+        if let error = try changeInMemory(command) { return .rejected(error) }
+        try onDatabase { () throws(BoltError) in try auth.save(to: &backend) }
+        // The responses to all changes have the same fields.
+        AuthEnableResponse(header: header.response(at: store.revision)).encode(into: &bytes)
+        return .applied()
     }
 
-    private mutating func beginChange(_ command: Command) throws(StopReason) -> APIError? {
-        func begin<Request: WireMessage>(
+    /// Returns the error if the change was rejected.
+    private mutating func changeInMemory(_ command: Command) throws(StopReason) -> APIError? {
+        func change<Request: WireMessage>(
             _: Request.Type, _ body: (inout Auth, Request) throws -> Void
         ) throws(StopReason) -> APIError? {
             let request = try command.request(Request.self)
@@ -36,34 +36,24 @@ extension StateMachine {
             return nil
         }
         return switch command.kind {
-        case .authEnable: try begin(AuthEnableRequest.self) { auth, _ in try auth.enable() }
-        case .authDisable: try begin(AuthDisableRequest.self) { auth, _ in auth.disable() }
-        case .authUserAdd: try begin(AuthUserAddRequest.self) { try $0.add($1) }
-        case .authUserDelete: try begin(AuthUserDeleteRequest.self) { try $0.delete($1) }
-        case .authUserChangePassword: try begin(AuthUserChangePasswordRequest.self) { try $0.changePassword($1) }
-        case .authUserGrantRole: try begin(AuthUserGrantRoleRequest.self) { try $0.grantRole($1) }
-        case .authUserRevokeRole: try begin(AuthUserRevokeRoleRequest.self) { try $0.revokeRole($1) }
-        case .authRoleAdd: try begin(AuthRoleAddRequest.self) { try $0.add($1) }
-        case .authRoleDelete: try begin(AuthRoleDeleteRequest.self) { try $0.delete($1) }
-        case .authRoleGrantPermission: try begin(AuthRoleGrantPermissionRequest.self) { try $0.grantPermission($1) }
-        default: try begin(AuthRoleRevokePermissionRequest.self) { try $0.revokePermission($1) }
+        case .authEnable: try change(AuthEnableRequest.self) { auth, _ in try auth.enable() }
+        case .authDisable: try change(AuthDisableRequest.self) { auth, _ in auth.disable() }
+        case .authUserAdd: try change(AuthUserAddRequest.self) { try $0.add($1) }
+        case .authUserDelete: try change(AuthUserDeleteRequest.self) { try $0.delete($1) }
+        case .authUserChangePassword: try change(AuthUserChangePasswordRequest.self) { try $0.changePassword($1) }
+        case .authUserGrantRole: try change(AuthUserGrantRoleRequest.self) { try $0.grantRole($1) }
+        case .authUserRevokeRole: try change(AuthUserRevokeRoleRequest.self) { try $0.revokeRole($1) }
+        case .authRoleAdd: try change(AuthRoleAddRequest.self) { try $0.add($1) }
+        case .authRoleDelete: try change(AuthRoleDeleteRequest.self) { try $0.delete($1) }
+        case .authRoleGrantPermission: try change(AuthRoleGrantPermissionRequest.self) { try $0.grantPermission($1) }
+        default: try change(AuthRoleRevokePermissionRequest.self) { try $0.revokePermission($1) }
         }
     }
 
-    /// Applies the next step of a change, and encodes the response after the last one.
-    mutating func continueChange(
-        _ header: HeaderFields, _ budget: Int, into bytes: inout ByteBuffer
-    ) throws(StopReason) {
-        try onDatabase { () throws(BoltError) in try auth.save(to: &backend, budget: budget) }
-        // The responses to all changes have the same fields.
-        if !auth.isChanging { AuthEnableResponse(header: header.response(at: store.revision)).encode(into: &bytes) }
-    }
-
-    /// Applies a request that only reads users and roles, or that creates a token. Returns the error if it was
-    /// rejected.
+    /// Applies a request that only reads users and roles, or that creates a token.
     mutating func readUsers(
         _ command: Command, _ header: ResponseHeader, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> APIError? {
+    ) throws(StopReason) -> Outcome {
         switch command.kind {
         case .authenticate:
             let index = command.index.rawValue
@@ -79,51 +69,22 @@ extension StateMachine {
             return try respond(to: command, into: &bytes) { (auth, request: AuthRoleGetRequest) throws(APIError) in
                 AuthRoleGetResponse(header: header, perm: try auth.permissions(of: request))
             }
-        // Member/Applying.swift creates a `NameList` if a client waits for it.
-        case .authUserList, .authRoleList: break
+        case .authUserList: AuthUserListResponse(header: header, users: auth.userNames).encode(into: &bytes)
+        case .authRoleList: AuthRoleListResponse(header: header, roles: auth.roleNames).encode(into: &bytes)
         default:
             AuthStatusResponse(header: header, enabled: auth.isEnabled, authRevision: auth.revision)
                 .encode(into: &bytes)
         }
-        return nil
+        return .applied()
     }
 
     /// Decodes the request, executes it, and encodes the response.
     private mutating func respond<Request: WireMessage, Response: WireMessage>(
         to command: Command, into bytes: inout ByteBuffer,
         _ body: (inout Auth, Request) throws(APIError) -> Response
-    ) throws(StopReason) -> APIError? {
+    ) throws(StopReason) -> Outcome {
         let request = try command.request(Request.self)
-        do throws(APIError) { try body(&auth, request).encode(into: &bytes) } catch { return error }
-        return nil
-    }
-}
-
-/// The response to `UserList` or `RoleList`, with the names at the moment when it was created.
-package final class NameList {
-    private let names: AnyIterator<[ByteSlice]>
-    package let reply = ReplyParts()
-
-    package init(_ names: AnyIterator<[ByteSlice]>, _ header: ResponseHeader) {
-        self.names = names
-        // Both responses have the same fields.
-        AuthUserListResponse(header: header).encode(into: &reply.bytes)
-    }
-
-    /// Adds the next few hundred names. Returns the work for that, or nil if the response is complete.
-    package func step() -> Int? {
-        guard let next = names.next() else { return nil }
-        let before = reply.byteCount
-        Names(all: next).encode(into: &reply.bytes)
-        reply.endPart()
-        return next.count / 2 + (reply.byteCount - before) >> 10
-    }
-
-    /// The generated messages would need a `String` for each name.
-    private struct Names: WireEncodable {
-        let all: [ByteSlice]
-
-        func measure(into size: inout WireSize) { size.repeated(2, all) }
-        func write(to writer: inout WireWriter) { writer.repeated(2, all) }
+        do throws(APIError) { try body(&auth, request).encode(into: &bytes) } catch { return .rejected(error) }
+        return .applied()
     }
 }

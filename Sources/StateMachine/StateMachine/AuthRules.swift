@@ -18,45 +18,31 @@
 // proposed the transaction looks at its reads. The others skip them and execute the writes. This member also checks a
 // transaction before it proposes it, so that no such entry of its own clients is in the log.
 //
-// A LEASE CAN HAVE A MILLION KEYS, so they are checked in steps, after everything else.
-//
+// IN ETCD    server/etcdserver/apply/auth.go: authApplierV3.
 // READ NEXT  LeasesAndKeys.swift
 
 package import Auth
 import Bytes
 package import EtcdAPI
-import Identifiers
+package import Identifiers
 import Leases
 import MVCC
 import Protobuf
 
-/// The leases whose keys the user of a command must be allowed to write.
-struct LeaseChecks {
-    fileprivate var leases: Set<LeaseID> = []
-    /// The last key that was checked. It belongs to the first of the leases.
-    fileprivate var last: UInt32?
-    /// The number of keys that were ever checked.
-    fileprivate(set) var work = 0
-
-    var areFinished: Bool { leases.isEmpty }
-}
-
 extension StateMachine {
-    /// The error for a command whose user may not do this. If it is nil, the command is allowed once `checkLeases` has
-    /// finished. Call it only while auth is enabled.
-    mutating func authRejection(_ command: Command) throws(StopReason) -> APIError? {
+    /// The error for a command whose user may not do this. Call it only while auth is enabled.
+    func authRejection(_ command: Command) throws(StopReason) -> APIError? {
         let caller = command.caller
         switch command.kind {
         case .put:
             let put = try command.view(PutRequest.View.self)
-            if let error = auth.rejection(of: caller, put) { return error }
-            check([put.lease], for: caller)
-        case .leaseRevoke: check([try command.request(LeaseRevokeRequest.self).id], for: caller)
+            return auth.rejection(of: caller, put) ?? rejection(of: caller, writingKeysOf: [put.lease])
+        case .leaseRevoke: return rejection(of: caller, writingKeysOf: [try command.request(LeaseRevokeRequest.self).id])
         case .deleteRange: return auth.rejection(of: caller, try command.view(DeleteRangeRequest.View.self))
         case .txn:
             var leases: Set<LeaseID> = []
             if let error = auth.rejection(of: caller, try command.view(TxnRequest.View.self), &leases) { return error }
-            check(leases, for: caller)
+            return rejection(of: caller, writingKeysOf: leases)
         case .authUserGet:
             let name = ByteSlice(wire: try command.request(AuthUserGetRequest.self).name)
             return name.view == caller.name ? nil : auth.rejectionUnlessRoot(caller)
@@ -67,39 +53,23 @@ extension StateMachine {
             .authUserGrantRole, .authUserRevokeRole, .authUserList, .authRoleAdd, .authRoleDelete, .authRoleList,
             .authRoleGrantPermission, .authRoleRevokePermission:
             return auth.rejectionUnlessRoot(caller)
-        default: break
+        default: return nil
         }
-        return nil
     }
 
-    private mutating func check(_ leases: Set<LeaseID>, for caller: Caller) {
+    /// The error if the user may not write every key that is attached to one of these leases.
+    package func rejection(of caller: Caller, writingKeysOf ids: Set<LeaseID>) -> APIError? {
         // As in etcd, root may write them also with an old auth revision.
-        if auth.rejectionUnlessRoot(caller) != nil { leaseChecks.leases = leases.subtracting([.none]) }
-    }
-
-    /// Checks the next keys of these leases, at most `budget`. Returns an error if the user may not write one of them.
-    mutating func checkLeases(for command: Command, budget: Int) -> APIError? {
-        let caller = command.caller
-        var left = max(1, budget)
-        while left > 0, let lease = leaseChecks.leases.first {
-            left -= 1
-            leaseChecks.work += 1
-            leaseChecks.last = leases.key(of: lease, after: leaseChecks.last)
-            guard let key = leaseChecks.last else {
-                leaseChecks.leases.removeFirst()
-                continue
-            }
-            if let error = auth.rejection(of: caller, .write, store.key(key)) {
-                (leaseChecks.leases, leaseChecks.last) = ([], nil)
-                return error
-            }
+        guard auth.rejectionUnlessRoot(caller) != nil else { return nil }
+        for row in ids.flatMap({ leases.keys(of: $0) }) {
+            if let error = auth.rejection(of: caller, .write, store.key(row)) { return error }
         }
         return nil
     }
 }
 
 extension Command {
-    fileprivate var caller: Caller { Caller(name: user, revision: authRevision) }
+    var caller: Caller { Caller(name: user, revision: authRevision) }
 }
 
 extension Auth {

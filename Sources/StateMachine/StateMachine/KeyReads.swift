@@ -8,52 +8,48 @@
 import Backend
 package import Bytes
 package import EtcdAPI
-import Identifiers
+package import Identifiers
 package import MVCC
 import Protobuf
 
 extension StateMachine {
-    /// Reads a range. If it is long, returns a cursor to continue with `step`.
+    /// Appends the response to a get, or returns a cursor if the budget is not enough.
     package mutating func range(
-        _ request: RangeRequest.View, header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
-    ) throws(StoreError) -> RangeCursor? {
-        try store.range(request, from: backend, header: header, budget: budget, into: &bytes)
+        _ request: RangeRequest.View, _ header: HeaderFields, _ budget: inout Budget, into bytes: inout ByteBuffer
+    ) throws(StoreError) -> ResponseCursor? {
+        try store.range(request, header, from: backend, &budget, into: &bytes)
     }
 
-    /// Executes a transaction that only reads. If it is long, returns a cursor to continue with `step`. `message` is
-    /// the encoded request.
-    package mutating func readTxn(
-        _ request: TxnRequest.View, _ message: ByteView, header: HeaderFields, budget: Int,
-        into bytes: inout ByteBuffer
-    ) throws(StoreError) -> TxnCursor? {
-        try store.readTxn(request, message, from: backend, header: header, budget: budget, into: &bytes)
+    /// The same for the result of a write or of a transaction.
+    package mutating func respond(
+        with result: OperationResult, _ header: HeaderFields, _ budget: inout Budget, into bytes: inout ByteBuffer
+    ) throws(StoreError) -> ResponseCursor? {
+        try store.respond(with: result, header, from: backend, &budget, into: &bytes)
     }
 
-    /// Writes the response to the transaction or deletion that was applied last. If it is long, returns a cursor to
-    /// continue with `step`. `data` is that of its entry.
-    package mutating func reply(
-        toWriteIn data: ByteSlice, header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
-    ) throws(StoreError) -> TxnCursor? {
-        try store.reply(toWriteIn: data, from: backend, header: header, budget: budget, into: &bytes)
+    /// Executes a transaction that only reads. It needs no entry in the log.
+    package mutating func readTxn(_ request: TxnRequest.View) throws(StoreError) -> OperationResult {
+        precondition(RequestCheck.isReadOnly(request), "StateMachine-1: only an entry may change the database")
+        return try store.txn(request, in: &backend, hasLease: { _ in false })
     }
 
-    /// Continues a response. Returns true at its end.
-    package mutating func step(_ cursor: TxnCursor, budget: Int) throws(StoreError) -> Bool {
-        try store.step(cursor, from: backend, budget: budget)
+    package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+        try store.step(cursor, from: backend, &budget)
     }
 
-    /// Continues a range. Returns true at its end.
-    package mutating func step(_ cursor: RangeCursor, budget: Int) throws(StoreError) -> Bool {
-        try store.step(cursor, from: backend, budget: budget)
+    package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+        try store.step(cursor, from: backend, &budget)
     }
 
-    /// Continues to compute the hash of all keys. Returns true at its end.
-    package mutating func step(_ cursor: HashCursor, budget: Int = 1000) throws(StoreError) -> Bool {
-        try store.step(cursor, in: backend, budget: budget)
+    package mutating func step(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+        try store.step(cursor, from: backend, &budget)
     }
 
-    /// Deletes the next old revisions.
-    package mutating func compactionStep(budget: Int) throws(StoreError) {
-        try store.compactionStep(in: &backend, budget: budget)
+    package mutating func compactionStep(_ budget: inout Budget) throws(StoreError) -> Progress {
+        try store.compactionStep(in: &backend, &budget)
+    }
+
+    package mutating func keyspaceHash(at revision: Revision) throws(StoreError) -> KeyspaceHash {
+        try store.hash(at: revision, from: backend)
     }
 }

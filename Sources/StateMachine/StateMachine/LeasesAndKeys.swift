@@ -6,9 +6,9 @@
 //     Store     deletes /a and /b, in one revision and in the order of the keys, as etcd does
 //     Leases    removes lease 7
 //
-// A lease with very many keys is revoked in several steps (MVCC/Transactions.swift). All of it is in the same batch of
-// the database. After a crash, either the lease and its keys exist, or neither.
+// All of it is in the same batch of the database. After a crash, either the lease and its keys exist, or neither.
 //
+// IN ETCD    server/lease/lessor.go: Grant and Revoke.
 // READ NEXT  AuthCommands.swift
 
 import Backend
@@ -23,39 +23,26 @@ import Protobuf
 extension StateMachine {
     mutating func grantLease(
         _ request: LeaseGrantRequest, _ header: HeaderFields, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> APIError? {
+    ) throws(StopReason) -> Outcome {
         switch try onDatabase({ () throws(BoltError) in try leases.grant(request, in: &backend) }) {
-        case .failure(let rejection): return rejection
+        case .failure(let rejection): return .rejected(rejection)
         case .success(let ttl):
             LeaseGrantResponse(header: header.response(at: store.revision), id: request.id, ttl: ttl)
                 .encode(into: &bytes)
+            return .applied()
+        }
+    }
+
+    mutating func revokeLease(
+        _ lease: LeaseID, _ header: HeaderFields, into bytes: inout ByteBuffer
+    ) throws(StopReason) -> Outcome {
+        guard leases.contains(lease) else { return .rejected(.leaseNotFound) }
+        let outcome = try writing { (state) throws(StoreError) in
+            try state.store.deleteKeys(state.leases.keys(of: lease), in: &state.backend)
             return nil
         }
-    }
-
-    /// More keys are not sorted, because that would take too long. Instead, all keys of the store are visited in their
-    /// order.
-    private static var sortedKeys: Int { 8_192 }
-
-    /// Begins to delete the keys of a lease. Returns false if it does not exist.
-    mutating func beginRevocation(of lease: LeaseID) -> Bool {
-        guard leases.contains(lease) else { return false }
-        store.beginRevocation(of: leases.keys(of: lease, limit: Self.sortedKeys))
-        return true
-    }
-
-    /// Deletes the next keys, and then the lease.
-    mutating func continueRevocation(
-        of lease: LeaseID, _ header: HeaderFields, _ budget: Int, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> APIError? {
-        let rejection = try writing { (state) throws(StoreError) in
-            _ = try state.store.continueWrite(
-                in: &state.backend, hasLease: { _ in true }, deletes: { state.leases.lease(of: $0) == lease },
-                budget: budget)
-        }
-        if store.isWriting || rejection != nil { return rejection }
         try onDatabase { () throws(BoltError) in try leases.remove(lease, from: &backend) }
         LeaseRevokeResponse(header: header.response(at: store.revision)).encode(into: &bytes)
-        return nil
+        return outcome
     }
 }

@@ -35,7 +35,7 @@ extension StateMachine {
     ///
     /// A rule decides when an entry is applied for the first time. After an upgrade, the database still contains what
     /// the older version has executed. Only the entries that it does not contain yet are applied, by the new rules.
-    mutating func rejection(of command: Command) throws(StopReason) -> APIError? {
+    func rejection(of command: Command) throws(StopReason) -> APIError? {
         if alarms.areActive, let error = try alarmRejection(command) { return error }
         return auth.isEnabled ? try authRejection(command) : nil
     }

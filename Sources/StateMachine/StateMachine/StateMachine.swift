@@ -1,10 +1,10 @@
 // StateMachine.swift: how all members of a cluster get the same data. START HERE.
 //
-// Raft gives every member the same entries in the same order. Each entry contains one command, and `apply` is the only
-// function that changes replicated data. Its result depends only on the command and on the data: not on a clock, a
-// setting or a waiting client. This keeps all members equal. (etcd has a few exceptions, and this program must share
-// them. For example, the shortest TTL of a lease follows from the election timeout, so all members should have the same
-// one.)
+// Raft gives every member the same entries in the same order. Each entry contains one command, and only `apply` changes
+// what clients can read. (Outside of it, a member deletes history that a compaction has hidden, and repairs its own
+// database at a start.) The result of `apply` depends only on the command and on the data: not on a clock, a setting or
+// a waiting client. This keeps all members equal. (One exception comes from etcd: the shortest TTL of a lease follows
+// from the election timeout, so all members should have the same one.)
 //
 //                command             applied by             result
 //     entry 41   put a               `Store`                revision 7, and a reply for the client
@@ -24,6 +24,7 @@
 // RULES    StateMachine-1  an entry changes the database once.
 //          StateMachine-2  a rejected command changes nothing, and is rejected on every member.
 //          StateMachine-3  a member that cannot apply a command stops. If it skipped the entry, its data would differ.
+// IN ETCD    server/etcdserver/apply: the applier. The index of the last applied entry is the `consistent index`.
 // READ NEXT  Command.swift
 
 package import Alarms
@@ -43,7 +44,7 @@ import RaftMessages
 package struct StateMachine: ~Copyable {
     /// The database file, which all modules share. The owner of this value commits its batches and writes them to disk.
     package var backend: Backend
-    /// The keys. Outside this module, only read them, or run the steps of a compaction that a command has begun.
+    /// The keys. Outside this module, only read them, or run the slices of a compaction that a command has begun.
     package var store: Store
     /// The members of the cluster and its version.
     package internal(set) var membership: Membership
@@ -53,28 +54,19 @@ package struct StateMachine: ~Copyable {
     package var auth: Auth
     /// The leases, and the keys that are attached to them.
     package internal(set) var leases: Leases
-    var leaseChecks = LeaseChecks()
-
-    /// The keys that were visited so far, and similar steps.
-    package var work: Int { store.work + leaseChecks.work + auth.work }
-
-    /// Whether the database contains a part of an entry's changes. No page batch may end then.
-    package var isWriting: Bool { store.isWriting || auth.isChanging }
 
     /// The result of a command.
     package enum Outcome {
-        /// The command was applied. Its reply, if it has one, was appended to the buffer.
-        case applied
+        /// The command was applied. A put, a deletion and a transaction have a result, from which their response can be
+        /// written (MVCC/Answers.swift). The response to any other command was appended to the buffer.
+        case applied(OperationResult? = nil)
         /// The command is not possible. Every member rejects it in the same way.
         case rejected(APIError)
         /// The database already contains the command's result.
         case repeated
-        /// The command needs more steps. Call `continueApplying` with it before anything else changes the state.
-        case unfinished
     }
 
-    /// Applies the next entry's command, or its first step, which ends after about `budget` work. Throws when this
-    /// member must stop.
+    /// Applies the next entry's command. Throws when this member must stop.
     ///
     /// No entry is applied twice (StateMachine-1). The log is on disk before an entry is applied, and after a crash the
     /// database contains the entries up to its last complete batch. The member reads its log from the last snapshot on,
@@ -85,73 +77,43 @@ package struct StateMachine: ~Copyable {
     ///     index <= backend.applied.index    already in the database: only state that is kept in memory is updated
     ///     index >  backend.applied.index    apply the entry, then `setApplied(index)`; no batch ends between the two
     package mutating func apply(
-        _ command: Command, header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
+        _ command: Command, header: HeaderFields, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
         let isNew = command.index > backend.applied.index
         guard isNew || command.kind.isKeptInMemory else { return .repeated }
-        let start = bytes.count
-        var rejection = alarms.areActive || auth.isEnabled ? try rejection(of: command) : nil
-        if rejection == nil, !leaseChecks.areFinished { rejection = checkLeases(for: command, budget: budget) }
-        if rejection == nil, leaseChecks.areFinished {
-            rejection = try execute(command, isNew, header, budget, into: &bytes)
-        }
-        return end(command, isNew, rejection, since: start, &bytes)
-    }
-
-    /// Applies the next step of a command.
-    package mutating func continueApplying(
-        _ command: Command, header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> Outcome {
-        let start = bytes.count
-        var rejection: APIError?
-        if store.isWriting {
-            rejection = try continueWriting(command, header, budget, into: &bytes)
-        } else if auth.isChanging {
-            try continueChange(header, budget, into: &bytes)
-        } else {
-            rejection = checkLeases(for: command, budget: budget)
-            if rejection == nil, leaseChecks.areFinished {
-                rejection = try execute(command, true, header, budget, into: &bytes)
+        let outcome: Outcome =
+            if let error = try rejection(of: command) { .rejected(error) } else {
+                try execute(command, isNew, header, into: &bytes)
             }
-        }
-        return end(command, true, rejection, since: start, &bytes)
-    }
-
-    private mutating func end(
-        _ command: Command, _ isNew: Bool, _ rejection: APIError?, since start: Int, _ bytes: inout ByteBuffer
-    ) -> Outcome {
-        if isWriting || !leaseChecks.areFinished { return .unfinished }
         if isNew { backend.setApplied(command.index, term: command.term) }
-        guard let rejection else { return .applied }
-        bytes.truncate(to: start)
-        return .rejected(rejection)
+        return outcome
     }
 
     private mutating func execute(
-        _ command: Command, _ isNew: Bool, _ header: HeaderFields, _ budget: Int, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> APIError? {
+        _ command: Command, _ isNew: Bool, _ header: HeaderFields, into bytes: inout ByteBuffer
+    ) throws(StopReason) -> Outcome {
         switch command.kind {
         case .put:
             let put = try command.view(PutRequest.View.self)
             return try writing { (state) throws(StoreError) in
-                try state.store.put(
-                    put, to: &state.backend, header: header, hasLease: { state.leases.contains($0) }, into: &bytes)
+                try state.store.put(put, in: &state.backend, hasLease: { state.leases.contains($0) })
             }
         case .deleteRange:
-            store.begin(try command.view(DeleteRangeRequest.View.self))
-            return try continueWriting(command, header, budget, into: &bytes)
+            let deletion = try command.view(DeleteRangeRequest.View.self)
+            return try writing { (state) throws(StoreError) in try state.store.deleteRange(deletion, in: &state.backend) }
         case .txn:
-            store.begin(try command.view(TxnRequest.View.self))
-            return try continueWriting(command, header, budget, into: &bytes)
+            let txn = try command.view(TxnRequest.View.self)
+            return try writing { (state) throws(StoreError) in
+                try state.store.txn(txn, in: &state.backend, hasLease: { state.leases.contains($0) })
+            }
         case .compaction:
             let compaction = try command.request(CompactionRequest.self)
             return try writing { (state) throws(StoreError) in
                 try state.store.compact(at: compaction.revision, in: &state.backend, header: header, into: &bytes)
+                return nil
             }
         case .leaseGrant: return try grantLease(try command.request(LeaseGrantRequest.self), header, into: &bytes)
-        case .leaseRevoke:
-            guard beginRevocation(of: try command.request(LeaseRevokeRequest.self).id) else { return .leaseNotFound }
-            return try continueWriting(command, header, budget, into: &bytes)
+        case .leaseRevoke: return try revokeLease(try command.request(LeaseRevokeRequest.self).id, header, into: &bytes)
         case .leaseCheckpoint:
             let request = try command.request(LeaseCheckpointRequest.self)
             try onDatabase { () throws(BoltError) in try leases.apply(request, to: &backend) }
@@ -161,12 +123,12 @@ package struct StateMachine: ~Copyable {
             AlarmResponse(header: header.response(at: store.revision), alarms: selected).encode(into: &bytes)
         case .memberChange:
             var effect: MembershipEffect?
-            let rejection = try changeMembers(command, isNew) {
+            let outcome = try changeMembers(command, isNew) {
                 (members, change: ConfChange) throws(MembershipError) in effect = try members.apply(change).get()
             }
             if isNew { backend.setConfState(membership.confState) }
             if let effect { reply(to: effect, header, into: &bytes) }
-            return rejection
+            return outcome
         case .v2:
             return try changeMembers(command, isNew) {
                 (members, request: V2Request) throws(MembershipError) in try members.apply(request)
@@ -186,43 +148,25 @@ package struct StateMachine: ~Copyable {
         // etcd before 3.1 wrote reads into the log. They change nothing, and no request waits for them.
         case .nothing, .range: break
         case .authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList:
-            let start = bytes.count
-            defer { auth.work += (bytes.count - start) / 2 }
             return try readUsers(command, header.response(at: store.revision), into: &bytes)
-        case let kind where kind.isAuth:
-            return try changeUsers(command, header, budget, into: &bytes)
+        case let kind where kind.isAuth: return try changeUsers(command, header, into: &bytes)
         default: throw command.unsupported
         }
-        return nil
+        return .applied()
     }
 
-    /// Executes the next step of a write. The response to a transaction or a deletion is written later
-    /// (KeyReads.swift).
-    private mutating func continueWriting(
-        _ command: Command, _ header: HeaderFields, _ budget: Int, into bytes: inout ByteBuffer
-    ) throws(StopReason) -> APIError? {
-        if command.kind == .leaseRevoke {
-            let lease = try command.request(LeaseRevokeRequest.self).id
-            return try continueRevocation(of: lease, header, budget, into: &bytes)
-        }
-        return try writing { (state) throws(StoreError) in
-            _ = try state.store.continueWrite(
-                in: &state.backend, hasLease: { state.leases.contains($0) }, budget: budget)
-        }
-    }
-
-    /// Runs a change of keys and returns the error if it was rejected. The store rejects a request before it changes
+    /// Runs a change of keys, and then attaches the keys to their leases. The store rejects a request before it changes
     /// anything.
     mutating func writing(
-        _ body: (inout StateMachine) throws(StoreError) -> Void
-    ) throws(StopReason) -> APIError? {
+        _ body: (inout StateMachine) throws(StoreError) -> OperationResult?
+    ) throws(StopReason) -> Outcome {
         do throws(StoreError) {
-            try body(&self)
-            if store.concernsLeases { for change in store.changes { leases.attach(change.entry, to: change.lease) } }
-            return nil
+            let result = try body(&self)
+            if store.concernsLeases { for change in store.changes { leases.attach(change.row, to: change.lease) } }
+            return .applied(result)
         } catch {
             switch error {
-            case .rejected(let rejection): return rejection
+            case .rejected(let rejection): return .rejected(rejection)
             case .impossibleKey: throw StopReason(error.description)
             case .file, .damaged: throw StopReason("the database cannot be read or changed: \(error)")
             }
@@ -243,20 +187,20 @@ package struct StateMachine: ~Copyable {
     /// Changes the members in memory. If the entry is new, also changes them in the database.
     private mutating func changeMembers<Request: WireMessage>(
         _ command: Command, _ isNew: Bool, _ body: (inout Membership, Request) throws(MembershipError) -> Void
-    ) throws(StopReason) -> APIError? {
+    ) throws(StopReason) -> Outcome {
         let request = try command.request(Request.self)
         do throws(MembershipError) {
             try body(&membership, request)
         } catch {
             guard let rejection = error.rejection else { throw StopReason(error.description) }
-            return rejection
+            return .rejected(rejection)
         }
         guard isNew else {
             membership.forgetUnsaved()
-            return nil
+            return .applied()
         }
         try onDatabase { () throws(BoltError) in try membership.save(to: &backend) }
-        return nil
+        return .applied()
     }
 }
 

@@ -33,29 +33,30 @@
 //          Watch-W4  If a response has no events (progress), all later events of this watcher, or of this stream, have
 //              greater revisions than its header.
 //          Watch-W5  If the next events of a watcher were compacted, it is cancelled.
+// IN ETCD    server/storage/mvcc/watchable_store.go: watchableStore. Lagging watchers are `unsynced` or `victims`.
 // READ NEXT  WatchRecords.swift: the data of each watcher and each stream.
 
-import Bytes
-import Containers
+package import Bytes
+package import Containers
 package import Identifiers
 package import MVCC
 package import Trace
 
-/// Identifies a client's watch stream. The server chooses the number and may use it again after `close`.
+/// Identifies a client's watch stream. The server chooses the number, and never uses it again.
 package struct WatchStreamID: RawRepresentable, Hashable, Sendable {
     package var rawValue: UInt64
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// One response for one stream.
-package struct WatchReply: Hashable, Sendable {
-    package var stream: WatchStreamID
-    /// The position of the encoded `WatchResponse`, relative to the buffer's first readable byte. For a long one: its
-    /// place in `longReplies`.
-    package var from: Int
-    /// Its size in bytes.
-    package var count: Int
-    package var isLong = false
+/// One encoded `WatchResponse` for one stream.
+package struct WatchReply {
+    package enum Message {
+        case short(ByteSlice)
+        case long(ReplyParts)
+    }
+
+    package let stream: WatchStreamID
+    package let message: Message
 }
 
 /// All watchers of this member's store.
@@ -82,14 +83,10 @@ package struct WatchHub: ~Copyable {
         package var revisionsInReply = 1_000
         /// The maximum number of lagging watchers that read the history together.
         package var readersInSlice = 512
-        /// How many changes one slice of history examines. The last revision is always completed.
-        package var changesInSlice = 4_096
-        /// How many bytes of events one slice collects. The last revision is always completed.
-        package var bytesInSlice = 2 << 20
-        /// How many watchers and how many ranges one step visits for a new revision. If it concerns more, the watchers
-        /// read it from the history.
-        package var visitsInStep = 1 << 17
-        package var rangesInStep = 1 << 14
+        /// How many events of one revision are collected at once, at 8 bytes each. Further watchers get theirs later.
+        package var eventsInBatch = 1 << 22
+        /// Larger responses are encoded in parts.
+        package var longReplyBytes = 1 << 20
         /// The interval of progress notifications. Each stream adds up to a tenth of it (WatchProgress.swift).
         package var progressMilliseconds: Int64 = 600_000
 
@@ -121,20 +118,18 @@ package struct WatchHub: ~Copyable {
     var outstandingBytes = 0
     /// When the next progress notifications are due.
     var nextProgress: Int64?
-    /// The state of `advance` between two steps.
+    /// The state of `advance` between two slices.
     var progress: ProgressPosition?
     /// The latest time passed to `open` or `advance`.
     var now: Int64 = 0
 
-    /// The work since the start: changes read, events sent and kilobytes copied.
-    package internal(set) var work = 0
     /// The number of watchers, without those cancelled by a compaction.
     package internal(set) var watcherCount = 0
     package internal(set) var laggingCount = 0
     /// The number of events sent to all watchers.
     package internal(set) var sentEvents = 0
     /// How many of them the clients have not taken yet.
-    package var pendingEvents: Int { streams.reduce(0) { $0 + $1.outstandingEvents } }
+    package internal(set) var pendingEvents = 0
     package var streamCount: Int { streamPlaces.count }
 
     /// The memory allocated for watchers and ranges. The system may not have provided all of it yet.
@@ -146,17 +141,13 @@ package struct WatchHub: ~Copyable {
     /// Working memory of `notify` and `catchUp`, kept for reuse. It is empty between calls, because it contains
     /// views of pages.
     var batch = EventBatch()
-    /// The responses of the last calls. Their bytes are in the buffer that was passed to the call. The caller sends and
-    /// removes them.
-    package var replies: [WatchReply] = []
-    package var longReplies: [ReplyParts] = []
-    /// The state of `notify` between two steps.
-    var sending: SendingRevision?
-    var scanning: ScanPosition?
-    /// After the store was replaced: its revision then, and the rows of the watchers that `notify` has not visited yet.
-    var replacement: (revision: Revision, slots: Range<Int>)?
-    /// The long revision that some lagging watchers are reading.
-    var long: LongRevision?
+    /// The lagging watchers that were chosen for the next slice of history, and their streams.
+    var readers: [WatchReader] = []
+    var turns: [UInt32] = []
+    /// The responses that the caller has not taken yet, in the order in which it must send them.
+    package var replies = Queue<WatchReply>()
+    /// The revision of a store that has replaced the old one, until `notify` has made the watchers lagging.
+    var replacedAt: Revision?
 
     /// Creates a hub without watchers. `notified` is the current revision of the store. The seed only affects the
     /// layout of data structures, not the events.
@@ -183,15 +174,12 @@ package struct WatchHub: ~Copyable {
         }
     }
 
-    /// Call this when a stream has ended for any reason. Removes its watchers, but at most `limit`. Returns false if
-    /// some are left: the stream then stays open until the next call.
-    @discardableResult
-    package mutating func close(_ name: WatchStreamID, limit: Int = .max) -> Bool {
-        guard let place = streamPlaces[name] else { return true }
-        var removed = 0
+    /// Call this when a stream has ended for any reason, until it has removed all watchers of the stream.
+    package mutating func close(_ name: WatchStreamID, _ budget: inout Budget) -> Progress {
+        guard let place = streamPlaces[name] else { return .finished }
         while case let slot = streams[place].newest, slot != WatchList.none {
-            if removed == limit { return false }
-            removed += 1
+            if budget.isSpent { return .unfinished }
+            budget.spend(2)
             if watchers[slot].state != .ended {
                 trace.emit(
                     WatcherCancelled(
@@ -202,11 +190,11 @@ package struct WatchHub: ~Copyable {
         streamPlaces[name] = nil
         outstandingBytes -= streams[place].outstandingBytes
         streams[place].outstandingBytes = 0
-        streams[place].outstandingEvents = 0
+        pendingEvents -= exchange(&streams[place].outstandingEvents, with: 0)
         streams[place].isOpen = false
         // If the stream is still in the queue, `gatherReaders` removes it there and then frees its row.
         if !streams[place].isWaiting { freeStreams.append(place) }
-        return true
+        return .finished
     }
 
     /// Call this when the client has taken everything that was sent to it. The stream is then no longer blocked.
@@ -222,7 +210,7 @@ package struct WatchHub: ~Copyable {
         }
         outstandingBytes -= streams[place].outstandingBytes
         streams[place].outstandingBytes = 0
-        streams[place].outstandingEvents = 0
+        pendingEvents -= exchange(&streams[place].outstandingEvents, with: 0)
         wait(place)
     }
 
@@ -242,7 +230,7 @@ package struct WatchHub: ~Copyable {
     // MARK: Time
 
     /// Whether to call `catchUp`.
-    package var hasWork: Bool { long != nil || !waiting.isEmpty && outstandingBytes <= limits.totalBytes }
+    package var hasWork: Bool { !waiting.isEmpty && outstandingBytes <= limits.totalBytes }
 
     /// Whether to call `advance` again at once.
     package var isSendingProgress: Bool { progress != nil }
@@ -251,12 +239,9 @@ package struct WatchHub: ~Copyable {
     package var nextWakeMilliseconds: Int64? { nextProgress }
 
     /// Call this after the store was replaced by a snapshot from the leader. Each watcher continues in the new
-    /// store at its `next`. It is cancelled if the new history does not go back that far. `notify` visits them in
-    /// steps.
+    /// store at its `next`. It is cancelled if the new history does not go back that far.
     package mutating func storeReplaced(_ store: borrowing Store) {
-        (sending, scanning) = (nil, nil)
-        endLongRevision()
-        replacement = store.revision > notified ? (store.revision, 0..<watchers.count) : nil
+        replacedAt = store.revision > notified ? store.revision : nil
     }
 }
 

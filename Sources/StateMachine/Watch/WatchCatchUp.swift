@@ -18,13 +18,14 @@
 // eventually begins a slice.
 //
 // SIZE OF A SLICE. A slice ends at the end of a revision, because the events of one revision must be sent together. If
-// its first revision is too long for that, it is read in several steps (WatchLongRevisions.swift).
+// its first revision alone is expensive, the member calls `catchUp` again on another thread (MVCC/Budget.swift).
 //
 // COST     About half a millisecond per slice: a scan of the leaves, and a lookup for each change.
-// READ NEXT  WatchLongRevisions.swift
+// IN ETCD    server/storage/mvcc/watchable_store.go: syncWatchers.
+// READ NEXT  WatchReplies.swift: encoding the responses.
 
 package import Backend
-package import Bytes
+import Bytes
 import Containers
 import Identifiers
 package import MVCC
@@ -39,37 +40,33 @@ struct WatchReader {
     var revisions = 0
     /// The first revision that no longer fits into its response; nil if everything fits.
     var full: Revision?
+    /// Whether its events did not fit into memory beside those of the others. It reads the slice again later.
+    var isPostponed = false
 }
 
 extension WatchHub {
-    /// Reads one slice of history and sends the events to the watchers that take part. Call it repeatedly while
-    /// `hasWork` is true, and do other work between the calls.
+    /// Reads one slice of history and sends the events to the watchers that take part. Call it while `hasWork` is true,
+    /// and only when `notify` has finished, because a watcher may become synced only at the newest revision.
+    ///
+    /// The first revision may cost up to `limit`. If it is expensive, the next call of the hub must be this one again,
+    /// with a higher limit.
     package mutating func catchUp(
-        _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, budget: Int = .max,
-        into bytes: inout ByteBuffer
-    ) throws(StoreError) {
-        let limit = limit(after: budget)
-        try notify(store, backend, header, budget: budget, into: &bytes)
-        // A watcher may become synced only between two revisions.
-        guard notified == store.revision else { return }
-        var batch = EventBatch()
-        swap(&batch, &self.batch)
-        var turns: [UInt32] = []
-        if long == nil, let start = gatherReaders(&batch, &turns, store, header, into: &bytes) {
-            if let end = try read(from: start, &batch, store, backend) {
-                sendToReaders(&batch, upTo: end, header, into: &bytes)
-            } else {
-                beginLongRevision(start, batch.readers)
-            }
-        }
-        if long != nil {
-            try readLongRevision(&batch, store, backend, header, until: max(limit, work + limits.changesInSlice))
+        _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, _ budget: inout Budget,
+        limit: Int
+    ) throws(StoreError) -> Progress {
+        precondition(notified == store.revision, "Watch-W2: the synced watchers lack events")
+        if readers.isEmpty { gatherReaders(store, header, span: budget.limit) }
+        var batch = exchange(&self.batch, with: EventBatch())
+        defer { self.batch = batch.emptied() }
+        if !readers.isEmpty {
+            guard let end = try read(&batch, store, backend, &budget, limit: limit) else { return .expensive }
+            sendToReaders(&batch, upTo: end, header)
         }
         // The stream that began the slice goes to the end of the queue, so that another one begins the next slice.
         for stream in turns.dropFirst() { endTurn(stream) }
         if let first = turns.first { endTurn(first) }
-        batch.removeAll()
-        swap(&batch, &self.batch)
+        (readers, turns) = ([], [])
+        return hasWork ? .unfinished : .finished
     }
 
     /// Puts a stream back into the queue, if it still has lagging watchers and is not blocked. Until then
@@ -81,16 +78,13 @@ extension WatchHub {
 
     // MARK: Choosing the readers
 
-    /// Chooses watchers from the first streams in the queue. Returns the revision at which the slice begins, or nil
-    /// if there are no readers.
-    private mutating func gatherReaders(
-        _ batch: inout EventBatch, _ turns: inout [UInt32], _ store: borrowing Store, _ header: HeaderFields,
-        into bytes: inout ByteBuffer
-    ) -> Revision? {
+    /// Chooses watchers from the first streams in the queue. The slice begins at the `next` of the first one, and the
+    /// others begin less than `span` revisions later.
+    private mutating func gatherReaders(_ store: borrowing Store, _ header: HeaderFields, span: Int) {
         var start: Revision?
         // Limits the time for examining watchers that do not take part.
         var examinations = limits.readersInSlice * 4
-        while batch.readers.count < limits.readersInSlice, examinations > 0, let stream = waiting.popFirst() {
+        while readers.count < limits.readersInSlice, examinations > 0, let stream = waiting.popFirst() {
             guard streams[stream].isOpen else {
                 streams[stream].isWaiting = false
                 freeStreams.append(stream)
@@ -100,117 +94,109 @@ extension WatchHub {
             examinations -= 1
             guard hasCapacity(stream) else { continue }
             var slot = streams[stream].lagging.first
-            while slot != WatchList.none, batch.readers.count < limits.readersInSlice, examinations > 0 {
+            while slot != WatchList.none, readers.count < limits.readersInSlice, examinations > 0 {
                 examinations -= 1
                 let watcher = watchers[slot]
                 if watcher.next < store.compacted {
-                    cancelCompacted(slot, store, header, into: &bytes)
+                    cancelCompacted(slot, store, header)
                 } else if watcher.next > notified {
                     leaveList(slot)
                     finishReading(slot)
                 } else {
                     let first = start ?? watcher.next
-                    if watcher.next >= first, watcher.next.rawValue - first.rawValue < Int64(limits.changesInSlice) {
+                    if watcher.next >= first, watcher.next.rawValue - first.rawValue < Int64(span) {
                         start = first
-                        beginReading(slot, &batch)
+                        beginReading(slot)
                     }
                 }
                 slot = watcher.after
             }
         }
-        return start
     }
 
-    private mutating func beginReading(_ slot: UInt32, _ batch: inout EventBatch) {
+    private mutating func beginReading(_ slot: UInt32) {
         leaveList(slot)
         watchers[slot].state = .reading
-        watchers[slot].reader = UInt16(batch.readers.count)
+        watchers[slot].reader = UInt16(readers.count)
         watchers.append(slot, to: &ranges.rows[watchers[slot].range].reading)
-        batch.readers.append(WatchReader(watcher: slot))
+        readers.append(WatchReader(watcher: slot))
     }
 
     // MARK: Reading
 
-    /// Reads until the slice is full. Returns the first revision that was not read, or nil if not even the first one
-    /// fits into a slice.
+    /// Reads until the slice is full. Returns the first revision that was not read, or nil if the first one costs more
+    /// than `limit`.
     private mutating func read(
-        from start: Revision, _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend
+        _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend, _ budget: inout Budget,
+        limit: Int
     ) throws(StoreError) -> Revision? {
-        var history = try History(backend, from: start)
-        var looked = 0
-        var gathered = 0
-        // The last revision, and what was gathered before it.
-        var last = Revision.zero
-        var before = (hits: 0, changes: 0)
-        while let change = try history.nextChange(upTo: notified) {
-            let isFull =
-                looked >= limits.changesInSlice || gathered >= limits.bytesInSlice || batch.hits.count >= 1 << 16
-            if change.revision != last {
-                if isFull { return change.revision }
-                last = change.revision
-                before = (batch.hits.count, batch.changes.count)
-            } else if isFull {
-                // This revision does not fit.
-                if last == start { return nil }
-                batch.hits.removeSubrange(before.hits...)
-                batch.changes.removeSubrange(before.changes...)
-                return last
+        readers = readers.map { WatchReader(watcher: $0.watcher) }
+        var history = try History(backend, from: watchers[readers[0].watcher].next)
+        let start = budget.spent
+        while history.isValid {
+            let (revision, hits, spent) = (history.stored.revision.main, batch.hits.count, budget.spent)
+            if budget.isSpent, spent > start { return revision }
+            while let change = try history.nextChange(upTo: revision) {
+                try findReaders(of: change, &batch, store, backend, &budget)
+                guard budget.spent - spent >= limit else { continue }
+                // An expensive revision gets a slice of its own.
+                batch.hits.removeSubrange(hits...)
+                return spent > start ? revision : nil
             }
-            let hits = batch.hits.count
-            let cost =
-                1 + findRanges(containing: change.key, readBy: batch.readers.lazy.map { $0.watcher }, &batch.found)
-            try findReaders(of: change, &batch, store, backend)
-            looked += cost
-            work += cost
-            let found = batch.hits.count - hits
-            if found > 0, let kept = batch.changes.last { gathered += found * (kept.value.count + kept.previous.count) }
         }
         return notified.next
     }
 
-    /// Finds the ranges that contain a key, or at least those that have readers. Returns the work for it.
-    func findRanges(containing key: ByteView, readBy readers: some Sequence<UInt32>, _ found: inout [UInt32]) -> Int {
-        if ranges.gather(containing: key, limit: limits.readersInSlice, into: &found) { return found.count / 8 }
+    /// Finds the ranges that contain a key, or at least those that have readers.
+    private func findRanges(containing key: ByteView, _ found: inout [UInt32], _ budget: inout Budget) {
+        let isComplete = ranges.gather(containing: key, limit: limits.readersInSlice, into: &found)
+        budget.spend(1 + found.count / 4)
+        if isComplete { return }
         // There are more ranges than readers. The first reader of each range adds it.
-        found = readers.compactMap { slot in
-            let range = watchers[slot].range
-            return ranges.rows[range].reading.first == slot && ranges.contains(range, key) ? range : nil
+        found = readers.compactMap { reader in
+            let range = watchers[reader.watcher].range
+            return ranges.rows[range].reading.first == reader.watcher && ranges.contains(range, key) ? range : nil
         }
-        return limits.readersInSlice / 4
     }
 
-    /// Finds the readers in the ranges `batch.found` that receive a change. Keeps the change only if there are any.
-    private func findReaders(
-        of change: WatchChange, _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend
+    /// Finds the readers that receive a change.
+    private mutating func findReaders(
+        of change: WatchChange, _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend,
+        _ budget: inout Budget
     ) throws(StoreError) {
-        var change = change
-        let index = batch.changes.count
-        let hits = batch.hits.count
+        var (change, hits) = (change, batch.hits.count)
+        findRanges(containing: change.key, &batch.found, &budget)
         for range in batch.found {
             var slot = ranges.rows[range].reading.first
             while slot != WatchList.none {
-                let watcher = watchers[slot]
+                let (watcher, reader) = (watchers[slot], Int(watchers[slot].reader))
                 slot = watcher.after
-                guard change.revision >= watcher.next, takes(change.revision, &batch.readers[Int(watcher.reader)])
-                else { continue }
+                guard change.revision >= watcher.next, takes(change.revision, reader) else { continue }
                 guard !watcher.options.drops(isDelete: change.isDelete) else { continue }
-                batch.hits.append(EventBatch.hit(UInt32(watcher.reader), change: index))
+                // The first reader is never postponed, so every slice makes progress.
+                if reader > 0, batch.hits.count >= limits.eventsInBatch {
+                    readers[reader].isPostponed = true
+                    continue
+                }
+                batch.hits.append(EventBatch.hit(UInt32(reader), change: batch.changes.count))
                 if watcher.options.contains(.previous) { try change.lookBack(store, backend) }
             }
         }
-        if batch.hits.count > hits { batch.changes.append(change) }
+        batch.keepIfHit(change)
+        hits = batch.hits.count - hits
+        budget.spend(hits / 16, bytes: hits * change.byteCount)
     }
 
     /// Whether the response of a reader can still include this revision.
-    private func takes(_ revision: Revision, _ reader: inout WatchReader) -> Bool {
-        if reader.full != nil { return false }
-        if revision == reader.revision { return true }
-        if reader.revisions == limits.revisionsInReply {
-            reader.full = revision
+    private mutating func takes(_ revision: Revision, _ reader: Int) -> Bool {
+        if readers[reader].full != nil { return false }
+        if revision == readers[reader].revision { return true }
+        if readers[reader].revisions == limits.revisionsInReply {
+            readers[reader].full = revision
             return false
         }
-        reader.revision = revision
-        reader.revisions += 1
+        readers[reader].revision = revision
+        readers[reader].revisions += 1
         return true
     }
 
@@ -221,20 +207,19 @@ extension WatchHub {
     /// If a stream becomes blocked while events are sent to its watchers, the remaining ones with events in the slice
     /// keep their `next` and read the slice again later. `drained` puts the stream back into the queue.
     private mutating func sendToReaders(
-        _ batch: inout EventBatch, upTo end: Revision, _ header: HeaderFields,
-        into bytes: inout ByteBuffer
+        _ batch: inout EventBatch, upTo end: Revision, _ header: HeaderFields
     ) {
         batch.hits.sort()
         var start = 0
-        for index in batch.readers.indices {
-            let reader = batch.readers[index]
+        for index in readers.indices {
+            let reader = readers[index]
             leaveList(reader.watcher)
-            var isSent = true
+            var isSent = !reader.isPostponed
             if start < batch.hits.count, EventBatch.receiver(batch.hits[start]) == UInt32(index) {
                 let groupEnd = batch.endOfGroup(from: start)
-                isSent = hasCapacity(watchers[reader.watcher].stream)
+                isSent = isSent && hasCapacity(watchers[reader.watcher].stream)
                 if isSent {
-                    send(reader.watcher, start..<groupEnd, of: batch, notified, header, into: &bytes)
+                    send(reader.watcher, start..<groupEnd, of: batch, notified, header)
                 }
                 start = groupEnd
             }
@@ -252,7 +237,7 @@ extension WatchHub {
     }
 
     /// Makes a watcher synced if its `next` is in the future. Otherwise it continues to lag.
-    mutating func finishReading(_ slot: UInt32) {
+    private mutating func finishReading(_ slot: UInt32) {
         guard watchers[slot].next > notified else { return becomeLagging(slot) }
         becomeSynced(slot)
         trace.emit(

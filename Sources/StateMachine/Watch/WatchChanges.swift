@@ -44,6 +44,9 @@ struct WatchChange {
         value = history.value
     }
 
+    /// About the size of its event.
+    var byteCount: Int { value.count + previous.count }
+
     /// Looks up the previous value, once. Call it when a watcher needs it.
     mutating func lookBack(_ store: borrowing Store, _ backend: borrowing Backend) throws(StoreError) {
         guard !hasLookedBack else { return }
@@ -59,7 +62,7 @@ extension History {
         try self.init(of: backend, from: KeyRevision(main: revision, sub: 0))
     }
 
-    /// The next change up to this revision; nil at the end. Later ones may belong to a write that is not finished yet.
+    /// The next change up to this revision; nil at the end.
     mutating func nextChange(upTo revision: Revision) throws(StoreError) -> WatchChange? {
         guard isValid, stored.revision.main <= revision else { return nil }
         let change = try WatchChange(self)
@@ -75,41 +78,29 @@ struct EventBatch {
     /// Pairs of watcher (or reader) and change: the number of the watcher in the upper 32 bits, the index of the
     /// change in the lower ones. Sorting groups them by watcher, with the changes of each in order (Watch-W1).
     var hits: [UInt64] = []
-    /// The size of the pairs in `changes`.
-    var byteCount = 0
-    /// The watchers that were visited for `changes`. A range counts as eight.
-    var visits = 0
     /// The ranges that contain the current key.
     var found: [UInt32] = []
-    /// The watchers that are reading history.
-    var readers: [WatchReader] = []
-
-    /// Whether a revision with these events is too long for one step. A single change always fits.
-    func isLong(_ limits: WatchHub.Limits) -> Bool {
-        guard changes.count > 1 else { return false }
-        return changes.count > limits.changesInSlice || byteCount > 2 * limits.bytesInSlice
-            || visits > limits.visitsInStep
-    }
 
     static func hit(_ receiver: UInt32, change: Int) -> UInt64 { UInt64(receiver) << 32 | UInt64(change) }
     static func receiver(_ hit: UInt64) -> UInt32 { UInt32(truncatingIfNeeded: hit >> 32) }
     static func change(_ hit: UInt64) -> Int { Int(UInt32(truncatingIfNeeded: hit)) }
 
+    /// Adds the change that the last hits refer to, if there are any.
+    mutating func keepIfHit(_ change: WatchChange) {
+        if let last = hits.last, Self.change(last) == changes.count { changes.append(change) }
+    }
+
     /// Prepares the batch for the next revision.
     mutating func removeChanges() {
         changes.removeAll(keepingCapacity: true)
         hits.removeAll(keepingCapacity: true)
-        (byteCount, visits) = (0, 0)
     }
 
-    /// Empties the batch, because it contains views. Keeps its capacity, unless it is unusually large.
-    mutating func removeAll() {
-        (byteCount, visits) = (0, 0)
-        let keeps = changes.capacity < 100_000 && hits.capacity < 1_000_000
-        changes.removeAll(keepingCapacity: keeps)
-        hits.removeAll(keepingCapacity: keeps)
-        found.removeAll(keepingCapacity: keeps)
-        readers.removeAll(keepingCapacity: keeps)
+    /// Removes the changes, because they are views. Keeps the capacity, unless it is unusually large.
+    mutating func emptied() -> EventBatch {
+        guard max(hits.capacity, found.capacity) < 100_000 else { return EventBatch() }
+        removeChanges()
+        return self
     }
 
     /// The end of the group of hits that belong to the same watcher as the one at `start`.

@@ -31,7 +31,7 @@ extension WatchHub {
         precondition(alive == watcherCount, "Watch-W3: \(alive) watchers, counted \(watcherCount)")
         precondition(lagging == laggingCount, "Watch-W2: \(lagging) watchers lag, counted \(laggingCount)")
         checkStreams()
-        precondition(reading == 0 || long != nil, "Watch-W3: \(reading) watchers are still reading")
+        precondition(reading == readers.count, "Watch-W3: \(reading) watchers are still reading")
         checkRanges(reading)
     }
 
@@ -85,7 +85,7 @@ extension WatchHub {
         for row in 0..<ranges.rows.count where ranges.rows[row].users > 0 {
             if !ranges.rows[row].isPoint { intervals += 1 }
             precondition(
-                long != nil || ranges.rows[row].reading.first == WatchList.none, "Watch-W3: a range still has readers")
+                reading > 0 || ranges.rows[row].reading.first == WatchList.none, "Watch-W3: a range still has readers")
             var slot = ranges.rows[row].synced.first
             while slot != WatchList.none {
                 precondition(

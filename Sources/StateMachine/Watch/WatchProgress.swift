@@ -18,7 +18,7 @@
 //
 // READ NEXT  WatchInvariants.swift: checking the rules.
 
-package import Bytes
+import Bytes
 import Containers
 import EtcdAPI
 import Identifiers
@@ -34,6 +34,9 @@ struct ProgressPosition {
 }
 
 extension WatchHub {
+    /// Looking at a watcher is much faster than looking up a key.
+    private static var visitsPerUnit: Int { 16 }
+
     /// Whether a watcher has received all events up to `notified`, and its start revision is not in the future.
     private func isUpToDate(_ watcher: Watcher) -> Bool {
         watcher.state == .synced && !(watcher.options.contains(.startsInFuture) && watcher.next > notified)
@@ -43,28 +46,26 @@ extension WatchHub {
 
     /// Responds with the progress of the whole stream. Sends nothing if a watcher of it is not up to date.
     ///
-    /// Only a start in the future makes it visit the watchers. If `budget` is used up, or they are too many for
-    /// one step, it assumes that the start is still to come.
-    mutating func sendProgress(
-        on stream: UInt32, _ header: HeaderFields, budget: Int, into bytes: inout ByteBuffer
-    ) {
+    /// Only a start in the future makes it visit the watchers. If the budget is not enough for that, it assumes that
+    /// the start is still to come.
+    mutating func sendProgress(on stream: UInt32, _ header: HeaderFields, _ budget: inout Budget) {
         guard streams[stream].activeCount > 0, streams[stream].syncedCount == streams[stream].activeCount else {
             return
         }
-        if streams[stream].latestStart > notified, budget > 0 { updateLatestStart(of: stream) }
+        if streams[stream].latestStart > notified { updateLatestStart(of: stream, &budget) }
         guard streams[stream].latestStart <= notified else { return }
         reply(
-            WatchResponse(header: header.response(at: notified), watchID: -1), to: stream, into: &bytes)
+            WatchResponse(header: header.response(at: notified), watchID: -1), to: stream)
         trace.emit(
             WatchProgressSent(stream: streams[stream].name.rawValue, watcher: -1, revision: notified))
     }
 
-    private mutating func updateLatestStart(of stream: UInt32) {
+    private mutating func updateLatestStart(of stream: UInt32, _ budget: inout Budget) {
         var (latest, slot, visits) = (Revision.zero, streams[stream].newest, 0)
-        defer { work += visits / 16 }
         while slot != WatchList.none {
-            guard visits < limits.visitsInStep else { return }
+            if budget.isSpent { return }
             visits += 1
+            if visits % Self.visitsPerUnit == 0 { budget.spend() }
             let watcher = watchers[slot]
             if watcher.state != .ended, !isUpToDate(watcher) { latest = max(latest, watcher.next) }
             slot = watcher.older
@@ -90,30 +91,27 @@ extension WatchHub {
         nextProgress = min(nextProgress ?? next, next)
     }
 
-    /// Sends the notifications that are due, and stops after about `budget` work. Call it once per iteration of the event
-    /// loop. Usually it only compares two numbers.
-    package mutating func advance(
-        toMilliseconds now: Int64, _ header: HeaderFields, budget: Int = .max, into bytes: inout ByteBuffer
-    ) {
+    /// Sends the next slice of the notifications that are due. Usually it only compares two numbers.
+    package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget) -> Progress {
         self.now = max(self.now, now)
         if progress == nil {
-            guard let due = nextProgress, due <= self.now else { return }
+            guard let due = nextProgress, due <= self.now else { return .finished }
             (nextProgress, progress) = (nil, ProgressPosition(streams: streams.indices))
         }
-        // Even a busy member does a little, so that the notifications are sent in the end.
-        let limit = limit(after: max(budget, 1))
-        while work < limit, progress != nil {
-            // Most visits find nothing to send, so 16 of them are one unit of work.
-            for _ in 0..<16 { visitNext(header, into: &bytes) }
-            work += 1
+        while progress != nil {
+            if budget.isSpent { return .unfinished }
+            let before = replies.count
+            for _ in 0..<Self.visitsPerUnit { visitNext(header) }
+            budget.spend(1 + replies.count - before)
         }
+        return .finished
     }
 
     /// Visits the next watcher of a stream whose notifications are due, or the next stream.
-    private mutating func visitNext(_ header: HeaderFields, into bytes: inout ByteBuffer) {
+    private mutating func visitNext(_ header: HeaderFields) {
         if let slot = progress?.slot, slot != WatchList.none {
             progress?.slot = watchers[slot].older
-            return sendProgress(to: slot, header, into: &bytes)
+            return sendProgress(to: slot, header)
         }
         guard let place = progress?.streams.popFirst() else { return progress = nil }
         guard streams[place].isOpen, streams[place].progressCount > 0 else { return }
@@ -125,14 +123,13 @@ extension WatchHub {
         }
     }
 
-    private mutating func sendProgress(to slot: UInt32, _ header: HeaderFields, into bytes: inout ByteBuffer) {
+    private mutating func sendProgress(to slot: UInt32, _ header: HeaderFields) {
         let watcher = watchers[slot]
         guard watcher.options.contains(.progress), watcher.state != .ended else { return }
         watchers[slot].options.remove(.hasResponse)
         guard !watcher.options.contains(.hasResponse), isUpToDate(watcher), hasCapacity(watcher.stream) else { return }
         reply(
-            WatchResponse(header: header.response(at: notified), watchID: watcher.id), to: watcher.stream, into: &bytes)
-        work += 2
+            WatchResponse(header: header.response(at: notified), watchID: watcher.id), to: watcher.stream)
         trace.emit(
             WatchProgressSent(
                 stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: notified))

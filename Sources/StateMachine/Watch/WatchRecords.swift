@@ -32,7 +32,7 @@ enum WatcherState: UInt8 {
     case synced
     /// The watcher must read history.
     case lagging
-    /// The watcher is reading history: during a call of `catchUp`, or until the end of a long revision.
+    /// The watcher is reading history, during a call of `catchUp`.
     case reading
     /// A compaction has cancelled the watcher, and its client has not cancelled it yet.
     case ended
@@ -80,7 +80,7 @@ struct Watcher {
     var older = WatchList.none
     var options = WatcherOptions()
     var state = WatcherState.free
-    /// Its index in `EventBatch.readers` or `LongRevision.readers`, while it reads history.
+    /// Its index in `WatchHub.readers`, while it reads history.
     var reader: UInt16 = 0
 }
 
@@ -189,7 +189,6 @@ extension WatchHub {
     /// Removes a watcher completely and frees its row.
     mutating func remove(_ slot: UInt32) {
         let watcher = watchers[slot]
-        if watcher.state == .reading { long?.remove(reader: watcher.reader) }
         leaveList(slot)
         if watcher.state != .ended { forget(slot) }
         names.remove(slot) { Self.hash(watchers[$0], seed) }
@@ -256,7 +255,7 @@ extension WatchHub {
     }
 
     /// Makes a synced watcher lagging, because it misses the events from revision `next` on: its stream is blocked, the
-    /// revision is too long to send it at once, or the store was replaced.
+    /// revision has too many events to collect them at once, or the store was replaced.
     mutating func fallBehind(_ slot: UInt32, next: Revision) {
         leaveList(slot)
         watchers[slot].next = next

@@ -10,7 +10,7 @@
 //     5a <n>  event     ...
 //
 // The structs in this file point to the stored bytes, so that events are copied directly from the tree's pages into the
-// send buffer, without building a message first.
+// response, without building a message first.
 //
 // FRAGMENTS. If a response reaches the size limit and has several events, it is split between events, provided that
 // the watcher allows it. Each fragment is below the limit, unless a single event exceeds it. Other watchers receive
@@ -27,7 +27,7 @@ import Protobuf
 import Trace
 
 /// One event in a response.
-struct EncodedEvent: WireEncodable {
+private struct EncodedEvent: WireEncodable {
     let change: WatchChange
     let withPrevious: Bool
 
@@ -53,7 +53,7 @@ struct EncodedEvent: WireEncodable {
 }
 
 /// An event as field 11 of a response.
-struct EventField: WireEncodable {
+private struct EventField: WireEncodable {
     let event: EncodedEvent
 
     func measure(into size: inout WireSize) { size.required(11, event) }
@@ -107,6 +107,17 @@ private struct EventsResponse: WireEncodable {
         writer.required(1, header)
     }
 
+    /// The same bytes in parts, for a response that may have hundreds of megabytes.
+    var parts: ReplyParts {
+        let parts = ReplyParts()
+        ResponseHead(header: header, watchID: watchID, isFragment: isFragment).encode(into: &parts.bytes)
+        for hit in hits {
+            EventField(event: event(hit)).encode(into: &parts.bytes)
+            parts.endPart()
+        }
+        return parts
+    }
+
     /// Removes as many events as fit into a fragment, and returns it.
     mutating func takeFragment(limit: Int) -> EventsResponse {
         var part = self
@@ -131,80 +142,46 @@ extension WatchHub {
     /// Sends a watcher the changes in `hits`, in one response or in several fragments.
     mutating func send(
         _ slot: UInt32, _ hits: Range<Int>, of batch: EventBatch, _ revision: Revision,
-        _ header: HeaderFields, into bytes: inout ByteBuffer
+        _ header: HeaderFields
     ) {
         let watcher = watchers[slot]
         watchers[slot].options.insert(.hasResponse)
         sentEvents += hits.count
+        pendingEvents += hits.count
         streams[watcher.stream].outstandingEvents += hits.count
         var response = EventsResponse(
             header: header.response(at: revision), watchID: watcher.id,
             withPrevious: watcher.options.contains(.previous), changes: batch.changes, hits: batch.hits[hits])
         let maySplit = watcher.options.contains(.fragment) && hits.count > 1
         guard maySplit, response.encodedSize >= limits.fragmentBytes else {
-            return send(response, to: watcher, revision, into: &bytes)
+            return send(response, to: watcher, revision)
         }
         while !response.hits.isEmpty {
-            send(response.takeFragment(limit: limits.fragmentBytes), to: watcher, revision, into: &bytes)
+            send(response.takeFragment(limit: limits.fragmentBytes), to: watcher, revision)
         }
     }
 
-    private mutating func send(
-        _ response: EventsResponse, to watcher: Watcher, _ revision: Revision, into bytes: inout ByteBuffer
-    ) {
-        let from = bytes.count
-        response.encode(into: &bytes)
-        addReply(from, watcher.stream, in: bytes)
-        // Sending a response takes about as long as visiting ten keys, the work of the server's connections included.
-        work += 10 + (bytes.count - from) >> 10
+    private mutating func send(_ response: EventsResponse, to watcher: Watcher, _ revision: Revision) {
+        let size = response.encodedSize
+        add(size > limits.longReplyBytes ? .long(response.parts) : .short(response.encoded()), size, watcher.stream)
         trace.emit(
             WatchEventsSent(
                 stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: revision,
-                events: response.hits.count, sizeBytes: bytes.count - from, fragment: response.isFragment))
+                events: response.hits.count, sizeBytes: size, fragment: response.isFragment))
     }
 
-    /// Sends a watcher the events of a long revision, in one response or in several fragments.
-    mutating func send(_ messages: [ReplyParts], events: Int, to slot: UInt32, _ header: HeaderFields) {
-        let watcher = watchers[slot]
-        watchers[slot].options.insert(.hasResponse)
-        sentEvents += events
-        streams[watcher.stream].outstandingEvents += events
-        for (place, message) in messages.enumerated() {
-            let isFragment = place < messages.count - 1
-            var head = ByteBuffer()
-            ResponseHead(header: header.response(at: notified), watchID: watcher.id, isFragment: isFragment)
-                .encode(into: &head)
-            message.insertFirst(head.view)
-            add(
-                WatchReply(
-                    stream: streams[watcher.stream].name, from: longReplies.count, count: message.byteCount,
-                    isLong: true),
-                watcher.stream)
-            longReplies.append(message)
-            trace.emit(
-                WatchEventsSent(
-                    stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: notified,
-                    events: place == 0 ? events : 0, sizeBytes: message.byteCount, fragment: isFragment))
-        }
+    /// Sends one response without events.
+    mutating func reply(_ response: WatchResponse, to stream: UInt32) {
+        let message = response.encoded()
+        add(.short(message), message.count, stream)
     }
 
-    /// Writes one response without events.
-    mutating func reply(_ response: WatchResponse, to stream: UInt32, into bytes: inout ByteBuffer) {
-        let from = bytes.count
-        response.encode(into: &bytes)
-        addReply(from, stream, in: bytes)
-    }
-
-    /// Adds the response that begins at `from` to `replies`, and counts its bytes for flow control.
-    private mutating func addReply(_ from: Int, _ stream: UInt32, in bytes: borrowing ByteBuffer) {
-        add(WatchReply(stream: streams[stream].name, from: from, count: bytes.count - from), stream)
-    }
-
-    private mutating func add(_ reply: WatchReply, _ stream: UInt32) {
+    /// Adds a response to `replies`, and counts its bytes for flow control.
+    private mutating func add(_ message: WatchReply.Message, _ byteCount: Int, _ stream: UInt32) {
         let wasBlocked = streams[stream].outstandingBytes > limits.streamBytes
-        streams[stream].outstandingBytes += reply.count
-        outstandingBytes += reply.count
-        replies.append(reply)
+        streams[stream].outstandingBytes += byteCount
+        outstandingBytes += byteCount
+        replies.append(WatchReply(stream: streams[stream].name, message: message))
         if !wasBlocked, streams[stream].outstandingBytes > limits.streamBytes {
             trace.emit(
                 WatchStreamBlocked(

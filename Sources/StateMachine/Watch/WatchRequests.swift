@@ -16,6 +16,7 @@
 // response with revision 40 would make the client resume at 41 after a reconnect and receive events that it does not
 // want, so no progress is reported before the start revision, as in etcd since 3.5.8.
 //
+// IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
 // READ NEXT  WatchChanges.swift: where events come from.
 
 package import Bytes
@@ -31,15 +32,15 @@ extension WatchHub {
     /// Throws if the message cannot be decoded; the stream must then be closed.
     package mutating func request(
         _ message: ByteView, on stream: WatchStreamID, unless error: APIError? = nil, _ store: borrowing Store,
-        _ header: HeaderFields, budget: Int = .max, into bytes: inout ByteBuffer
+        _ header: HeaderFields, _ budget: inout Budget
     ) throws(WireError) {
         guard let place = streamPlaces[stream] else { return }
         switch try WatchRequest(decoding: message).requestUnion {
         case .createRequest(let request):
-            if let error { return refuse(error.watchText, on: place, store, header, into: &bytes) }
-            create(request, on: place, store, header, into: &bytes)
-        case .cancelRequest(let request): cancel(request.watchID, on: place, store, header, into: &bytes)
-        case .progressRequest: sendProgress(on: place, header, budget: budget, into: &bytes)
+            if let error { return refuse(error.watchText, on: place, store, header) }
+            create(request, on: place, store, header)
+        case .cancelRequest(let request): cancel(request.watchID, on: place, store, header)
+        case .progressRequest: sendProgress(on: place, header, &budget)
         case nil: break
         }
     }
@@ -55,17 +56,16 @@ extension WatchHub {
     }
 
     private mutating func create(
-        _ request: WatchCreateRequest, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields,
-        into bytes: inout ByteBuffer
+        _ request: WatchCreateRequest, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields
     ) {
         let first: ByteSlice = request.key.isEmpty ? [0] : request.key
         let end = RangeEnd(request.rangeEnd.view)
         if let rejection = rejection(of: request, first, end, on: stream) {
-            return refuse(rejection.rawValue, on: stream, store, header, into: &bytes)
+            return refuse(rejection.rawValue, on: stream, store, header)
         }
         var response = WatchResponse(header: header.response(at: store.revision), created: true)
         response.watchID = request.watchID == 0 ? freeID(on: stream) : request.watchID
-        reply(response, to: stream, into: &bytes)
+        reply(response, to: stream)
 
         var watcher = Watcher()
         watcher.id = response.watchID
@@ -85,14 +85,13 @@ extension WatchHub {
     }
 
     private mutating func refuse(
-        _ reason: String, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields,
-        into bytes: inout ByteBuffer
+        _ reason: String, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields
     ) {
         reply(
             WatchResponse(
                 header: header.response(at: store.revision), watchID: -1, created: true, canceled: true,
                 cancelReason: reason),
-            to: stream, into: &bytes)
+            to: stream)
     }
 
     private func rejection(
@@ -126,7 +125,6 @@ extension WatchHub {
             let distance = attempts % 256 == 0 ? Int64(Self.hash(id, stream, seed)) : 1
             streams[stream].nextID = (id + distance) % (1 << 62)
         }
-        work += attempts
         defer { streams[stream].nextID += 1 }
         return streams[stream].nextID
     }
@@ -141,14 +139,13 @@ extension WatchHub {
     // MARK: Cancel
 
     private mutating func cancel(
-        _ id: Int64, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields,
-        into bytes: inout ByteBuffer
+        _ id: Int64, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields
     ) {
         guard let slot = watcher(id, on: stream) else { return }
         remove(slot)
         reply(
             WatchResponse(header: header.response(at: store.revision), watchID: id, canceled: true),
-            to: stream, into: &bytes)
+            to: stream)
         trace.emit(
             WatcherCancelled(
                 stream: streams[stream].name.rawValue, watcher: Int(id), why: "the client asked for it"))
@@ -157,8 +154,7 @@ extension WatchHub {
     /// Cancels a lagging watcher whose next revisions have been compacted (Watch-W5). As in etcd, the header's revision
     /// is 0.
     mutating func cancelCompacted(
-        _ slot: UInt32, _ store: borrowing Store, _ header: HeaderFields,
-        into bytes: inout ByteBuffer
+        _ slot: UInt32, _ store: borrowing Store, _ header: HeaderFields
     ) {
         let watcher = watchers[slot]
         end(slot)
@@ -166,7 +162,7 @@ extension WatchHub {
             WatchResponse(
                 header: header.response(at: .zero), watchID: watcher.id, canceled: true,
                 compactRevision: store.compacted),
-            to: watcher.stream, into: &bytes)
+            to: watcher.stream)
         trace.emit(
             WatcherCancelled(
                 stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id),

@@ -2,7 +2,8 @@
 //
 //     GET /health      {"health":"true","reason":""}        no alarm is active, there is a leader, and a linearizable
 //                                                           read succeeded
-//     GET /livez       ok                                   a read from the local store succeeded
+//     GET /livez       ok                                   a read from the local store succeeded, or the member is busy
+//                                                           with expensive work (Member/Errand.swift)
 //     GET /readyz      ok                                   a linearizable read succeeded, too, this member is not a
 //                                                           learner, and the alarm CORRUPT is not active
 //     GET /version     {"etcdserver":"3.5.33","etcdcluster":"3.5.0"}
@@ -15,7 +16,7 @@
 //
 // A supervisor such as Kubernetes restarts a server that is not live, and sends no traffic to one that is not ready.
 // `/health` is older than this distinction. The read checks perform a real read through the member, so they fail
-// exactly when a client's read would fail.
+// when a client's read would fail.
 //
 // QUERY PARAMETERS. `?exclude=NAME` skips a check or an alarm, `?verbose` lists the result of each check, and
 // `/health?serializable=true` reads only from the local store.
@@ -405,6 +406,8 @@ extension ClientPages {
     /// Performs one check. `done` receives the reason for a failure, or nil.
     fileprivate func perform(_ check: ServerCheck, for exchange: HTTPExchange, _ done: @escaping (String?) -> Void) {
         switch check {
+        // A restart would not help a member that is applying an expensive entry: it would have to apply it again.
+        case .serializableRead where server.member.isBusy: done(nil)
         case .serializableRead: read(isSerializable: true, for: exchange, done)
         case .linearizableRead: read(isSerializable: false, for: exchange, done)
         case .nonLearner:

@@ -29,8 +29,7 @@ extension EtcdServer {
         // A client that reads does not wait until a thousand others have written.
         call.exchange.connection.setUrgency(method == .range ? .reader : .none)
         if lacksLeader(call) { return call.finish(APIError.noLeader.status) }
-        // A learner has to recognize the health checks of this server.
-        let credentials = member.checksUsers || member.isLearner ? logIns.credentials(of: call) : .none
+        let credentials = member.needsCredentials ? logIns.credentials(of: call) : .none
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
         let connection = UInt64(UInt(bitPattern: ObjectIdentifier(call.exchange.connection)))

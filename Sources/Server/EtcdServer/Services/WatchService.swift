@@ -57,7 +57,7 @@ final class WatchCall: GRPCCallHandler {
     func call(_ call: GRPCServerCall, received message: ByteView) {
         if server.lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         server.enter()
-        let credentials = server.member.checksUsers ? server.logIns.credentials(of: call) : .none
+        let credentials = server.member.needsCredentials ? server.logIns.credentials(of: call) : .none
         server.member.watchRequest(stream, message, from: credentials, into: &server.output)
         if call.outgoingBytes > Self.holdAboveBytes { call.holdsMessages = true }
     }
@@ -72,15 +72,8 @@ final class WatchCall: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         guard server.handlers.watches.removeValue(forKey: stream.rawValue) != nil else { return }
-        removeWatchers()
-    }
-
-    /// A stream can have a million watchers, so this can take many turns.
-    private func removeWatchers() {
         server.enter()
-        if server.member.closeWatch(stream, limit: 100) { return }
-        server.loop.count(work: 20)
-        server.loop.admit(for: self) { [self] in removeWatchers() }
+        server.member.closeWatch(stream)
     }
 
     func send(_ message: ByteView) {

@@ -46,7 +46,7 @@ final class V2Feed {
 
     /// Begins a new history at this revision, or at the first one whose predecessor is not compacted.
     private func open(from wanted: Revision) {
-        let start = max(wanted, server.member.store.compacted.next, Revision(rawValue: 1))
+        let start = max(wanted, server.member.compacted.next, Revision(rawValue: 1))
         (messages, events) = (Queue(), [])
         watchers.restart(from: start)
         server.enter()

@@ -1,0 +1,236 @@
+// ConsensusHalf.swift: the half of a member that runs Raft, and never waits.
+//
+// Raft asks for effects. This half passes some of them to the shell, and keeps the others for the serving half, which
+// may be busy on another thread:
+//
+//     persist, send     go to the shell unchanged
+//     promise           the message is held back until the log write that it depends on is durable, then it is sent
+//     apply             moves `lastToApply`; the serving half fetches the entries when it is ready (Applying.swift)
+//     all others        become `News`: a new leader, a ReadIndex, a snapshot to send or to restore
+//
+// THE BORDER. The serving half knows Raft only through a copy of its `RaftStatus`, the news, and the functions at the
+// end of this file, and it passes on its own wishes with `step`. Nothing here
+// calls the serving half.
+//
+// IN ETCD    server/etcdserver/raft.go: raftNode. What this file calls effects is a `Ready` there.
+// READ NEXT  Applying.swift
+
+import Bytes
+import Containers
+import Identifiers
+import Raft
+import RaftMessages
+import Trace
+
+/// What the serving half may know about Raft.
+struct RaftStatus {
+    var leader = MemberID.none
+    var isLeader = false
+    var term = Term.zero
+    /// The log: its entries up to `compacted` are deleted, and those up to `durable` are on disk.
+    var compacted = LogIndex.zero
+    var committed = LogIndex.zero
+    var durable = LogIndex.zero
+    var last = LogIndex.zero
+    /// Raft has passed on the committed entries up to this index for applying.
+    var lastToApply = LogIndex.zero
+    /// Whether an entry of the current term is committed.
+    var isTermCommitted = false
+    /// Whether this member is the only voter. As leader it can then serve reads without asking other members.
+    var isOnlyVoter = false
+    /// When this member was last elected.
+    var electedAt: Int64?
+    /// When the current connection to each peer was opened.
+    var connectedSince: [MemberID: Int64] = [:]
+
+    /// Whether this member has been connected to the other one since before this time.
+    func isConnected(to peer: MemberID, since time: Int64) -> Bool { connectedSince[peer].map { $0 < time } ?? false }
+}
+
+struct ConsensusHalf {
+    /// What the serving half must react to.
+    enum News {
+        /// The role, the leader or the term has changed.
+        case leadership(isNewLeader: Bool)
+        case readIndex(LogIndex, context: ByteSlice)
+        /// A leader's snapshot has replaced the log.
+        case restore(Snapshot)
+        /// A follower needs a snapshot. The event has reported the message in the trace.
+        case sendSnapshot(Message, EventSequence)
+    }
+
+    /// A message that must not be sent before a log write is durable.
+    private struct Promise {
+        var message: Message
+        var after: Raft.Ticket
+        var event: EventSequence
+    }
+
+    private(set) var raft: Raft
+    var now: Int64 = 0
+    private(set) var status = RaftStatus()
+    /// Whether Raft has run since the serving half has last taken all news.
+    private(set) var hasChanged = true
+    private(set) var isRemoved = false
+    private(set) var hasFailed = false
+
+    private var news = Queue<News>()
+    /// Ordered by ticket.
+    private var promises: [Promise] = []
+    private var durableTicket = Raft.Ticket.zero
+    /// The last known leader. It is kept while the member knows no current one.
+    private var lastLeader = MemberID.none
+    /// How many ticks the first one counts for, once another member is connected.
+    private var firstTicks: Int?
+    private var hasRejectedProposal = false
+    private var reportedApplied: LogIndex
+
+    init(_ raft: Raft, applied: LogIndex, _ options: Member.Options) {
+        (self.raft, reportedApplied) = (raft, applied)
+        if options.shortensFirstElection { firstTicks = max(1, options.raft.electionTicks - 2) }
+        status.lastToApply = applied
+        updateStatus()
+    }
+
+    // MARK: Inputs from the shell
+
+    mutating func step(_ input: Raft.Input, into output: inout Member.Output) {
+        raft.step(input, into: &output.raft)
+        executeEffects(&output)
+    }
+
+    mutating func receive(_ message: Message, as name: MessageName?, into output: inout Member.Output) {
+        raft.receive(message, as: name, into: &output.raft)
+        executeEffects(&output)
+    }
+
+    /// A member that has just started and reaches another one need not wait for a whole election timeout: if there were
+    /// a leader, its message would arrive within two ticks. (As in etcd.)
+    mutating func tick(into output: inout Member.Output) {
+        let first = status.connectedSince.isEmpty ? nil : firstTicks.take()
+        for _ in 0..<(raft.leader == .none ? first ?? 1 : 1) { step(.tick, into: &output) }
+    }
+
+    mutating func logDurable(_ ticket: Raft.Ticket, into output: inout Member.Output) {
+        durableTicket = max(durableTicket, ticket)
+        let count = promises.prefix { $0.after <= durableTicket }.count
+        for promise in promises[..<count] { output.raft.send(promise.message, reportedBy: promise.event) }
+        if count > 0 { promises.removeFirst(count) }
+        step(.durable(ticket), into: &output)
+    }
+
+    mutating func note(_ peer: MemberID, isConnected: Bool) { status.connectedSince[peer] = isConnected ? now : nil }
+
+    mutating func reportRemoval(into output: inout Member.Output) {
+        if !isRemoved { output.effects.append(.removed) }
+        isRemoved = true
+    }
+
+    mutating func fail(_ why: String, into output: inout Member.Output) {
+        hasFailed = true
+        output.stop(why)
+    }
+
+    // MARK: Raft's effects
+
+    private mutating func executeEffects(_ output: inout Member.Output) {
+        while output.seen < output.raft.effects.count, !hasFailed {
+            let effect = output.raft.effects[output.seen]
+            output.seen += 1
+            execute(effect, &output)
+        }
+        updateStatus()
+    }
+
+    private mutating func execute(_ effect: Raft.Effect, _ output: inout Member.Output) {
+        switch effect {
+        case .persist(let place): output.effects.append(.persist(place))
+        case .send(let place): output.effects.append(.send(place))
+        case .promise(let place, let ticket):
+            if ticket <= durableTicket { return output.effects.append(.send(place)) }
+            add(Promise(message: output.raft.messages[place], after: ticket, event: output.raft.event(ofMessage: place)))
+        case .apply(_, let through): status.lastToApply = through
+        case .replyToRead(let index, let context): news.append(.readIndex(index, context: context))
+        // Raft knows no leader that could respond. LinearizableReads.swift repeats the request.
+        case .rejectRead: break
+        case .rejectProposal(let why, _):
+            switch why {
+            // Raft has appended the rest of the batch, and an empty entry instead of this change. Its request times out.
+            case .changePending, .mustLeaveJointFirst, .notJoint, .unreadableChange: break
+            default: hasRejectedProposal = true
+            }
+        case .leadership(let change): note(change, into: &output)
+        case .restore(let snapshot): news.append(.restore(snapshot))
+        case .sendSnapshot(let place):
+            news.append(.sendSnapshot(output.raft.messages[place], output.raft.event(ofMessage: place)))
+        case .alarm(let alarm): note(alarm, into: &output)
+        }
+    }
+
+    /// While a disk hangs, the leader repeats its last message with every heartbeat, and gets the same reply. Only one
+    /// of them is kept, so that a disk that never responds does not fill the memory.
+    private mutating func add(_ promise: Promise) {
+        if let last = promises.last, last.after == promise.after, last.message == promise.message { return }
+        promises.append(promise)
+    }
+
+    private mutating func note(_ change: Raft.Leadership, into output: inout Member.Output) {
+        let isNewLeader = change.leader != .none && change.leader != lastLeader
+        if isNewLeader { lastLeader = change.leader }
+        if isNewLeader, change.leader == raft.id { status.electedAt = now }
+        news.append(.leadership(isNewLeader: isNewLeader))
+        output.effects.append(.leadership(change))
+    }
+
+    private mutating func note(_ alarm: Raft.Alarm, into output: inout Member.Output) {
+        switch alarm {
+        case .logLost, .badChange: fail(alarm.description, into: &output)
+        // An error of a peer. Raft has ignored the message and traced it.
+        case .badMessage: break
+        case .diskHangs: output.warn(alarm.description)
+        }
+    }
+
+    private mutating func updateStatus() {
+        hasChanged = true
+        (status.leader, status.isLeader, status.term) = (raft.leader, raft.role == .leader, raft.term)
+        (status.compacted, status.committed) = (raft.log.base.index, raft.log.committed)
+        (status.durable, status.last) = (raft.log.durable, raft.log.last.index)
+        status.isTermCommitted = isOfCurrentTerm(raft.log.committed)
+        status.isOnlyVoter = raft.configuration.isOnlyVoter(raft.id)
+    }
+
+    // MARK: For the serving half
+
+    mutating func takeNews() -> News? {
+        hasChanged = !news.isEmpty
+        return news.popFirst()
+    }
+
+    func entry(at index: LogIndex) -> Entry { raft.log[index] }
+    func isOfCurrentTerm(_ index: LogIndex) -> Bool { raft.log.term(at: index) == raft.term }
+    /// On a leader: the last entry that this peer is known to have.
+    func match(of peer: MemberID) -> LogIndex { raft.tracker.match(of: peer) }
+    var isTransferringLeadership: Bool { raft.transferee != .none }
+
+    /// What a snapshot at an applied index has to say about Raft.
+    func metadata(at index: LogIndex) -> SnapshotMetadata {
+        SnapshotMetadata(confState: raft.configuration.confState, index: index, term: raft.log.term(at: index) ?? .zero)
+    }
+
+    /// Returns false if Raft rejects the entries, for example during a leadership transfer.
+    mutating func propose(_ entries: [Entry], into output: inout Member.Output) -> Bool {
+        hasRejectedProposal = false
+        step(.propose(entries), into: &output)
+        return !hasRejectedProposal
+    }
+
+    /// Tells Raft how far the serving half has come. Returns false if that is nothing new, or if a snapshot has replaced
+    /// these entries in the meantime.
+    mutating func report(applied: LogIndex, into output: inout Member.Output) -> Bool {
+        guard applied > reportedApplied, applied >= status.compacted else { return false }
+        reportedApplied = applied
+        step(.applied(through: applied), into: &output)
+        return true
+    }
+}

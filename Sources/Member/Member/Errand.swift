@@ -1,0 +1,171 @@
+// Errand.swift: expensive work on another thread, while Raft continues.
+//
+// Deleting a million keys takes a second, and a leader that sends no heartbeat for a second loses its role. The work
+// could be cut into slices, but then every algorithm would have to remember where it stopped. Instead, the whole serving
+// half moves to another thread, does the work in one piece, and comes back:
+//
+//     event loop     apply 41 | 42 is expensive | tick, append, vote, tick ... | reply to 42, apply 43
+//                                   | errand                                   ^ takeBack
+//     other thread                  +---> apply 42 ----------------------------+
+//
+// The halves share nothing that changes, so no lock is needed: whoever has the value may use it. The member does not know
+// about threads. It emits the effect `errand`, and the shell decides where and when to call `run`.
+//
+// WHILE THE HALF IS AWAY, its inputs wait in the inbox, in order, and its reads and streams pause. Peers and metrics see
+// the `Summary` that it has left behind.
+//
+// RULES    Member-E1  an errand does what the event loop would have done. Its cost decides only where.
+//          Member-E2  no lease expires while a renewal that came in time waits in the inbox.
+// IN ETCD    entries are always applied by another goroutine than Raft's, and locks protect the store.
+// READ NEXT  ServingInputs.swift
+// SHOWN BY   ErrandTests; random runs of the simulator; Tests/Interop/cases/expensive_requests.py
+
+import Bytes
+import Containers
+import Identifiers
+import MVCC
+import RaftMessages
+import StateMachine
+import Trace
+
+/// The work that waits for the next errand. The parts of the serving half add it when they find it expensive.
+struct ExpensiveWork {
+    enum Watchers { case notify, catchUp }
+
+    var watchers: Watchers?
+    /// Read-only transactions with their encoded requests. Each errand evaluates one.
+    private var transactions = Queue<(id: RequestID, message: ByteSlice)>()
+    private var transactionBytes = 0
+    /// The next entry to apply, and the trace event that has committed it.
+    var entry: (entry: Entry, cause: EventSequence)?
+
+    var isEmpty: Bool { watchers == nil && transactions.isEmpty && entry == nil }
+
+    /// Returns false if too many transactions wait already.
+    mutating func add(transaction id: RequestID, _ message: ByteView) -> Bool {
+        guard transactions.count < 100_000, transactionBytes < 64 << 20 else { return false }
+        transactions.append((id, ByteSlice(copying: message)))
+        transactionBytes += message.count
+        return true
+    }
+
+    mutating func takeTransaction() -> (id: RequestID, message: ByteSlice)? {
+        let first = transactions.popFirst()
+        transactionBytes -= first?.message.count ?? 0
+        return first
+    }
+}
+
+/// The serving half on its way to another thread and back.
+package final class Errand {
+    fileprivate var serving: ServingHalf?
+    fileprivate let events = TraceBuffer()
+    fileprivate var watchersError: StoreError?
+    fileprivate var transaction: EvaluatedTransaction?
+    fileprivate var entry: AppliedEntry?
+
+    fileprivate init(_ serving: consuming ServingHalf?) { self.serving = consume serving }
+
+    /// Does the work, on any thread. Then pass the errand to `takeBack`.
+    package func run() {
+        // The watchers come first, because they were chosen before the entry changes the store.
+        watchersError = serving?.updateExpensiveWatchers()
+        transaction = serving?.evaluateExpensiveTransaction()
+        entry = serving?.applyExpensiveEntry()
+    }
+}
+
+/// The inputs that wait for the serving half.
+struct Inbox {
+    typealias Input = (inout ServingHalf, inout Member.Output) -> Void
+
+    private var inputs = Queue<(input: Input, byteCount: Int, since: Int64)>()
+    private var byteCount = 0
+    /// All inputs that arrived before this time were delivered.
+    private var deliveredUntil: Int64 = 0
+    /// What the half has left behind, and when. Nil while it is here.
+    fileprivate(set) var summary: Member.Summary?
+    fileprivate var awaySince: Int64?
+    /// How long the half was last away, and the time at which it has been back for as long.
+    fileprivate var lag: (milliseconds: Int64, until: Int64) = (0, 0)
+    /// The watch streams that the half does not know yet.
+    var unopenedStreams: Set<UInt64> = []
+
+    var isEmpty: Bool { inputs.isEmpty }
+
+    /// Whether further messages of clients are rejected. All other inputs answer an effect, which limits their number.
+    func isFull(_ options: Member.Options) -> Bool { inputs.count >= options.waitingRequests || byteCount >= 64 << 20 }
+
+    mutating func add(at now: Int64, byteCount: Int = 0, _ input: @escaping Input) {
+        if inputs.isEmpty { deliveredUntil = now }
+        inputs.append((input, byteCount, now))
+        self.byteCount += byteCount
+    }
+
+    fileprivate mutating func take() -> Input? {
+        guard let first = inputs.popFirst() else { return nil }
+        byteCount -= first.byteCount
+        deliveredUntil = first.since
+        return first.input
+    }
+
+    /// The time by which a leader lets leases expire (Member-E2). Renewals also wait in the inboxes of its followers,
+    /// which apply the same expensive entry, and may be slower. For them, this time stays behind for a while after an
+    /// errand, as if the errand had taken none.
+    func leaseTime(at now: Int64) -> Int64 {
+        min(inputs.isEmpty ? now : deliveredUntil, now < lag.until ? now - lag.milliseconds : now)
+    }
+}
+
+extension Member {
+    /// Whether the serving half is on an errand.
+    package var isAway: Bool { inbox.awaySince != nil }
+
+    /// Whether an input for the serving half would wait.
+    package var isBusy: Bool { isAway || !inbox.isEmpty }
+
+    /// Sends the serving half on an errand if it has expensive work. A member that shuts down leaves that work to its
+    /// next start.
+    mutating func leaveIfNecessary(into output: inout Output) {
+        guard !serving.expensive.isEmpty, !serving.pages.isClosing, !hasFailed else { return }
+        (inbox.summary, inbox.awaySince) = (summary, now)
+        let errand = Errand(servingIfHere.take())
+        if trace.isOn { errand.serving?.report(to: errand.events.makeTracer()) }
+        output.errand = errand
+        output.effects.append(.errand)
+    }
+
+    /// Takes the serving half back after `run`, and replies to those who have waited for the errand.
+    package mutating func takeBack(_ errand: Errand, into output: inout Output) {
+        guard let since = inbox.awaySince.take() else { preconditionFailure("Member-E1: no errand is in progress") }
+        inbox.summary = nil
+        if 2 * now - since > inbox.lag.until { inbox.lag = (now - since, 2 * now - since) }
+        servingIfHere = errand.serving.take()
+        servingIfHere?.report(to: trace)
+        guard !hasFailed else { return }
+        trace.cause = errand.entry?.cause ?? .none
+        trace.join(errand.events)
+        servingIfHere?.finish(errand, &consensus, into: &output)
+        trace.cause = .none
+        follow(into: &output)
+        servingIfHere?.advance(toMilliseconds: consensus.now, into: &output)
+    }
+
+    /// Delivers the oldest inputs: `count` of them, or as many as a turn can handle.
+    mutating func deliverWaitingInputs(_ count: Int? = nil, into output: inout Output) {
+        guard !isAway, !inbox.isEmpty else { return }
+        for _ in 0..<(count ?? max(1, options.work.turn / Store.costOfChange)) {
+            guard !hasFailed, let input = inbox.take() else { return }
+            input(&serving, &output)
+        }
+    }
+}
+
+extension ServingHalf {
+    fileprivate mutating func finish(_ errand: Errand, _ consensus: inout ConsensusHalf, into output: inout Output) {
+        now = consensus.now
+        if let error = errand.watchersError { return watchingFailed(error, into: &output) }
+        if let transaction = errand.transaction { finish(transaction, into: &output) }
+        if let entry = errand.entry { finish(entry, &consensus, into: &output) }
+    }
+}

@@ -1,0 +1,113 @@
+// Summary.swift: what the shell may know about the serving half at any time.
+//
+// Peers, `/metrics` and log lines need a few facts about the data, also while the serving half is away
+// (Errand.swift). They read a summary, which is then as old as the errand.
+//
+// READ NEXT  LinearizableReads.swift
+
+import Alarms
+import Auth
+import Backend
+package import EtcdAPI
+package import Identifiers
+import Leases
+package import MVCC
+package import Membership
+import Raft
+import RaftMessages
+package import StateMachine
+import Watch
+
+extension Member {
+    package struct Summary {
+        package let applied: LogIndex
+        /// The last entry that the database file contains.
+        package let durableApplied: LogIndex
+        package let revision: Revision
+        package let compacted: Revision
+        package let membership: Membership
+        /// The active alarms, ordered by type and then by member.
+        package let alarms: [AlarmMember]
+        /// Whether requests need credentials.
+        package let checksUsers: Bool
+        package let authRevision: UInt64
+        package let isLearner: Bool
+        /// Whether clients may be served (Publishing.swift).
+        package let isReady: Bool
+        package let isCompacting: Bool
+        package let isDefragmenting: Bool
+        /// Whether an operator has started a downgrade with etcd.
+        package let isDowngrading: Bool
+        /// The size of the database file, and of its pages that contain data. The others are free for reuse.
+        package let backendBytes: Int
+        package let backendBytesInUse: Int
+
+        // Only for the metrics.
+
+        package let existingKeyCount: Int
+        package let compactedChanges: Int
+        package let operations: OperationCounts
+        package let watcherCount: Int
+        package let laggingWatcherCount: Int
+        package let sentEvents: Int
+        package let pendingEvents: Int
+        package let leaseCounts: LeaseCounts
+        package let readIndexCounts: (failed: Int, slow: Int)
+        package let pinnedVersionCount: Int
+    }
+
+    package var summary: Summary { inbox.summary ?? serving.summary }
+
+    package subscript<Value>(dynamicMember property: KeyPath<Summary, Value>) -> Value { summary[keyPath: property] }
+
+    /// Whether the shell must look for the credentials of a request. An entry that is being applied may enable auth, and
+    /// a learner has to recognize the health checks of its own server.
+    package var needsCredentials: Bool { isBusy || serving.checksUsers || serving.isLearner }
+
+    /// Whether the shutdown that `stop` began is complete, so that the process may exit.
+    package var isClosed: Bool { !isAway && serving.isClosed }
+
+    /// The members, with all names and client URLs in the log (Publishing.swift).
+    package var announcedMembers: Membership {
+        let summary = summary
+        let first = max(summary.applied.next, raft.log.first)
+        // Thousands of large transactions can wait to be applied, and `Command` finds their kind without decoding them.
+        let announcements = raft.log.entries.dropFirst(first - raft.log.first).filter { entry in
+            guard let kind = try? Command(entry).kind else { return false }
+            return kind == .v2 || kind == .clusterMemberAttrSet || kind == .clusterVersionSet
+        }
+        var members = summary.membership
+        members.readAttributes(in: Array(announcements))
+        return members
+    }
+
+    // MARK: Only while the serving half is here
+
+    /// The data, for checks in tests and simulations.
+    package var state: StateMachine { _read { yield serving.state } }
+
+    /// How many places of its queues this member has visited to remove requests. Tests use it to show that cancelling a
+    /// request does not cost more when others wait.
+    package var queueSteps: Int { serving.queueSteps }
+
+    /// Computes the hash of all keys up to a revision, or up to the newest one if it is 0, without a pause for other
+    /// work. The server does that before `start`.
+    package mutating func keyspaceHash(at revision: Revision = .zero) throws(StoreError) -> KeyspaceHash {
+        try serving.state.keyspaceHash(at: revision)
+    }
+}
+
+extension ServingHalf {
+    fileprivate var summary: Member.Summary {
+        Member.Summary(
+            applied: applied, durableApplied: state.backend.durableApplied.index, revision: state.store.revision,
+            compacted: state.store.compacted, membership: state.membership, alarms: state.alarms.active,
+            checksUsers: checksUsers, authRevision: authRevision, isLearner: isLearner, isReady: publishing.isReady,
+            isCompacting: state.store.isCompacting, isDefragmenting: isDefragmenting, isDowngrading: isDowngrading, backendBytes: state.backend.byteCount,
+            backendBytesInUse: state.backend.usedByteCount, existingKeyCount: state.store.existingKeyCount,
+            compactedChanges: state.store.compactedChanges, operations: state.store.operations,
+            watcherCount: hub.watcherCount, laggingWatcherCount: hub.laggingCount, sentEvents: hub.sentEvents,
+            pendingEvents: hub.pendingEvents, leaseCounts: leaseCounts, readIndexCounts: readIndexCounts,
+            pinnedVersionCount: pinnedVersionCount)
+    }
+}

@@ -1,0 +1,129 @@
+// TurnOrder.swift: what the serving half does at the end of each turn, and in which order.
+//
+// A turn is one pass of the shell's event loop. Inputs only add to queues and batches. When all of them have arrived,
+// `finishTurn` goes through the steps below, and each step continues its part a little. Each step also says when it next
+// has something to do, and the earliest of these times is when the shell begins a turn without an input.
+//
+// A turn should take a few milliseconds at most, because Raft sends no heartbeat meanwhile. It has a budget of work
+// (MVCC/Budget.swift). When that is spent, it applies no further entry, and the other steps do only their least.
+//
+// IN ETCD    most of these steps are goroutines, which `Start` and `run` in server/etcdserver/server.go begin.
+// READ NEXT  Errand.swift
+
+import Backend
+import Containers
+import Identifiers
+import MVCC
+import StateMachine
+
+private enum TurnStep: CaseIterable {
+    // First the data, so that all other steps see the newest.
+    case applyEntries, finishStart
+    // Then everything that may add an entry or a read to this turn's batches.
+    case earlyRequests, publish, leaderCalls, checkData, compactAutomatically, clearAlarm, expireLeases, leaseCalls
+    // Each batch costs a sync or a round of messages, so it is sent when it is complete.
+    case propose, requestReadIndex
+    // Short reads before long ones, and reads before cleanups, which no client waits for.
+    case shortReads, longReads, compact, defragment
+    case saveSnapshot, compactLog, stop
+    // After the last step that can apply an entry: a watcher receives its events in the same turn as the writer its
+    // response. Nothing may change the watchers between this step and an errand.
+    case watchers
+    // Last, because many of the steps above wait for a batch of pages.
+    case writePages
+
+    static let inOrder = allCases
+}
+
+extension Int64 {
+    /// As the time of the next turn: there is work that needs no further event.
+    static var atOnce: Int64 { .min }
+}
+
+extension ServingHalf {
+    /// Returns the work of the turn. Leases expire by `leaseTime`, which may be earlier than `now` (Errand.swift).
+    mutating func finishTurn(_ consensus: inout ConsensusHalf, leaseTime: Int64, into output: inout Output) -> Int {
+        for step in TurnStep.inOrder where !hasFailed && !consensus.hasFailed {
+            switch step {
+            case .applyEntries: follow(&consensus, into: &output)
+            case .finishStart: finishStart(&consensus, into: &output)
+            case .earlyRequests: continueEarlyRequests(into: &output)
+            case .publish: publish(consensus, into: &output)
+            case .leaderCalls: serveLeaderCalls(&consensus, into: &output)
+            case .checkData: checkData(into: &output)
+            case .compactAutomatically: compactAutomatically()
+            case .clearAlarm: clearAlarmIfSpaceIsFree()
+            case .expireLeases: updateLeases(at: leaseTime, &consensus, into: &output)
+            case .leaseCalls: serveLeaseCalls(&consensus, into: &output)
+            case .propose: proposePending(&consensus, into: &output)
+            case .requestReadIndex: requestReadIndex(&consensus, into: &output)
+            case .shortReads: serveAppliedReads(into: &output)
+            case .longReads: stepLongReads(into: &output)
+            case .compact: stepCompaction(into: &output)
+            case .defragment: stepDefragmentation(into: &output)
+            case .saveSnapshot: saveIfDue()
+            case .compactLog: compactLog(&consensus, into: &output)
+            case .stop: continueStopping(&consensus, into: &output)
+            case .watchers: updateWatchers(into: &output)
+            case .writePages: issuePages(consensus, into: &output)
+            }
+            if consensus.hasChanged { follow(&consensus, into: &output) }
+        }
+        return exchange(&turn, with: TurnWork(options.work)).budget.spent
+    }
+
+    /// The earliest time at which a step has something to do, or a request times out.
+    var nextWake: Int64? {
+        var wake = nextDeadline ?? .max
+        for step in TurnStep.inOrder { wake = min(wake, nextTime(of: step) ?? .max) }
+        return wake < .max ? wake : nil
+    }
+
+    /// Nil if the step waits for an input, or if the next tick is soon enough.
+    private func nextTime(of step: TurnStep) -> Int64? {
+        switch step {
+        case .applyEntries: mayApply ? .atOnce : nil
+        case .earlyRequests: early.oldestSince.map { $0 + options.requestMilliseconds }
+        case .publish: publishing.nextWake(options)
+        case .leaderCalls: leaderCalls.nextWake
+        case .checkData: isLeader ? dataChecks.next : nil
+        case .expireLeases: leaseClock.isComplete ? nil : .atOnce
+        case .leaseCalls: leaseCalls.nextWake
+        case .propose: nextProposal
+        case .requestReadIndex: reads.nextWake(options)
+        case .shortReads: hasAppliedReads ? .atOnce : nil
+        case .longReads: longReads.hasWork ? .atOnce : nil
+        case .compact: nextCompaction
+        case .defragment: mayDefragment ? .atOnce : nil
+        case .compactLog: mayCompactLog ? .atOnce : nil
+        case .watchers: nextWatchersTurn
+        case .writePages: mayIssuePages ? state.backend.nextCommitMilliseconds : nil
+        case .finishStart, .compactAutomatically, .clearAlarm, .saveSnapshot, .stop: nil
+        }
+    }
+}
+
+/// The work of the current turn.
+struct TurnWork {
+    var budget: Budget
+    /// Whether an entry was applied.
+    var hasApplied = false
+    /// How many reads were answered that had waited for a ReadIndex.
+    var answeredReads = 0
+    private let slice: Int
+
+    init(_ limits: WorkLimits) { (budget, slice) = (Budget(limits.turn), limits.slice) }
+
+    /// Whether the turn has done twice its work. Requests arrive regardless of the budget, so their work adds up.
+    var isOverworked: Bool { budget.spent >= 2 * budget.limit }
+
+    /// What a new request may do at once. If the turn is long already, it is little, but enough for a short request,
+    /// which then need not wait for the long ones of others.
+    var firstSlice: Budget { Budget(isOverworked ? 1 : min(slice, max(budget.left, 50))) }
+
+    /// What is left of the turn, but at least a slice, for steps that must not starve.
+    var rest: Budget { Budget(max(budget.left, slice)) }
+
+    /// Adds the work of a slice.
+    mutating func count(_ slice: Budget) { budget.spend(slice.spent) }
+}
