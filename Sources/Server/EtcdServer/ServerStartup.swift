@@ -61,7 +61,6 @@ struct StartedParts: ~Copyable {
     let disks: Disks
     let listeners: Listeners
     let trace: TraceOutputs
-    let tokens: LogIns.Kind
 
     consuming func takeMember() -> Member { member }
 }
@@ -86,7 +85,8 @@ extension EtcdServer {
             for report in batch { relay.server?.take(report) }
         }
         let parts = try restoreMember(directory, settings, work, log, listeners, reports)
-        let server = EtcdServer(parts, settings: settings, log: log, loop: loop)
+        let tokens = try starting(in: settings) { try settings.tokens() }
+        let server = EtcdServer(parts, tokens, settings: settings, log: log, loop: loop)
         relay.server = server
         listeners.connect(to: server)
         server.begin()
@@ -168,8 +168,7 @@ extension EtcdServer {
         let logThread = LogThread(storage.takeLog(), faults: listeners.peers.faults) { reports.post($0) }
         let pageThread = PageThread(database, in: directory, faults: listeners.peers.faults) { reports.post($0) }
         let disks = Disks(directory, database, logThread, pageThread, reportingTo: reports)
-        return StartedParts(
-            member: member, disks: disks, listeners: listeners, trace: trace, tokens: try settings.tokens())
+        return StartedParts(member: member, disks: disks, listeners: listeners, trace: trace)
     }
 
     /// Adds entries to the log that remove all other members from the cluster (Member/ForcedCluster.swift).
@@ -353,7 +352,7 @@ extension Settings {
         options.keptEntries = Int(keptEntries)
         options.checksReconfiguration = strictReconfigCheck
         if quotaBytes != 0 { options.quotaBytes = quotaBytes < 0 ? .max : quotaBytes }
-        options.quotaCountsPagesInUse = quotaCountsPagesInUse
+        options.quotaCountsPagesInUse = quotaCountsPagesInUse || compactsNearQuota
         switch try? retention() {
         case .everything, nil: break
         case .revisions(let count): options.retention = .revisions(count)

@@ -51,9 +51,9 @@ package struct Bootstrap: Sendable {
     package init?(own name: String, cluster: [InitialMember], token: String, sha1: (ByteView) -> ByteSlice) {
         let peers = cluster.map { initialMember in
             let id = Self.memberID(peerURLs: initialMember.peerURLs, token: token, sha1: sha1)
-            return ClusterPeer(id: id, name: initialMember.name, peerURLs: initialMember.peerURLs.sorted())
+            return ClusterPeer(id: id, name: initialMember.name, peerURLs: initialMember.peerURLs.sortedExactly())
         }.sorted { $0.id < $1.id }
-        guard let own = peers.first(where: { $0.name == name }) else { return nil }
+        guard let own = peers.first(where: { $0.name.exact == name.exact }) else { return nil }
         self.init(own: own.id, of: Self.clusterID(of: peers.map(\.id), sha1: sha1), peers: peers)
     }
 
@@ -75,8 +75,17 @@ package struct Bootstrap: Sendable {
     package static func memberID(
         peerURLs: [String], token: String, sha1: (ByteView) -> ByteSlice
     ) -> MemberID {
-        let text = ByteSlice(utf8: peerURLs.sorted().joined() + token)
+        let text = ByteSlice(utf8: peerURLs.sortedExactly().joined() + token)
         return MemberID(rawValue: firstWord(of: sha1(text.view)))
+    }
+
+    /// The ID of a member that is added later, from a number that was never used. Such numbers are close together,
+    /// and operators would confuse them, so the bits are mixed. Each step can be reversed: the IDs differ if the
+    /// numbers do, and only 0 becomes `none`. etcd computes a hash of the URLs and the time instead.
+    package static func memberID(unique number: UInt64) -> MemberID {
+        var bits = number
+        for _ in 0..<3 { bits = (bits ^ bits >> 32) &* 0x9E37_79B9_7F4A_7C15 }
+        return MemberID(rawValue: bits)
     }
 
     package static func clusterID(of members: [MemberID], sha1: (ByteView) -> ByteSlice) -> ClusterID {

@@ -147,7 +147,7 @@ private struct ProxyStart {
         settings.skipsVerification = flags.isOn("insecure-skip-tls-verify")
         if !flags["cert"].isEmpty, let name = try Certificate.load(flags["cert"]).first?.commonName, !name.isEmpty {
             throw CommandFailure(
-                "cert has non empty Common Name (\(name)): \(flags["cert"])",
+                "cert has non empty Common Name (\(name.lossyText)): \(flags["cert"])",
                 hint: "A member would give the rights of this user to every client of the proxy that sends no token.")
         }
         let timeout = flags.duration("dial-keepalive-timeout")
@@ -155,6 +155,8 @@ private struct ProxyStart {
             time: max(10_000_000_000, flags.duration("dial-keepalive-time")),
             timeout: timeout > 0 ? timeout : 20_000_000_000)
         settings.keepalive.permitsWithoutStream = flags.isOn("permit-without-stream")
+        // Otherwise, the watchers of one client could use all streams, and the calls of the others would wait forever.
+        settings.addsConnections = true
         (settings.maxRequestBytes, settings.maxReplyBytes) = (limit("max-send-bytes"), limit("max-recv-bytes"))
         return settings
     }

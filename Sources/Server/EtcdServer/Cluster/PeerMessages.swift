@@ -102,7 +102,7 @@ final class PeerMessages: PeersDelegate {
     /// Reports the names of members that were not reported yet.
     private func reportNames() {
         for peer in server.member.membership.peers where peer.id != server.member.id && !peer.name.isEmpty {
-            if reportedNames.updateValue(peer.name, forKey: peer.id) == peer.name { continue }
+            if reportedNames.updateValue(peer.name, forKey: peer.id)?.exact == peer.name.exact { continue }
             server.member.trace.emit(MemberNamed(peer: peer.id, name: peer.name))
         }
     }
@@ -181,9 +181,11 @@ final class PeerMessages: PeersDelegate {
     }
 
     /// Passes a client's request to the leader, because only the leader knows how much of its log a learner has.
+    /// The leader checks the user again, so it gets the client's token.
     func forwardPromotion(_ request: RequestID, of learner: MemberID) {
-        peers.fetch("POST", "/members/promote/\(learner.rawValue)", from: server.member.leader) {
-            [unowned self] reply in
+        let token = server.calls[request].flatMap { $0.token?.lossyText }
+        let (page, fields) = ("/members/promote/\(learner.rawValue)", token.map { [("authorization", $0)] } ?? [])
+        peers.fetch("POST", page, from: server.member.leader, fields: fields) { [unowned self] reply in
             server.enter()
             switch reply {
             case .reply(let status, _, let body):

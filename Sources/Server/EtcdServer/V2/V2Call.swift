@@ -43,6 +43,8 @@ final class V2Call: HTTPReceiver {
     /// The listing in progress, which ends if the client disconnects.
     private var read: RequestID?
     var waiter: V2Watchers.Waiter?
+    /// Whether the client has closed its sending side. It may still read, or it may be gone.
+    private(set) var hasClientClosed = false
 
     /// Nil if the path is not one of the v2 API. `fields` are added to the headers of the response.
     init?(_ exchange: HTTPExchange, of server: EtcdServer, _ service: V2Service, fields: [(String, String)]) {
@@ -76,10 +78,11 @@ final class V2Call: HTTPReceiver {
         guard let path = try? rest.percentDecoded(isForm: false) else {
             return respond(V2Response(400, text: "400 Bad Request"))
         }
-        let names = NodePath(path).names.prefix(3).map(\.lossyText)
+        let parts = Array(NodePath(path).names.prefix(3))
+        let names = parts.map(\.lossyText)
         switch resource {
         case "keys": parseKeyRequest(at: path)
-        case "auth": serveAccounts(names, body.slice())
+        case "auth": serveAccounts(parts, body.slice())
         case "members" where method != "GET": asRoot { [self] in changeMembers(names, body.slice()) }
         // A learner rejects the transaction that reads the accounts, so it is left out where it decides nothing.
         case _ where !server.member.checksUsers: respond(report(resource, names))
@@ -90,6 +93,11 @@ final class V2Call: HTTPReceiver {
     func exchangeDrained(_ exchange: HTTPExchange) {
         output?.sendMore()
         if let waiter { service.watchers.wake(waiter) }
+    }
+
+    func exchangeClientClosed(_ exchange: HTTPExchange) {
+        hasClientClosed = true
+        if let waiter { service.watchers.stopWaiting(waiter) }
     }
 
     func exchangeEnded(_ exchange: HTTPExchange, because code: HTTP2ErrorCode) {
