@@ -23,7 +23,7 @@
 
 import Auth
 package import Bytes
-package import EtcdAPI
+import EtcdAPI
 import Identifiers
 package import Protobuf
 import StateMachine
@@ -161,8 +161,8 @@ extension ServingHalf {
         }
     }
 
-    /// Checks a client of a page that only root may use. This needs no other member and never waits for a login.
-    package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
+    /// Never waits for a login.
+    mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
         guard checksUsers else { return nil }
         guard case .known(let known) = identify(credentials) else { return .invalidAuthToken }
         return state.auth.rejectionUnlessRoot(known.caller)

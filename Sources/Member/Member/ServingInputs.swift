@@ -7,7 +7,7 @@
 
 package import BoltFile
 package import Bytes
-import EtcdAPI
+package import EtcdAPI
 package import Identifiers
 package import MVCC
 import Raft
@@ -57,6 +57,12 @@ extension Member {
 
     /// Continues a response in several messages, because its client has read most of the last one.
     package mutating func continueStream(_ id: RequestID) { pass { $0.continueStream(id) } }
+
+    /// Checks a client of a page that only root may use. The users cannot be looked up during an errand.
+    package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
+        guard isAway else { return serving.rejectionUnlessRoot(credentials) }
+        return summary.checksUsers ? .tooManyRequests : nil
+    }
 
     // MARK: Watches
 

@@ -137,13 +137,13 @@ extension EtcdServer {
                     storage = try force(storage, settings, log)
                 }
             }
-            return try assemble(storage, directory, settings, log, listeners, reports)
+            return try assemble(storage, directory, settings, work, log, listeners, reports)
         }
     }
 
     private static func assemble(
         _ storage: consuming MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
-        _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
+        _ work: WorkLimits, _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
     ) throws -> StartedParts {
         for file in storage.damaged { log.warn("set a damaged snapshot aside") { $0.error(file) } }
         let (id, cluster) = (storage.owner.nodeID, storage.owner.clusterID)

@@ -136,9 +136,7 @@ extension SavedDatabase {
         try attempt {
             let backend = try backend()
             var store = try Store(restoring: backend, seed: 0)
-            let cursor = try store.openHash(at: revision)
-            while try !store.step(cursor, in: backend, budget: 100_000) {}
-            return cursor.result
+            return try store.hash(at: revision, from: backend)
         }
     }
 }

@@ -15,17 +15,19 @@ import EtcdClient
 import EventLoop
 import GRPC
 import Identifiers
+import Leases
 import Member
 import Protobuf
 import SimulatedKernel
 import Simulation
+import StateMachine
 
 extension Operator {
     func checkLeftovers() {
         if run.hasUsers { client.insist(AuthDisableRequest()) }
         RawClient(run: run, server: pick(servers)).requestPages(isLarge: run.hasLargeValues)
         checkGivingUp()
-        let hasNoLeases = kernel.poll(upTo: 15 * second) { servers.allSatisfy { $0.has { $0.leaseIDs.isEmpty } } }
+        let hasNoLeases = kernel.poll(upTo: 15 * second) { servers.allSatisfy { $0.has { !$0.isAway && $0.state.leases.ids.isEmpty } } }
         require(hasNoLeases, "leases do not expire")
         checkHistory()
         kernel.kill(observer)

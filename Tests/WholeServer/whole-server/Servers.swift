@@ -23,6 +23,7 @@ import Raft
 import ServerSettings
 import SimulatedKernel
 import Simulation
+import StateMachine
 
 /// One member of the cluster, through all its restarts.
 final class Server {
@@ -84,22 +85,29 @@ final class Server {
         ]
     }
 
+    /// With the lowest limit, every put needs an errand; with the next one, only what has several keys or watchers.
+    private var work: WorkLimits {
+        var work = WorkLimits()
+        work.expensive = pick([3, 24, work.expensive])
+        return work
+    }
+
     func start() {
-        let flags = flags
+        let (flags, work) = (flags, work)
         (running, excusedExits, emptyTurns) = (nil, [], (0, 0))
         run.history.raft.forget(id)
         log.rewind()
-        process = kernel.start(name, on: machine) { [self] in serve(flags) }
+        process = kernel.start(name, on: machine) { [self] in serve(flags, work) }
         process.observer = { [self] in observe($0) }
         run.count("starts")
     }
 
-    private func serve(_ flags: [String]) {
+    private func serve(_ flags: [String], _ work: WorkLimits) {
         var warnings: [String] = []
         guard case .start(let settings) = FlagReading.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
         do {
-            let server = try EtcdServer.start(settings, log: ServerLog())
+            let server = try EtcdServer.start(settings, log: ServerLog(), work: work)
             if server.member.lastEntry < durable {
                 fail(
                     .recoveryKeepsWhatWasSynced,
@@ -158,12 +166,12 @@ final class Server {
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
         let state = [Int(member.revision.rawValue), Int(member.authRevision), member.membership.peers.count]
         let applied = member.raft.log.applied
-        if member.backend.applied.index == applied,
+        if !member.isAway, member.state.backend.applied.index == applied,
             exchange(&run.history.states[applied], with: state) ?? state != state
         {
             fail(.equalEntriesMakeEqualStates, "after entry \(applied), \(name) differs from another member: \(state)")
         }
-        if member.lastTurnWork > member.options.turnWork + 5 * member.options.sliceKeys + 300 {
+        if member.lastTurnWork > member.options.work.longestTurn {
             fail(.turnsAreShort, "a turn of \(name) did \(member.lastTurnWork) units of work")
         }
     }

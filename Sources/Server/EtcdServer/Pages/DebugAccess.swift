@@ -6,6 +6,7 @@
 //     request                                                      status
 //     it has the header `Origin`: a script of another site         403
 //     its `Host` is not a name of this server: DNS rebinding       421
+//     auth is enabled, and the users are away on an errand         503
 //     auth is enabled, and it has no valid token or certificate    401
 //     auth is enabled, and its user lacks the role root            403
 //
@@ -30,6 +31,8 @@ struct DebugAccess {
             exchange.respond(403, text: "scripts of web sites may not use this page\n")
         } else if !exchange.connection.isTLS, !isOwnName(exchange.host) {
             exchange.respond(421, text: "use localhost, an IP address, or a name in --host-whitelist\n")
+        } else if server.member.isAway, server.member.checksUsers {
+            exchange.respond(503, text: "the member is busy with an expensive entry. Try again\n")
         } else if let error = rejectionUnlessRoot(exchange) {
             let advice = "While auth is enabled, send a token of root in the header Authorization."
             exchange.respond(error == .permissionDenied ? 403 : 401, text: "\(error.text). \(advice)\n")
@@ -41,7 +44,7 @@ struct DebugAccess {
 
     /// Call this for each tick. A reader may have begun before auth was enabled, or have lost its role since.
     func endForbiddenTraces() {
-        guard server.member.checksUsers else { return }
+        guard server.member.checksUsers, !server.member.isAway else { return }
         server.trace.page?.endReaders { rejectionUnlessRoot($0) != nil }
     }
 

@@ -51,7 +51,7 @@ final class V2Space {
     private var isAdmitting = false
 
     /// Also if another member has asked for it.
-    private var isCompacting: Bool { stage != .idle || server.member.store.isCompacting }
+    private var isCompacting: Bool { stage != .idle || server.member.isCompacting }
     private var quota: Int { server.member.options.quotaBytes }
     private var used: Int { server.member.backendBytesInUse }
     private var compactionMark: Int { max(quota / 4 * 3, quota / 2 + remainder / 2) }
@@ -86,7 +86,7 @@ final class V2Space {
         remainder = min(remainder, used)
         let isFull = server.member.alarms.contains { $0.alarm == .nospace }
         let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionMark
-        let (compacted, newest) = (max(.zero, server.member.store.compacted), server.member.revision)
+        let (compacted, newest) = (max(.zero, server.member.compacted), server.member.revision)
         if needsSpace, !isCompacting, compacted < newest {
             stage = .planned(Revision(rawValue: (compacted.rawValue + newest.rawValue + 1) / 2), orElse: newest)
         }
