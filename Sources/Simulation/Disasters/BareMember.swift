@@ -17,6 +17,7 @@ import Membership
 import Raft
 import RaftMessages
 import Simulation
+import StateMachine
 import Trace
 
 /// A message in flight.

@@ -39,7 +39,7 @@ struct Point {
         [
             Point(
                 "BackendBeforePreCommitHookPanic", .write,
-                turn { $0.backend.applied.index > $0.backend.durableApplied.index }),
+                turn { $0.applied > $0.durableApplied }),
             Point("BackendAfterPreCommitHookPanic", .write, before(.size, database)),
             Point("BeforeCommitPanic", .write, writesPages),
             Point("BackendBeforeStartDBTxnPanic", .write, writesPages, before(.sync, database)),
@@ -55,7 +55,7 @@ struct Point {
     }
 
     private static var compactions: [Point] {
-        let (begun, commit) = (turn { $0.store.isCompacting }, after(.sync, database))
+        let (begun, commit) = (turn { $0.isCompacting }, after(.sync, database))
         let finished = logs("finished scheduled compaction")
         return [
             Point("CompactBeforeCommitScheduledCompactPanic", .compaction, begun),

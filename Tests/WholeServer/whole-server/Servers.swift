@@ -17,6 +17,7 @@ import EtcdServer
 import EventLoop
 import Files
 import Identifiers
+import MVCC
 import Member
 import Membership
 import Raft
