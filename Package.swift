@@ -182,8 +182,8 @@ let member: [Target] = [
     tests(
         of: "Member", in: "Member",
         imports: [
-            "Backend", "BoltFile", "EtcdAPI", "Membership", "MVCC", "Protobuf", "Raft", "RaftMessages", "StateMachine",
-            "Trace", "Watch",
+            "Backend", "BoltFile", "EtcdAPI", "Leases", "Membership", "MemoryShell", "MVCC", "Protobuf", "Raft",
+            "RaftMessages", "StateMachine", "Trace", "Watch",
         ]),
 ]
 
@@ -199,10 +199,13 @@ let simulation: [Target] = [
         of: "Simulation", in: "Simulation", imports: ["Disk", "Raft", "RaftMessages", "Trace"],
         excluding: ["Scenarios"]),
     module(
+        "MemoryShell", in: "Simulation",
+        imports: ["Backend", "BoltFile", "Member", "Membership", "Raft", "RaftMessages", "Trace"]),
+    module(
         "Disasters", in: "Simulation",
         imports: [
-            "Backend", "BoltFile", "EtcdAPI", "Member", "Membership", "MVCC", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "Simulation", "Trace", "Watch",
+            "Backend", "BoltFile", "EtcdAPI", "Member", "Membership", "MemoryShell", "MVCC", "Protobuf", "Raft",
+            "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
         ]),
 ]
 
@@ -479,7 +482,8 @@ let wholeServer: [Target] = {
         imports: [
             "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
             "JSON", "MVCC", "Member", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "TLS", "WriteAheadLog",
+            "Leases", "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS",
+            "WriteAheadLog",
         ])
     simulator.linkerSettings?.append(.unsafeFlags(replaced.flatMap { ["-Xlinker", "--wrap=\($0)"] }))
     return [

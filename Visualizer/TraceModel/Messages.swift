@@ -11,7 +11,7 @@
 // would have arrived (Coverage.swift).
 //
 // MERGED REPLIES. While a disk hangs, a leader repeats its message, and the member sends only one of the equal replies
-// (Member/RaftEffects.swift). The others are not lost: they were never needed.
+// (Member/ConsensusHalf.swift). The others are not lost: they were never needed.
 //
 // SHOWN BY   ClaimTests
 // READ NEXT  Coverage.swift

@@ -16,6 +16,7 @@
 // An empty half agrees with everything: it has won every vote and committed every index. That makes an ordinary
 // configuration a joint one whose outgoing half is empty, and the same rules apply to both.
 //
+// IN ETCD    quorum/joint.go in the library raft: JointConfig.
 // READ NEXT  ConfigurationChanges.swift
 
 package import Identifiers

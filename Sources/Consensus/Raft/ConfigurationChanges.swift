@@ -20,6 +20,7 @@
 // A VOTER THAT BECOMES A LEARNER in a joint change still votes in the outgoing half. Until the joint configuration
 // ends, it is in the list `learnersNext`; then it becomes a learner.
 //
+// IN ETCD    confchange/confchange.go in the library raft: Changer.
 // READ NEXT  ConfigurationEntries.swift
 
 package import Identifiers

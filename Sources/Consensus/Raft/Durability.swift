@@ -22,6 +22,7 @@
 //     MsgPreVote and reply  send       not binding: a real election follows
 //     MsgHeartbeatResp      send       only confirms that this member knows no later term
 //
+// IN ETCD    raft.go in the library raft: msgsAfterAppend.
 // READ NEXT  Elections.swift
 
 import Bytes

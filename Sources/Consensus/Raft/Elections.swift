@@ -21,6 +21,7 @@
 // Two more rules protect a healthy leader from needless elections: a member asks for a PRE-VOTE before it raises its
 // term (`becomePreCandidate`), and it ignores candidates while it hears from its leader (`adoptTerm`).
 //
+// IN ETCD    raft.go in the library raft: campaign, tickElection, stepCandidate.
 // READ NEXT  Log.swift
 
 package import Bytes

@@ -22,6 +22,7 @@
 //
 // COST     Appending an entry and reading one take constant time. Deleting entries at the beginning copies the
 //          remaining ones, and these are few after a snapshot.
+// IN ETCD    log.go in the library raft: raftLog. Entries that are not on disk yet are called unstable.
 // READ NEXT  Progress.swift
 
 import Bytes

@@ -23,6 +23,7 @@
 // pauses, and sends one empty append after each heartbeat response. If everything in flight was lost, the follower
 // rejects the empty append, and the leader returns to probing.
 //
+// IN ETCD    tracker/progress.go in the library raft: Progress.
 // READ NEXT  Configuration.swift
 
 package import Identifiers

@@ -14,6 +14,7 @@
 // other entry is waiting, the leader accepts a proposal of any size. And it always accepts entries without data, such
 // as the first entry of a term and the end of a joint configuration.
 //
+// IN ETCD    raft.go in the library raft: appendEntry, and MsgProp in stepLeader.
 // READ NEXT  Replication.swift
 
 import Bytes

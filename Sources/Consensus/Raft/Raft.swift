@@ -27,6 +27,7 @@
 // THE PAPER is Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version). "Thesis"
 // is Ongaro's dissertation, which has the details.
 //
+// IN ETCD    the library go.etcd.io/raft, raft.go: raft. Its effects are collected in a `Ready` (node.go).
 // READ NEXT  Proposals.swift
 
 package import Bytes

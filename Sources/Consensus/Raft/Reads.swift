@@ -22,6 +22,7 @@
 //
 // A follower asks the leader for the index, and then reads from its own state machine.
 //
+// IN ETCD    read_only.go in the library raft: readOnly.
 // READ NEXT  Transfer.swift
 
 import Bytes

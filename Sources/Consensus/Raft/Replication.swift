@@ -21,6 +21,7 @@
 // leader has the entry (Elections.swift), so it cannot be lost with the old one. Only then is it applied, and the
 // client gets a reply. Followers learn the commit index with the next append or heartbeat.
 //
+// IN ETCD    raft.go in the library raft: maybeSendAppend, handleAppendEntries, stepLeader.
 // READ NEXT  Safety.swift
 
 import Bytes

@@ -20,6 +20,7 @@
 // First the snapshot becomes durable; then the follower acknowledges it, and its state machine restores it. Until that
 // is done, the follower applies no entries and does not campaign.
 //
+// IN ETCD    raft.go in the library raft: maybeSendSnapshot, handleSnapshot.
 // READ NEXT  Reads.swift
 
 import Identifiers

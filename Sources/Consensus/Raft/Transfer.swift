@@ -17,6 +17,7 @@
 // election timeout, the leader accepts proposals again. Safety does not depend on any of this: it is an ordinary
 // election at a good time.
 //
+// IN ETCD    raft.go in the library raft: leadTransferee, sendTimeoutNow.
 // READ NEXT  HangingDisk.swift
 
 import Identifiers

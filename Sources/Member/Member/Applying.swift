@@ -15,7 +15,6 @@
 // Everything that decides what an entry does is in StateMachine.swift, because it must be the same on all members
 // (Member-M4).
 //
-// COST     about 100 ns per entry, in addition to the work of the state machine.
 // IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
 // READ NEXT  RequestNumbers.swift
 
@@ -39,6 +38,9 @@ struct AppliedEntry {
     let cause: EventSequence
     fileprivate let outcome: Result<StateMachine.Outcome, StopReason>
     fileprivate let response: ReplyParts
+
+    /// The name of its command, such as `deleteRange`.
+    var name: String? { (try? Command(entry)).map { "\($0.kind)" } }
 }
 
 extension ServingHalf {
@@ -120,7 +122,8 @@ extension ServingHalf {
     /// Updates the parts of this member that depend on the replicated state.
     @inline(__always)
     private mutating func noteEffects(
-        of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, _ consensus: inout ConsensusHalf,
+        of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome,
+        _ consensus: inout ConsensusHalf,
         into output: inout Output
     ) throws(StopReason) {
         applied = entry.index
@@ -145,7 +148,8 @@ extension ServingHalf {
 
     /// Raft changes its configuration, or learns that a rejected change has no effect.
     private func reportChange(
-        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf, into output: inout Output
+        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf,
+        into output: inout Output
     ) {
         guard case .single(var change) = Raft.Change(copy entry) else {
             preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
@@ -157,7 +161,8 @@ extension ServingHalf {
     /// A joint change replaces several voters in one step (Raft thesis, 4.3). etcd never proposes one, so no format
     /// exists for the names and addresses of its members. It reaches Raft's configuration and the database, but not the
     /// list of members.
-    private mutating func applyJointChange(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output) {
+    private mutating func applyJointChange(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output)
+    {
         guard let change = Raft.Change(entry) else {
             return fail("entry \(entry.index) is a membership change that cannot be decoded", into: &output)
         }

@@ -18,6 +18,7 @@
 //
 // RULES    Member-C1  every request passes `identify` while auth is enabled.
 //          Member-C2  a request without credentials can only make the calls that anyone may make.
+// IN ETCD    server/etcdserver/v3_server.go: AuthInfoFromCtx.
 // READ NEXT  Passwords.swift
 // SHOWN BY   CallerTests, which make every call of the table as several users
 

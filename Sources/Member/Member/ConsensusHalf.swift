@@ -9,8 +9,7 @@
 //     all others        become `News`: a new leader, a ReadIndex, a snapshot to send or to restore
 //
 // THE BORDER. The serving half knows Raft only through a copy of its `RaftStatus`, the news, and the functions at the
-// end of this file, and it passes on its own wishes with `step`. Nothing here
-// calls the serving half.
+// end of this file, and it passes on its own wishes with `step`. Nothing here calls the serving half.
 //
 // IN ETCD    server/etcdserver/raft.go: raftNode. What this file calls effects is a `Ready` there.
 // READ NEXT  Applying.swift
@@ -148,7 +147,9 @@ struct ConsensusHalf {
         case .send(let place): output.effects.append(.send(place))
         case .promise(let place, let ticket):
             if ticket <= durableTicket { return output.effects.append(.send(place)) }
-            add(Promise(message: output.raft.messages[place], after: ticket, event: output.raft.event(ofMessage: place)))
+            add(
+                Promise(message: output.raft.messages[place], after: ticket, event: output.raft.event(ofMessage: place))
+            )
         case .apply(_, let through): status.lastToApply = through
         case .replyToRead(let index, let context): news.append(.readIndex(index, context: context))
         // Raft knows no leader that could respond. LinearizableReads.swift repeats the request.

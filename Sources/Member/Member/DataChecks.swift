@@ -21,6 +21,7 @@
 // A starting server can also compare its own data with that of the others before it serves clients
 // (EtcdServer/Cluster/CheckingData.swift).
 //
+// IN ETCD    server/etcdserver/corrupt.go: corruptionChecker.
 // READ NEXT  LeaseClock.swift
 // SHOWN BY   DataCheckTests; random runs of the simulator, in which no alarm may be raised
 

@@ -66,12 +66,18 @@ package final class Errand {
 
     fileprivate init(_ serving: consuming ServingHalf?) { self.serving = consume serving }
 
+    /// What `run` has done, for the server's log.
+    package private(set) var tasks: [String] = []
+
     /// Does the work, on any thread. Then pass the errand to `takeBack`.
     package func run() {
+        if serving?.expensive.watchers != nil { tasks.append("watchers") }
         // The watchers come first, because they were chosen before the entry changes the store.
         watchersError = serving?.updateExpensiveWatchers()
         transaction = serving?.evaluateExpensiveTransaction()
+        if transaction != nil { tasks.append("txn") }
         entry = serving?.applyExpensiveEntry()
+        if let name = entry?.name { tasks.append(name) }
     }
 }
 

@@ -119,7 +119,8 @@ extension ServingHalf {
 
     /// Returns false if the request must continue to wait here.
     private mutating func serve(
-        _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf, into output: inout Output
+        _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf,
+        into output: inout Output
     ) -> Bool {
         let (id, name) = (request.id, request.name)
         switch call {

@@ -20,6 +20,7 @@
 // election timeout, and for all requests in that time.
 //
 // COST     a renewal at the leader: about 0.2 us.
+// IN ETCD    server/etcdserver/v3_server.go: LeaseGrant, LeaseRenew.
 // READ NEXT  LeaseLists.swift
 // SHOWN BY   LeaseTests, Tests/Interop/cases/scenarios/leases_and_locks.py
 

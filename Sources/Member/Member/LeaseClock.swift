@@ -327,7 +327,8 @@ extension ServingHalf {
     }
 
     /// If Raft rejects them, the older checkpoints remain valid.
-    mutating func propose(_ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output) {
+    mutating func propose(_ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output)
+    {
         guard !checkpoints.isEmpty else { return }
         let request = LeaseCheckpointRequest(checkpoints: checkpoints)
         if let index = proposeHere([.leaseCheckpoint(request)], &consensus, into: &output) {

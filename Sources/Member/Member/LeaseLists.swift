@@ -52,7 +52,7 @@ final class LeaseList {
     }
 
     /// Continues the merge, and adds the leases that it returns to the response.
-    fileprivate func continueMerge(_ budget: inout Budget) -> Progress {
+    fileprivate func continueMerge(_ budget: inout Budget) -> Completion {
         var next: [LeaseStatus] = []
         defer {
             LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
@@ -157,7 +157,7 @@ extension ServingHalf {
     // MARK: Slices
 
     /// Checks the next keys.
-    func step(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Progress {
+    func step(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Completion {
         var error: APIError?
         let (wanted, access, caller) = (check.lease, check.access, check.identity.caller)
         let progress = state.store.forEachKey(from: &check.resumeAt, &budget) { (row, key) in
@@ -170,7 +170,7 @@ extension ServingHalf {
 
     /// Sorts the next leases by their deadlines. Only the leader knows these; the other members list the leases in the
     /// order of their IDs.
-    func step(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Progress {
+    func step(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Completion {
         if var check = list.check.take(), try step(&check, &budget) != .finished {
             list.check = check
             return .unfinished
@@ -183,10 +183,10 @@ extension ServingHalf {
     }
 
     /// Adds the next keys to the response.
-    func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Progress {
+    func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Completion {
         var error: APIError?
         let (checksUsers, caller) = (checksUsers, keys.identity.caller)
-        var progress = Progress.unfinished
+        var progress = Completion.unfinished
         switch keys.source {
         case .store(let lease, var next):
             progress = state.store.forEachKey(from: &next, &budget) { (row, key) in

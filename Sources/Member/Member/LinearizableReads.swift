@@ -19,7 +19,7 @@
 //
 // RULES    Member-R1  a read is never served from a state older than its ReadIndex (Member-M3).
 //          Member-R2  a ReadIndex response with the context of an earlier batch is ignored.
-// IN ETCD    server/etcdserver/v3_server.go: linearizableReadLoop.
+// IN ETCD    server/etcdserver/read/read.go: LinearizableReadLoop.
 // READ NEXT  LongReads.swift
 
 import Bytes

@@ -20,6 +20,7 @@
 // STREAMS. RangeStream, a call of etcd 3.7, is a range whose response consists of several messages, so that the member
 // need not keep all of it. After each message, the member waits until the client has read enough (`continueStream`).
 //
+// IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
 // READ NEXT  Compacting.swift
 
 import Auth
@@ -127,7 +128,8 @@ extension ServingHalf {
         var slice = turn.firstSlice
         do throws(StoreError) {
             if isStream {
-                return read(.stream(try state.store.openRange(streaming: request), responseHeader), id, name, because: cause)
+                return read(
+                    .stream(try state.store.openRange(streaming: request), responseHeader), id, name, because: cause)
             }
             let cursor = try state.range(request, header, &slice, into: &output.bytes)
             reply(id, name, since: start, orContinue: cursor, because: cause, into: &output)
@@ -170,8 +172,10 @@ extension ServingHalf {
     mutating func finish(_ transaction: EvaluatedTransaction, into output: inout Output) {
         guard let request = waiting.take(transaction.id) else { return }
         switch transaction.result {
-        case .success(let result): respond(with: result, to: request.id, request.name, because: request.name, into: &output)
-        case .failure(let error): readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
+        case .success(let result):
+            respond(with: result, to: request.id, request.name, because: request.name, into: &output)
+        case .failure(let error):
+            readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
         }
     }
 
@@ -252,7 +256,9 @@ extension ServingHalf {
         var rest = turn.rest
         while !rest.isSpent, !hasFailed, let (_, id) = longReads.queue.popFirst() {
             var slice = Budget(options.work.slice)
-            if let request = waiting[id], case .slices(let read) = request.work { step(read, request, &slice, into: &output) }
+            if let request = waiting[id], case .slices(let read) = request.work {
+                step(read, request, &slice, into: &output)
+            }
             rest.spend(1 + slice.spent)
         }
         turn.count(rest)
@@ -274,7 +280,8 @@ extension ServingHalf {
         }
     }
 
-    private mutating func step(_ operation: LongRead.Operation, _ slice: inout Budget) throws(StoreError) -> Progress {
+    private mutating func step(_ operation: LongRead.Operation, _ slice: inout Budget) throws(StoreError) -> Completion
+    {
         switch operation {
         case .response(let cursor): try state.step(cursor, &slice)
         case .stream(let cursor, _): try state.step(cursor, &slice)
@@ -300,7 +307,9 @@ extension ServingHalf {
         case .leaseKeys(let keys): response = keys.reply
         case .renewal(let renewal): return begin(renewal.call, into: &output)
         }
-        if response.isLong { return reply(request.id, with: response, name: request.name, because: read.cause, into: &output) }
+        if response.isLong {
+            return reply(request.id, with: response, name: request.name, because: read.cause, into: &output)
+        }
         let start = output.bytes.count
         response.takeAll(into: &output.bytes)
         reply(request.id, since: start, name: request.name, because: read.cause, into: &output)
@@ -320,7 +329,9 @@ extension ServingHalf {
     // MARK: Streams
 
     /// Sends the pairs that a stream has read so far, and waits for its client.
-    private mutating func sendPiece(of cursor: RangeCursor, _ read: LongRead, _ id: RequestID, into output: inout Output) {
+    private mutating func sendPiece(
+        of cursor: RangeCursor, _ read: LongRead, _ id: RequestID, into output: inout Output
+    ) {
         let start = output.bytes.count
         cursor.takePiece(header: nil, into: &output.bytes)
         output.effects.append(.replyPart(id, from: start, count: output.bytes.count - start))
@@ -399,9 +410,11 @@ extension ServingHalf {
 
 extension FileHash {
     /// Hashes the next keys.
-    fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Progress {
+    fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Completion {
         let count = budget.left
         budget.spend(count)
-        do throws(BoltError) { return try hash.step(limit: count) ? .unfinished : .finished } catch { throw .file(error) }
+        do throws(BoltError) { return try hash.step(limit: count) ? .unfinished : .finished } catch {
+            throw .file(error)
+        }
     }
 }

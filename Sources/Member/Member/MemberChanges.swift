@@ -17,6 +17,7 @@
 // ONE AT A TIME. A leader accepts no change while an earlier one is not applied (Raft/ConfigurationEntries.swift). It
 // then appends an empty entry instead, and the request times out, as in etcd.
 //
+// IN ETCD    server/etcdserver/server.go: AddMember, mayAddMember, configure.
 // READ NEXT  LeaderCalls.swift
 // SHOWN BY   MemberChangeTests, with the errors of an etcd cluster
 

@@ -20,6 +20,8 @@
 // can serve its first client a few milliseconds later. (etcd waits up to a second here.)
 //
 // This is the last file of the module. StateMachine/StateMachine.swift continues with what an entry does.
+//
+// IN ETCD    server/etcdserver/bootstrap.go: bootstrap.
 
 import Auth
 package import Backend

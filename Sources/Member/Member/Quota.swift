@@ -21,6 +21,7 @@
 // was restored.
 //
 // COST     a put: an addition and a comparison before it is proposed, and one branch when it is applied.
+// IN ETCD    server/storage/quota.go: BackendQuota.
 // READ NEXT  Defragmenting.swift
 // SHOWN BY   QuotaTests, ProcessTests
 

@@ -20,6 +20,7 @@
 // etcd has the same weakness; we keep its layout because the numbers are part of the log format.
 //
 // COST     Adding and finding a request: a few nanoseconds, and no allocation unless the ring must grow.
+// IN ETCD    pkg/idutil/id.go: Generator.
 // READ NEXT  WaitingRequests.swift
 
 import Bytes

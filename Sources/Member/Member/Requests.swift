@@ -21,7 +21,6 @@
 // A transaction that contains only reads is a read. A transaction that could write becomes an entry, even if the branch
 // that is then taken writes nothing.
 //
-// COST     a serializable read of one key: the store's work and 40 ns. A put, until it is in the batch: one allocation.
 // IN ETCD    server/etcdserver/api/v3rpc/key.go checks a request, and server/etcdserver/v3_server.go serves it.
 // READ NEXT  ProposalBatches.swift
 

@@ -47,9 +47,13 @@ extension Member {
         over connection: UInt64 = 0, into output: inout Output
     ) {
         if hasFailed { return output.reject(id, .stopped) }
-        if !isBusy { return serving.request(method, message, as: id, from: credentials, over: connection, into: &output) }
+        if !isBusy {
+            return serving.request(method, message, as: id, from: credentials, over: connection, into: &output)
+        }
         if inbox.isFull(options) { return output.reject(id, .tooManyRequests) }
-        postpone(message, into: &output) { $0.request(method, $1, as: id, from: credentials, over: connection, into: &$2) }
+        postpone(message, into: &output) {
+            $0.request(method, $1, as: id, from: credentials, over: connection, into: &$2)
+        }
     }
 
     /// Cancels a call. Its entry is dropped if it was not proposed yet; otherwise it may still be applied.

@@ -14,6 +14,7 @@
 // BACKPRESSURE. The hub counts the bytes that it has passed to the shell for each stream, and stops at a limit. The
 // shell calls `watchDrained` when all of them were sent.
 //
+// IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
 // READ NEXT  PageBatches.swift
 
 import Backend
@@ -85,7 +86,7 @@ extension ServingHalf {
     private var mayAddReplies: Bool { expensive.watchers == nil && hub.replies.count < options.work.slice }
 
     /// Sends the synced watchers the events of all revisions since the last call, as far as the turn allows it.
-    mutating func notifyWatchers(into output: inout Output) -> Progress {
+    mutating func notifyWatchers(into output: inout Output) -> Completion {
         guard hub.notified < state.store.revision else { return .finished }
         guard mayAddReplies else { return .unfinished }
         var slice = turn.rest

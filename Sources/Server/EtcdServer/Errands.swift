@@ -11,10 +11,12 @@ internal import Member
 
 final class Errands {
     private unowned let server: EtcdServer
+    private var began: UInt64 = 0
     /// Created for the first errand. Most servers never have one.
     private lazy var finished = Mailbox<Handover<Errand>>(on: server.loop) { [unowned self] errands in
         for errand in errands.compactMap({ $0.take() }) {
             server.enter()
+            server.slowRequests.report(errand, since: began)
             server.member.takeBack(errand, into: &server.output)
         }
     }
@@ -22,6 +24,7 @@ final class Errands {
     init(of server: EtcdServer) { self.server = server }
 
     func run(_ errand: Errand) {
+        began = EventLoop.preciseNow
         let (outbound, finished) = (Handover(errand), finished)
         _ = WorkerThread(named: "etcd-errand") {
             guard let errand = outbound.take() else { return }

@@ -22,6 +22,7 @@
 //          EtcdServer-E3  a reply is delivered at most once, and only to the call that it belongs to.
 //          EtcdServer-E4  client connections are served only after the member has reported that it is ready.
 // COST     a serializable read needs no task and no lock. Its encoded reply is copied once, into the HTTP/2 frame.
+// IN ETCD    server/embed/etcd.go: Etcd.
 // READ NEXT  Services/Services.swift, where the path of a put begins.
 // SHOWN BY   ProcessTests; Tests/Interop (etcd's own etcdctl; the same random calls to this server and to etcd)
 

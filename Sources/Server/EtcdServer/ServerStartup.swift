@@ -102,7 +102,8 @@ extension EtcdServer {
     // MARK: Restoring the member
 
     private static func restoreMember(
-        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ work: WorkLimits, _ log: ServerLog, _ listeners: Listeners,
+        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ work: WorkLimits, _ log: ServerLog,
+        _ listeners: Listeners,
         _ reports: Mailbox<StorageReport>
     ) throws(StartFailure) -> StartedParts {
         log.warnAboutOtherFiles(in: settings.directory)

@@ -9,8 +9,9 @@
 //
 //     warning                             when
 //     request stats                       a request took longer than `--warning-unary-request-duration`
-//     apply request took too long         a turn of the event loop took longer than `--warning-apply-duration`, with
-//                                         the commands that it applied
+//     apply request took too long         a turn of the event loop or an errand took longer than
+//                                         `--warning-apply-duration`, with the commands that it applied. Only in the
+//                                         first case is `raft-waited` true
 //     slow fdatasync                      a sync of the write-ahead log took longer than a second
 //     leader failed to send out heart-    this leader was busy or paused for more than two heartbeat intervals, so the
 //         beat on time; took too long     others may elect a new one
@@ -51,6 +52,8 @@ final class SlowRequests {
     private var processorTime: UInt64 = 0
     /// When the member has needed more than a millisecond since then, and for what.
     private var slowWork: [(end: UInt64, names: Set<String>)] = []
+    /// The duration of an errand that has ended in this turn.
+    private var errandTime: UInt64 = 0
     /// The peers whose clocks differ from that of this machine.
     private var driftingPeers: Set<MemberID> = []
 
@@ -122,7 +125,8 @@ final class SlowRequests {
     func reportTurn(applying commands: [Member.Output.Applied], compacting: Bool, since turnBegan: UInt64) {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
-        if !commands.isEmpty { server.metrics.count(commands, in: time) }
+        if !commands.isEmpty { server.metrics.count(commands, in: time + errandTime) }
+        errandTime = 0
         if compacting { server.metrics.compactionPauses.add(time) }
         if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {
             slowWork.append((end, commands.isEmpty ? ["requests"] : Set(commands.map(\.name))))
@@ -136,13 +140,25 @@ final class SlowRequests {
         let (work, time) = (names.isEmpty ? ["connections"] : Set(names).sorted(), UInt64(turn.count))
         if time > 50_000_000 { server.metrics.longTurns[work.joined(separator: ","), default: 0] += 1 }
         guard time > UInt64(max(0, settings.slowApply)), !names.isEmpty || time > 10_000_000 else { return }
+        warnOfSlow(work, took: time, loopTime: min(time, processorTime - before))
+    }
+
+    /// Call this when an errand has returned.
+    func report(_ errand: Errand, since began: UInt64) {
+        errandTime = EventLoop.preciseNow &- began
+        if errandTime > UInt64(max(0, settings.slowApply)) { warnOfSlow(errand.tasks, took: errandTime, loopTime: nil) }
+    }
+
+    /// `loopTime` is how long the event loop has used a processor for this work. Nil for an errand.
+    private func warnOfSlow(_ work: [String], took time: UInt64, loopTime: UInt64?) {
         server.metrics.slowTurns += 1
         log.warn("apply request took too long") {
             $0.text("took", GoText.duration(Int64(clamping: time)))
             $0.text("expected-duration", GoText.duration(settings.slowApply))
             $0.texts("commands", work)
+            $0.bool("raft-waited", loopTime != nil)
             // At other times, the thread waited for a processor, or for pages of the database that are not in memory.
-            $0.text("processor-time", GoText.duration(Int64(clamping: min(time, processorTime - before))))
+            if let loopTime { $0.text("processor-time", GoText.duration(Int64(clamping: loopTime))) }
         }
     }
 

@@ -14,6 +14,7 @@ import EtcdAPI
 import Identifiers
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -57,7 +58,7 @@ final class SteppedCluster {
         let client = TrustingClient()
         members = peers.map { peer in
             options.name = peer.name
-            let bootstrap = Bootstrap(own: peer.id, of: BareMember.cluster, peers: peers)
+            let bootstrap = Bootstrap(own: peer.id, of: MemoryShell.cluster, peers: peers)
             return BareMember(bootstrap, options: options, limits: limits, client: client, trace: trace)
         }
         (self.rule, self.client, self.trace) = (rule, client, trace)

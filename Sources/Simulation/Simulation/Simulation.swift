@@ -26,7 +26,7 @@ import BoltFile
 import Bytes
 import EtcdAPI
 package import Identifiers
-package import MVCC
+import MVCC
 package import Member
 import MemberStorage
 import Membership
@@ -522,10 +522,4 @@ extension RequestID {
     init(number: UInt64) { self.init(rawValue: (number >> 12) << 32 | number & 4095) }
 
     var number: UInt64 { (rawValue >> 32) << 12 | rawValue & 4095 }
-}
-
-extension WorkLimits {
-    /// No turn may do more. Each step that has begun is completed: an entry, a revision for watchers, a slice of each
-    /// kind, and a few keys for each request.
-    package var longestTurn: Int { 3 * turn + 3 * expensive + history + 8 * slice + 300 }
 }

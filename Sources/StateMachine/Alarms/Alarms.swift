@@ -23,6 +23,7 @@
 // crash cannot lose only one of them. Snapshots for other members contain the alarms, too.
 //
 // RULES    Alarms-A1  `active` has the same alarms as the bucket, each once, ordered by type and then by member.
+// IN ETCD    server/etcdserver/api/v3alarm/alarms.go: AlarmStore.
 // SHOWN BY   StateMachineTests, QuotaTests
 
 package import Backend

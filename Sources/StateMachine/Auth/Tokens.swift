@@ -19,6 +19,8 @@
 // Signed tokens (JWT) are not stored here. The server checks their signatures (Services/SignedTokens.swift).
 //
 // This is the last file of the module. StateMachine/AuthRules.swift lists which command needs which permission.
+//
+// IN ETCD    server/auth/simple_token.go: tokenSimple.
 
 package import Bytes
 package import Identifiers

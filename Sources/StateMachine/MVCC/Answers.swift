@@ -12,6 +12,7 @@
 // The member with the client reads these ranges like any other get, in slices if they are long, and then joins them
 // with the other fields. Later entries do not wait for that.
 //
+// IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges at once, while it applies the entry.
 // READ NEXT  Encoding.swift: the bytes of a response.
 
 package import Backend
@@ -71,7 +72,7 @@ package final class ResponseCursor {
     }
 
     /// The number of keys that the current range has found.
-    package var count: Int { unread.first?.count ?? 0 }
+    package var count: Int { unread.first?.progress.count ?? 0 }
 
     /// The whole response. Call this once, after the last slice.
     package func takeResponse() -> ReplyParts { result.response(header) }
@@ -101,7 +102,7 @@ extension Store {
     /// Reads the next slice of a response.
     package mutating func step(
         _ cursor: ResponseCursor, from backend: borrowing Backend, _ budget: inout Budget
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         while let range = cursor.unread.first {
             if budget.isSpent { return .unfinished }
             if try step(range, from: backend, &budget) == .finished { cursor.unread.removeFirst() }

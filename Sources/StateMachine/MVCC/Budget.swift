@@ -32,6 +32,10 @@ package struct WorkLimits: Hashable, Sendable {
     package var expensive = 10_000
 
     package init() {}
+
+    /// No turn may do more. Each step that has begun is completed: an entry, a revision for watchers, a slice of each
+    /// kind, and a few keys for each request.
+    package var longestTurn: Int { 3 * turn + 3 * expensive + history + 8 * slice + 300 }
 }
 
 /// The work that a function may do, and the work that it has done.
@@ -51,7 +55,7 @@ package struct Budget: Sendable {
 }
 
 /// How far a call has come with its work.
-package enum Progress: Sendable {
+package enum Completion: Sendable {
     case finished
     /// The budget is spent. The next call continues.
     case unfinished

@@ -112,7 +112,7 @@ extension Store {
     /// deletions of a slice. Hence, if any change of a key up to C is left, the newest of them is left too, and the
     /// rebuilt index leads to the same decisions.
     package mutating func compactionStep(in backend: inout Backend, _ budget: inout Budget) throws(StoreError)
-        -> Progress
+        -> Completion
     {
         freeChain(&budget)
         guard !isCompactionWaiting, !budget.isSpent else { return isCompacting ? .unfinished : .finished }

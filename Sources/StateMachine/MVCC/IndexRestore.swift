@@ -18,6 +18,7 @@
 //
 // COST     Under half a second for a million keys, mostly for cache misses. Progress is reported, because an
 //          operator who sees no output for ten seconds may restart the server.
+// IN ETCD    server/storage/mvcc/kvstore.go: restore.
 // READ NEXT  StoreTracing.swift: the trace events of the store.
 
 package import Backend

@@ -16,6 +16,7 @@
 // Because the deletion mark is in the key, a scan recognises a deletion without decoding the value, and a deletion
 // cannot be confused with a put of an empty value. (The value of a deletion contains only the name of the deleted key.)
 //
+// IN ETCD    server/storage/mvcc/revision.go: Revision, BucketKey.
 // READ NEXT  KeyIndex.swift: finding the revisions of a key.
 
 package import Bytes

@@ -22,6 +22,7 @@
 //          MVCC-K2  `created` and `version` are those of the newest put. Both are 0 if the newest change is a deletion.
 //          MVCC-K3  Only an existing key can be deleted. After a compaction at revision C, the history of a key begins
 //              with a put, or with a deletion at exactly C.
+// IN ETCD    server/storage/mvcc/key_index.go: keyIndex, with a list of generations.
 // READ NEXT  KeyFinder.swift: finding the row of a key. It and the two files after it make the index fast; to
 //            understand a get, you can skip to RangePlan.swift.
 

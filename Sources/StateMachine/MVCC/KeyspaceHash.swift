@@ -72,7 +72,8 @@ package final class HashCursor {
 
     package func response(_ header: HeaderFields) -> HashKVResponse {
         HashKVResponse(
-            header: header.response(at: current), hash: result.hash, compactRevision: result.compacted, hashRevision: result.revision)
+            header: header.response(at: current), hash: result.hash, compactRevision: result.compacted,
+            hashRevision: result.revision)
     }
 }
 
@@ -100,7 +101,7 @@ extension Store {
     /// Computes the next slice of a hash.
     package mutating func step(
         _ cursor: HashCursor, from backend: borrowing Backend, _ budget: inout Budget
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         if case .search(let next) = cursor.phase { searchKeys(cursor, from: next, &budget) }
         if case .file(let next) = cursor.phase { try hashFile(cursor, from: next, in: backend, &budget) }
         guard case .done = cursor.phase else { return .unfinished }
@@ -111,7 +112,8 @@ extension Store {
     }
 
     /// Computes a whole hash without a pause.
-    package mutating func hash(at wanted: Revision, from backend: borrowing Backend) throws(StoreError) -> KeyspaceHash {
+    package mutating func hash(at wanted: Revision, from backend: borrowing Backend) throws(StoreError) -> KeyspaceHash
+    {
         let cursor = try openHash(at: wanted)
         var budget = Budget.unlimited
         _ = try step(cursor, from: backend, &budget)

@@ -162,8 +162,7 @@ package struct Store: ~Copyable {
     /// Empties `changes`, and releases its memory if the last write was unusually large.
     mutating func clearChanges() {
         if changes.capacity > 4096 { changes = [] }
-        // Most writes have one change, and `removeAll` needs about 80 instructions even for that.
-        while changes.popLast() != nil {}
+        changes.removeAll(keepingCapacity: true)
         concernsLeases = false
     }
 

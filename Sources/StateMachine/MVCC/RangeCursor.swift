@@ -45,8 +45,6 @@ package final class RangeCursor {
 
     /// The revision at which the cursor reads.
     package var at: Revision { Revision(rawValue: plan.at) }
-    /// The number of keys found so far.
-    package var count: Int { progress.count }
 }
 
 extension Store {
@@ -61,7 +59,7 @@ extension Store {
     /// Reads the next slice of a get.
     package mutating func step(
         _ cursor: RangeCursor, from backend: borrowing Backend, _ budget: inout Budget
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         let progress = try read(cursor.plan, &cursor.progress, from: backend, &budget, into: &cursor.pairs.bytes)
         if progress == .finished { abandon(cursor) }
         return progress

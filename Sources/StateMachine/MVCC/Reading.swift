@@ -68,13 +68,14 @@ extension Store {
     func read(
         _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         if !progress.isGathered {
             try visitKeys(plan, &progress, from: backend, &budget, into: &buffer)
             if plan.sortTarget != nil { try endRun(&progress, plan, from: backend, &budget) }
             guard progress.isGathered else { return .unfinished }
         }
-        if plan.sortTarget != nil, try writeSorted(&progress, plan, from: backend, &budget, into: &buffer) != .finished {
+        if plan.sortTarget != nil, try writeSorted(&progress, plan, from: backend, &budget, into: &buffer) != .finished
+        {
             return .unfinished
         }
         if plan.purpose == .get {
@@ -147,7 +148,7 @@ extension Store {
     /// which to begin, and afterwards the one at which to continue.
     package func forEachKey(
         from next: inout ByteSlice, _ budget: inout Budget, _ body: (UInt32, ByteView) -> Void
-    ) -> Progress {
+    ) -> Completion {
         var rest: ByteSlice?
         index.forEachRow(from: next.view, to: .open) { row in
             if budget.isSpent {

@@ -87,7 +87,7 @@ extension Store {
     func writeSorted(
         _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         var merge = try merge(of: progress, plan, from: backend)
         // With very many runs, the slice is longer. Otherwise it would only look up their first elements.
         let lookups = merge.heads.count * plan.costOfSortedPair

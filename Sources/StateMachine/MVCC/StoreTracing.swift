@@ -55,7 +55,7 @@ extension Store {
             case .open: "\u{0}\u{0}"
             case .before(let key): key
             }
-        // An open end is one zero byte. A literal of one byte has no address of its own, so take a slice of a
+        // An open end is one zero byte. A literal of one byte has no address of its own, so take a part of a
         // longer one.
         let rangeEnd = if case .open = plan.end { end.prefix(1) } else { end }
         trace.emit(

@@ -23,6 +23,7 @@
 //                         without a check.
 //          Membership-U5  the IDs of a cluster and of its first members are the first 8 bytes of a SHA-1 hash. A member
 //                         that is added later gets any unused ID.
+// IN ETCD    server/etcdserver/api/membership/cluster.go: RaftCluster.
 // READ NEXT  ClusterPeer.swift.
 // SHOWN BY   MembershipTests
 

@@ -37,7 +37,8 @@ extension StateMachine {
         case .put:
             let put = try command.view(PutRequest.View.self)
             return auth.rejection(of: caller, put) ?? rejection(of: caller, writingKeysOf: [put.lease])
-        case .leaseRevoke: return rejection(of: caller, writingKeysOf: [try command.request(LeaseRevokeRequest.self).id])
+        case .leaseRevoke:
+            return rejection(of: caller, writingKeysOf: [try command.request(LeaseRevokeRequest.self).id])
         case .deleteRange: return auth.rejection(of: caller, try command.view(DeleteRangeRequest.View.self))
         case .txn:
             var leases: Set<LeaseID> = []

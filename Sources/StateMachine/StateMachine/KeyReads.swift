@@ -33,19 +33,19 @@ extension StateMachine {
         return try store.txn(request, in: &backend, hasLease: { _ in false })
     }
 
-    package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }
 
-    package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }
 
-    package mutating func step(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func step(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }
 
-    package mutating func compactionStep(_ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func compactionStep(_ budget: inout Budget) throws(StoreError) -> Completion {
         try store.compactionStep(in: &backend, &budget)
     }
 

@@ -100,7 +100,8 @@ package struct StateMachine: ~Copyable {
             }
         case .deleteRange:
             let deletion = try command.view(DeleteRangeRequest.View.self)
-            return try writing { (state) throws(StoreError) in try state.store.deleteRange(deletion, in: &state.backend) }
+            return try writing { (state) throws(StoreError) in try state.store.deleteRange(deletion, in: &state.backend)
+            }
         case .txn:
             let txn = try command.view(TxnRequest.View.self)
             return try writing { (state) throws(StoreError) in

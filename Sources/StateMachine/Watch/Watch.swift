@@ -175,7 +175,7 @@ package struct WatchHub: ~Copyable {
     }
 
     /// Call this when a stream has ended for any reason, until it has removed all watchers of the stream.
-    package mutating func close(_ name: WatchStreamID, _ budget: inout Budget) -> Progress {
+    package mutating func close(_ name: WatchStreamID, _ budget: inout Budget) -> Completion {
         guard let place = streamPlaces[name] else { return .finished }
         while case let slot = streams[place].newest, slot != WatchList.none {
             if budget.isSpent { return .unfinished }

@@ -53,7 +53,7 @@ extension WatchHub {
     package mutating func catchUp(
         _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, _ budget: inout Budget,
         limit: Int
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         precondition(notified == store.revision, "Watch-W2: the synced watchers lack events")
         if readers.isEmpty { gatherReaders(store, header, span: budget.limit) }
         var batch = exchange(&self.batch, with: EventBatch())

@@ -12,6 +12,7 @@
 // transaction has deleted the key before (with a range without end: MVCC/RequestCheck.swift). If the revision before
 // the event is older than the last compaction, no previous value is sent.
 //
+// IN ETCD    server/storage/mvcc/watchable_store.go: kvsToEvents.
 // READ NEXT  WatchNotify.swift: sending events to synced watchers.
 
 import Backend

@@ -32,7 +32,7 @@ extension WatchHub {
     package mutating func notify(
         _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, _ budget: inout Budget,
         limit: Int
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         if let revision = replacedAt {
             guard watchers.count <= limit else { return .expensive }
             skip(to: revision)

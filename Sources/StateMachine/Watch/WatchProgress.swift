@@ -92,7 +92,9 @@ extension WatchHub {
     }
 
     /// Sends the next slice of the notifications that are due. Usually it only compares two numbers.
-    package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget) -> Progress {
+    package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget)
+        -> Completion
+    {
         self.now = max(self.now, now)
         if progress == nil {
             guard let due = nextProgress, due <= self.now else { return .finished }

@@ -15,6 +15,7 @@
 // keys. Neither the keys nor the rows move when more are added, so adding the millionth takes no longer than the first.
 //
 // COST     56 bytes per range, plus the bytes of its keys.
+// IN ETCD    server/storage/mvcc/watcher_group.go: watcherGroup.
 // READ NEXT  WatchIntervals.swift: the interval tree.
 
 import Bytes

@@ -13,6 +13,7 @@
 // Member IDs are written as decimal numbers of up to 64 bits. Many JSON parsers would round them, but ours and Go's
 // do not.
 //
+// IN ETCD    server/etcdserver/cindex/cindex.go: ConsistentIndexer. The applied index is the consistent index.
 // READ NEXT  WholeHash.swift: comparing the databases of two members.
 
 import BoltFile

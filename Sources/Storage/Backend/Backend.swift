@@ -20,6 +20,7 @@
 //          Backend-B2  The applied index never decreases, except when a restored database begins a new log.
 //          Backend-B3  A value that was read is valid until the next change or `becameDurable`. Copy it if it is needed
 //              for longer.
+// IN ETCD    server/storage/backend/backend.go: Backend.
 // READ NEXT  BackendBucket.swift: what each bucket contains.
 
 package import BoltFile

@@ -22,6 +22,7 @@
 //     BoltFile-P3  The memory of changed pages is kept until `becameDurable(T)`, because the batch has views of it.
 //     BoltFile-P4  The address range of the mapping is reserved once and never moves.
 //     BoltFile-P5  A view of a key or a value is valid until the next change. Copy the bytes to keep them longer.
+// IN ETCD    the library go.etcd.io/bbolt, db.go: DB.
 // READ NEXT  Meta.swift: where the current tree begins.
 
 package import Bytes

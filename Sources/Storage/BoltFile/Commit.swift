@@ -17,6 +17,7 @@
 //
 // COST     Proportional to the number of changed pages. They are stored in a bit set, which returns them in
 //          ascending order without sorting.
+// IN ETCD    tx.go in the library bbolt: Commit.
 // READ NEXT  Versions.swift: reading an old state during later commits.
 
 import Bytes

@@ -16,6 +16,7 @@
 //              (Versions.swift) they are valid until it is unpinned.
 // COST     A step within a leaf takes two loads and a comparison. The path is a fixed-size array inside the cursor,
 //          so nothing is allocated.
+// IN ETCD    cursor.go in the library bbolt: Cursor.
 // READ NEXT  DirtyNode.swift: changing a node in memory.
 
 package import Bytes

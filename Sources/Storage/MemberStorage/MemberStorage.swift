@@ -32,6 +32,7 @@
 //
 // The type `MemberStorage`, the open files of a member, is in DataDirectory.swift.
 //
+// IN ETCD    server/storage/storage.go: Storage.
 // READ NEXT  LogWriter.swift
 // SHOWN BY   RandomFaultTests (whole members), KillTests, CrashTests of BoltFile and WriteAheadLog (each write, sync)
 

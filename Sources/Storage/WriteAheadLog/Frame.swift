@@ -20,6 +20,7 @@
 //          WriteAheadLog-F3  each checksum continues from the record before, so a missing record is detected.
 //          WriteAheadLog-F4  the bytes after the last record are zero before a new record is written there.
 // COST     about 20 bytes per record; one checksum pass over the data and one copy of it.
+// IN ETCD    server/storage/wal/encoder.go: encodeFrameSize.
 // READ NEXT Segment.swift.
 // SHOWN BY FrameTests.
 

@@ -24,6 +24,7 @@
 //          WriteAheadLog-T2  only the newest file is ever changed, and only after the last valid record.
 //          WriteAheadLog-T3  before anything is removed, the file is copied to `<name>.broken`.
 //          WriteAheadLog-T4  a log that is read has at least one file.
+// IN ETCD    server/storage/wal/wal.go: ReadAll, and Repair in repair.go.
 // READ NEXT LogReader.swift.
 // SHOWN BY RecoveryTableTests (each row, with real bytes), GoldenLogTests (compares the verdicts with etcd).
 

@@ -19,6 +19,7 @@
 //
 // RULES     LogInvariants.swift lists the rules of this module, which have names such as WriteAheadLog-F1.
 // COST      append: one checksum, two copies of the data, one system call. Memory: the size of the batch.
+// IN ETCD    server/storage/wal/wal.go: WAL.
 // READ NEXT LogBatch.swift.
 // SHOWN BY  WriteAheadLogTests, CrashTests (a crash at every write and sync), RealServerTests (etcd reads it).
 

@@ -77,9 +77,10 @@ private final class Workload {
         let start = cpuNanoseconds()
         for request in requests {
             buffer.removeAll()
-            try store.put(
-                try PutRequest.View(decoding: request.view), to: &backend, header: header, hasLease: { _ in false },
-                into: &buffer)
+            var slice = Budget(WorkLimits().slice)
+            let put = try PutRequest.View(decoding: request.view)
+            let result = try store.put(put, in: &backend, hasLease: { _ in false })
+            _ = try store.respond(with: result, header, from: backend, &slice, into: &buffer)
             if backend.changes >= 10_000 { try commit() }
         }
         return (cpuNanoseconds() - start) / max(requests.count, 1)
@@ -98,8 +99,9 @@ private final class Workload {
         let start = cpuNanoseconds()
         for request in requests {
             buffer.removeAll()
+            var slice = Budget(WorkLimits().slice)
             _ = try store.range(
-                try RangeRequest.View(decoding: request.view), from: backend, header: header, into: &buffer)
+                try RangeRequest.View(decoding: request.view), header, from: backend, &slice, into: &buffer)
             bytes += buffer.count
         }
         return ((cpuNanoseconds() - start) / max(requests.count, 1), bytes)
@@ -176,17 +178,19 @@ struct StoreBenchmarks {
             var longest = 0
             let start = cpuNanoseconds()
             let view = try RangeRequest.View(decoding: bytes.view)
-            let cursor = try work.store.range(view, from: work.backend, header: work.header, into: &work.buffer)
-            if let cursor {
-                while true {
+            var slice = Budget(WorkLimits().slice)
+            if let cursor = try work.store.range(view, work.header, from: work.backend, &slice, into: &work.buffer) {
+                var progress = Completion.unfinished
+                while progress != .finished {
                     let before = cpuNanoseconds()
-                    let isDone = try work.store.step(cursor, from: work.backend)
+                    slice = Budget(WorkLimits().slice)
+                    progress = try work.store.step(cursor, from: work.backend, &slice)
                     longest = max(longest, cpuNanoseconds() - before)
-                    if isDone { break }
                 }
-                #expect(cursor.count == count)
+                cursor.takeResponse().takeAll(into: &work.buffer)
             }
             let total = cpuNanoseconds() - start
+            #expect(try RangeResponse(decoding: work.buffer.slice()).count == count)
             report("\(count) keys, \(name): \(total / count) ns a key, longest step \(longest / 1000) us")
         }
     }
@@ -201,7 +205,8 @@ struct StoreBenchmarks {
         var (longest, total, steps) = (0, 0, 0)
         while work.store.isCompacting {
             let before = cpuNanoseconds()
-            try work.store.compactionStep(in: &work.backend)
+            var slice = Budget(WorkLimits().slice)
+            _ = try work.store.compactionStep(in: &work.backend, &slice)
             let time = cpuNanoseconds() - before
             longest = max(longest, time)
             total += time

@@ -1,4 +1,4 @@
-"""expensive_requests.py: no request may stop a member.
+"""expensive_requests.py: no request may keep Raft waiting.
 
     python3 expensive_requests.py                       our server, with a tenth of the keys
     python3 expensive_requests.py --full                with up to 2.5 million keys
@@ -11,9 +11,9 @@ it, have to work for seconds. Another client continues to put a small key:
     small       put . put . put . put . put . put . put . put . put .
                     |-----| how long did it wait?
 
-The leader must stay the same, and the small puts must be fast. Our server also writes a log line for each turn of its
-event loop that takes longer than 50 ms. On a busy machine, a turn can last longer than it uses the processor, so only
-the number of these lines is printed.
+The leader must stay the same, and a third client must get its answers from /livez and /metrics. The small puts wait only
+for an expensive write, never for a read. Our server also writes a log line for each turn of its event loop that takes
+longer than 50 ms. On a busy machine, a turn can last longer than it uses the processor, so these lines are only printed.
 """
 import argparse
 import base64
@@ -60,6 +60,33 @@ class SmallPuts(threading.Thread):
         self.channel.close()
 
 
+class Probes(threading.Thread):
+    """Asks for /livez and /metrics on new connections until `finish` is called, which returns the longest wait."""
+
+    def __init__(self, member):
+        super().__init__(daemon=True)
+        self.port, self.longest, self.failures, self.stopped = member.client_port, 0, [], False
+
+    def run(self):
+        while not self.stopped:
+            for path in ("/livez", "/metrics"):
+                begin = time.monotonic()
+                connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+                connection.request("GET", path)
+                reply = connection.getresponse()
+                reply.read()
+                connection.close()
+                self.longest = max(self.longest, time.monotonic() - begin)
+                if reply.status != 200:
+                    self.failures.append(f"{path}: {reply.status}")
+            time.sleep(0.05)
+
+    def finish(self):
+        self.stopped = True
+        self.join()
+        return self.longest
+
+
 class Row:
     """One expensive request, and what happened meanwhile."""
 
@@ -71,6 +98,8 @@ class Row:
         self.term = self.leader.status().raftTerm
         self.small = SmallPuts(self.leader)
         self.small.start()
+        self.probes = Probes(self.leader)
+        self.probes.start()
         time.sleep(0.3)
         self.begin = time.monotonic()
         return self
@@ -78,14 +107,15 @@ class Row:
     def __exit__(self, kind, *_):
         seconds = time.monotonic() - self.begin
         self.small.finish()
+        probe, errors = self.probes.finish(), self.small.errors + self.probes.failures
         if kind:
             return
         term = self.cluster.leader().status().raftTerm
         longest = max(self.small.times)
         results.check(
-            term == self.term and longest <= self.patience and not self.small.errors,
+            term == self.term and longest <= self.patience and not errors,
             f"{self.name}: {seconds:.1f} s; {'the leader stayed' if term == self.term else 'ANOTHER LEADER'}; {len(self.small.times)} small puts, "
-            f"the slowest took {1000 * longest:.0f} ms{'; ' + self.small.errors[0] if self.small.errors else ''}")
+            f"the slowest took {1000 * longest:.0f} ms, the slowest probe {1000 * probe:.0f} ms{'; ' + errors[0] if errors else ''}")
 
 
 def call(member, name, request, timeout=300):
@@ -257,7 +287,7 @@ def main():
                 patience = WRITE_PATIENCE if row in (deletion, revocation) else PATIENCE
                 row(cluster, Row(cluster, row.__name__.replace("_", " "), patience), 1 if options.full else 10)
         for member in cluster.members if options.kind == "ours" else []:
-            slow = [json.loads(line) for line in member.tail(100_000).splitlines() if "apply request took" in line]
+            slow = [json.loads(line) for line in member.tail(100_000).splitlines() if '"raft-waited":true' in line]
             words = ", ".join(f"{line['took']} ({line['processor-time']}) {' '.join(line['commands'])}" for line in slow[:20])
             print(f"      {member.name}: {len(slow)} turns longer than 50 ms (with processor time): {words}")
     finally:

@@ -1,10 +1,10 @@
-"""longest_turn.py: a search for what keeps the server busy for the longest time.
+"""longest_turn.py: a search for what keeps Raft waiting for the longest time.
 
     python3 longest_turn.py                 for ten seconds, with 20,000 keys
-    python3 longest_turn.py 3600 1000000    for an hour, with a million keys
+    python3 longest_turn.py 600 1000000     for ten minutes, with a million keys
 
-The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long. This
-search sends expensive things over sockets, several at a time, and with random sizes:
+The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long: what
+cannot be split has to move to another thread (Member/Errand.swift). This search sends expensive things over sockets, several at a time, and with random sizes:
 
     [all keys as JSON] + [5,000 watchers] + [a deletion] ...   --->   longest turn: 12 ms
 
@@ -420,7 +420,7 @@ def long_turns(log):
         if not line.endswith("\n"):
             time.sleep(0.5)  # The server is writing this line.
             line += log.readline()
-        if "apply request took" in line:
+        if '"raft-waited":true' in line:
             yield milliseconds(json.loads(line)["processor-time"]), json.loads(line)["commands"]
 
 

@@ -8,6 +8,7 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -141,7 +142,7 @@ struct AbandonedTests {
     @Test("a cancelled hash of the whole file releases its pages")
     func abandonedHash() throws {
         var options = TestShell.options
-        options.sliceKeys = 1
+        options.work.slice = 1
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<300 { shell.put("k\(number)", "v") }
         shell.runUntilIdle()
@@ -169,7 +170,7 @@ struct AbandonedTests {
         snapshot.metadata.index = shell.member.applied
         snapshot.metadata.term = shell.member.term
         snapshot.data = shell.member.membership.snapshotData
-        shell.adopt(snapshot)
+        shell.adopt(shell.disks.database, snapshot)
         shell.member.pin(as: RequestID(rawValue: 1001))
         shell.runUntilIdle()
         let new = try #require(shell.pinned.last).1
@@ -203,7 +204,7 @@ struct AbandonedTests {
         // Now the old database is being replaced, and its last batch becomes durable.
         follower.syncPages()
         #expect(follower.pinned.isEmpty)
-        follower.adopt(snapshot)
+        follower.adopt(follower.disks.database, snapshot)
         follower.runUntilIdle()
         #expect(follower.pinned.count == 1)
     }

@@ -21,13 +21,13 @@ struct AutoCompactionTests {
         let shell = try FirstStepsTests.ready(options)
         let start = shell.now
         var found: [(Int64, Revision)] = []
-        var last = shell.member.store.compacted
+        var last = shell.member.compacted
         for minute in stride(from: interval, through: minutes, by: Int(interval)) {
             shell.now = start + minute * Self.minute
             shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
             shell.runUntilIdle()
-            if shell.member.store.compacted != last {
-                last = shell.member.store.compacted
+            if shell.member.compacted != last {
+                last = shell.member.compacted
                 found.append((minute, last))
             }
             shell.put("a", "\(minute)")
@@ -65,14 +65,14 @@ struct AutoCompactionTests {
             first.put("a", "1")
             group.wait(milliseconds: 1000)
         }
-        let compacted = first.member.store.compacted
-        #expect(compacted > 1 && group.shells.values.allSatisfy { $0.member.store.compacted == compacted })
+        let compacted = first.member.compacted
+        #expect(compacted > 1 && group.shells.values.allSatisfy { $0.member.compacted == compacted })
         group.isolated = [first.member.id.rawValue]
         let second = try group.elect()
         for _ in 0..<25 {
             second.put("a", "1")
             group.wait(milliseconds: 1000)
         }
-        #expect(second.member.store.compacted.rawValue > compacted.rawValue + 10)
+        #expect(second.member.compacted.rawValue > compacted.rawValue + 10)
     }
 }

@@ -6,6 +6,7 @@
 import Bytes
 import EtcdAPI
 import Identifiers
+import MVCC
 import Member
 import Protobuf
 import Testing
@@ -42,7 +43,7 @@ struct CancellingTests {
     private func leaderless() throws -> TestShell {
         var options = TestShell.options
         options.waitingRequests = .max
-        options.sliceKeys = 1
+        options.work.slice = 1
         let (group, leader, follower) = try ReadTests.three(options)
         for key in ["a", "b", "c"] { leader.put(key, "1") }
         group.runUntilIdle()

@@ -8,6 +8,7 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -46,7 +47,7 @@ struct MemberCrashTests {
         survivor.syncLog()
         #expect(survivor.responses() == ["#2 put at 2"])
         // The write is only in the log, not in the database file.
-        #expect(survivor.member.backend.durableApplied.index < survivor.member.applied)
+        #expect(survivor.member.durableApplied < survivor.member.applied)
         let second = try survivor.crashed()
         second.runUntilIdle()
         _ = second.responses()
@@ -62,12 +63,12 @@ struct MemberCrashTests {
         leader.put("a", "1")
         group.wait(milliseconds: 500)
         #expect(leader.responses() == ["#1 put at 2"])
-        #expect(leader.member.backend.durableApplied.index < leader.member.applied)
+        #expect(leader.member.durableApplied < leader.member.applied)
         // If the database were ahead of the log, the member could not start.
         _ = try leader.crashed()
         leader.diskHangs = false
         group.wait(milliseconds: 500)
-        #expect(leader.member.backend.durableApplied.index == leader.member.applied)
+        #expect(leader.member.durableApplied == leader.member.applied)
     }
 
     @Test("after a restart, every entry in the database counts as committed, even if the log does not say so")
@@ -76,7 +77,7 @@ struct MemberCrashTests {
         leader.put("a", "1")
         group.wait(milliseconds: 500)
         let applied = leader.member.applied
-        #expect(leader.member.backend.durableApplied.index == applied)
+        #expect(leader.member.durableApplied == applied)
         leader.disks.hardState.commit = 3
         #expect(try leader.crashed().member.applied == applied)
     }
@@ -135,13 +136,13 @@ struct MemberCrashTests {
         let shell = try FirstStepsTests.ready()
         shell.put("a", "1")
         shell.runUntilIdle()
-        shell.member.stop(into: &shell.output)
+        shell.member.stop()
         shell.execute()
         #expect(!shell.isClosed)
         shell.syncPages()
         #expect(shell.isClosed)
         let next = try shell.crashed()
-        #expect(next.member.backend.durableApplied.index == 5)
+        #expect(next.member.durableApplied == 5)
         next.runUntilIdle()
         #expect(next.responses() == ["ready"])
         #expect(try Self.look(next, "a")?.version == 1)

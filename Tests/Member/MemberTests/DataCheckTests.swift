@@ -6,6 +6,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Protobuf
 import Testing
 

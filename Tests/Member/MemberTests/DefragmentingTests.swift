@@ -7,6 +7,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Testing
 
 @Suite("Making the database file smaller")

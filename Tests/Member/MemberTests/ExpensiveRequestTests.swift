@@ -1,8 +1,8 @@
-// ExpensiveRequestTests.swift: a search for the request that keeps a member busy for the longest time.
+// ExpensiveRequestTests.swift: a search for the request that keeps Raft waiting for the longest time.
 //
-// No turn of a member may take long, whatever its clients ask for (Member/TurnWork.swift). To break this rule, the test
-// generates requests of every call, measures the longest turn until each one is finished, and changes the worst ones to
-// make them worse:
+// Raft waits during each turn of a member, so no turn may take long, whatever its clients ask for. An errand may
+// (Member/Errand.swift). To break this rule, the test generates requests of every call, measures the longest turn until
+// each one is finished, and changes the worst ones to make them worse:
 //
 //     choices  [ 3, 991, 17, 4, ... ]  --->  txn with 4 ranges, sorted by value ...  --->  longest turn 3.1 ms
 //                  | one of them is replaced
@@ -11,9 +11,9 @@
 // A request is built from a list of random numbers, so every request can be changed in the same way.
 //
 // By default, the test uses a small store for a few seconds, and judges the counted work, which is the same on every machine.
-// To search for an hour with a million keys, and to judge the CPU time:
+// To search for ten minutes with a million keys, and to judge the CPU time:
 //
-//     ETCD_SEARCH_SECONDS=3600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
+//     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
 //         --testing-library swift-testing --filter ExpensiveRequestTests
 
 import Backend
@@ -24,6 +24,7 @@ import Foundation
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Protobuf
 import Raft
 import RandomGenerator
@@ -285,12 +286,12 @@ private final class Searched {
         if shell.member.checksUsers { client = .certificate("root") }
         defer { client = user }
         // The history of a long search would fill the memory.
-        if shell.member.backend.usedByteCount > 1024 * keys {
+        if shell.member.backendBytesInUse > 1024 * keys {
             call(.compact, CompactionRequest(revision: shell.member.revision, physical: true).encoded())
         }
         let hasLease = shell.member.leaseIDs.contains(1)
         if !hasLease { call(.leaseGrant, LeaseGrantRequest(ttl: 1_000_000, id: 1).encoded()) }
-        if shell.member.store.existingKeyCount < keys / 2 { fill() } else if !hasLease { fill(every: 3) }
+        if shell.member.existingKeyCount < keys / 2 { fill() } else if !hasLease { fill(every: 3) }
     }
 
     func execute(_ next: Request) {
@@ -335,16 +336,21 @@ private final class Searched {
         if isMeasuring {
             (longest, mostWork, turns) = (max(longest, time), max(mostWork, shell.member.lastTurnWork), turns + 1)
         }
-        if let reason = shell.member.failure { preconditionFailure("the member has stopped: \(reason)") }
+        precondition(!shell.member.hasFailed, "the member has stopped: \(shell.output.stopReason)")
     }
 
     /// Runs turns and disks until no work is left.
     private func finish() {
         while true {
+            let errand = shell.output.errand
             let (ticket, pages) = takeEffects()
             if ticket > .zero { turn { $0.logDurable(ticket, into: &$1) } }
             for transaction in pages { turn { $0.pagesDurable(transaction, into: &$1) } }
-            if ticket > .zero || !pages.isEmpty { continue }
+            if let errand {
+                errand.run()
+                turn { $0.takeBack(errand, into: &$1) }
+            }
+            if ticket > .zero || !pages.isEmpty || errand != nil { continue }
             guard shell.member.hasWork else { return }
             turn { _, _ in }
         }
@@ -383,8 +389,7 @@ struct ExpensiveRequestTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let seconds = environment["ETCD_SEARCH_SECONDS"].flatMap(Double.init)
     private static let keys = environment["ETCD_SEARCH_KEYS"].flatMap(Int.init) ?? 20_000
-    /// The work of a turn, with the shares that do not depend on its length: four slices, and the events for watchers.
-    private static let limit = Member.Options().turnWork + 20 * Member.Options().sliceKeys
+    private static let limit = WorkLimits().longestTurn
     private static let firstSeed = environment["ETCD_TEST_FIRST_SEED"].flatMap(UInt64.init) ?? 1
 
     /// What earlier searches have found: the first choices of each request.

@@ -8,9 +8,11 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
+import StateMachine
 import Testing
 
 @Suite("One member")
@@ -59,7 +61,7 @@ struct FirstStepsTests {
         let shell = try FirstStepsTests.ready()
         let key: ByteSlice = "authRevision"
         let one: ByteSlice = [0, 0, 0, 0, 0, 0, 0, 1]
-        #expect(try shell.member.backend.get(key.view, in: .auth) == one.view)
+        #expect(try shell.member.state.backend.get(key.view, in: .auth) == one.view)
     }
 
     @Test("put, range, txn, delete and compact")

@@ -6,9 +6,11 @@ import EtcdAPI
 import Identifiers
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
+import StateMachine
 import Testing
 
 @Suite("Forcing a new cluster")
@@ -38,7 +40,8 @@ struct ForcedClusterTests {
         }
         follower.runUntilIdle()
         #expect(follower.member.committed < follower.member.raft.log.last.index)
-        let shell = try force(follower.disks, follower.member.id.rawValue, database: follower.member.backend.applied)
+        let shell = try force(
+            follower.disks, follower.member.id.rawValue, database: follower.member.state.backend.applied)
         #expect(shell.isLeader && shell.responses().contains("ready"))
         #expect(shell.member.membership.peers.map(\.id) == [follower.member.id])
         #expect(shell.member.membership.removed.count == 2)
@@ -48,7 +51,7 @@ struct ForcedClusterTests {
         #expect(shell.responses() == ["#1 [a=1 b=2] at 3", "#2 put at 4"])
         // Forcing a new cluster again changes nothing.
         let entries = shell.disks.entries.count
-        let again = try force(shell.disks, shell.member.id.rawValue, database: shell.member.backend.applied)
+        let again = try force(shell.disks, shell.member.id.rawValue, database: shell.member.state.backend.applied)
         #expect(again.disks.entries.count == entries + 1, "only the first entry of the new term")
     }
 
@@ -76,7 +79,7 @@ struct ForcedClusterTests {
         shell.runUntilIdle()
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
-        let applied = shell.member.backend.applied
+        let applied = shell.member.state.backend.applied
         // The log of another member, which has only just begun.
         let old = shell.disks.entries
         shell.disks.entries = Array(old.prefix(1))

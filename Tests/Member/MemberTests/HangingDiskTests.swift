@@ -50,7 +50,7 @@ struct HangingDiskTests {
         others[0].diskHangs = true
         leader.put("a", "1")
         group.runUntilIdle()
-        leader.member.stop(into: &leader.output)
+        leader.member.stop()
         group.wait(milliseconds: 300)
         #expect(others[1].isLeader)
     }

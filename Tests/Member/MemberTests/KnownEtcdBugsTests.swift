@@ -18,6 +18,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Protobuf
 import StateMachine
 import Testing
@@ -63,7 +64,7 @@ struct KnownEtcdBugsTests {
     func skippedEntry() throws {
         // The database is written while committed entries wait to be applied.
         var options = TestShell.options
-        options.turnWork = 1
+        options.work.turn = 1
         for turns in 0..<10 {
             let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, limits: Self.smallBatches)
             shell.runUntilIdle()
@@ -154,7 +155,7 @@ struct KnownEtcdBugsTests {
         shell.turn()
         shell.syncPages()
         let next = try shell.crashed()
-        let isInterrupted = next.member.store.isCompacting
+        let isInterrupted = next.member.isCompacting
         #expect(isInterrupted)
         next.runUntilIdle()
         watch(next, from: deletion)
@@ -289,7 +290,7 @@ struct KnownEtcdBugsTests {
         // when the response is full.
         for slice in [4, 100] {
             var options = TestShell.options
-            options.watches.changesInSlice = slice
+            options.work.history = slice
             options.watches.revisionsInReply = 7
             let shell = try FirstStepsTests.ready(options)
             for number in 2...31 {

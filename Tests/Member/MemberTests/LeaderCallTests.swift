@@ -5,6 +5,7 @@ import EtcdAPI
 import Identifiers
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -34,14 +35,14 @@ struct LeaderCallTests {
         let others = group.shells.values.filter { $0 !== leader }.map { $0.member.id }
         leader.member.peer(others[0], isConnected: false, into: &leader.output)
         leader.member.peer(others[0], isConnected: true, into: &leader.output)
-        leader.member.stop(into: &leader.output)
+        leader.member.stop()
         #expect(!leader.isClosed)
         for _ in 0..<3 where !leader.isClosed { group.wait(milliseconds: 100) }
         #expect(leader.isClosed && leader.member.leader == others[1])
         #expect(group[others[1].rawValue].isLeader)
         // A follower closes at once.
         let follower = group[others[0].rawValue]
-        follower.member.stop(into: &follower.output)
+        follower.member.stop()
         follower.runUntilIdle()
         #expect(follower.isClosed)
     }
@@ -50,14 +51,14 @@ struct LeaderCallTests {
     func failedTransfer() throws {
         let (group, leader, follower) = try MemberChangeTests.connected()
         group.isolated = [leader.member.id.rawValue]
-        leader.member.stop(into: &leader.output)
+        leader.member.stop()
         group.wait(milliseconds: 500)
         #expect(!leader.isClosed)
         group.wait(milliseconds: 7000)
         #expect(leader.isClosed)
         let next = try group.elect()
         for id in [1, 2, 3] as [MemberID] { next.member.peer(id, isConnected: false, into: &next.output) }
-        next.member.stop(into: &next.output)
+        next.member.stop()
         next.runUntilIdle()
         #expect(next.isClosed && next !== leader)
         _ = follower
@@ -67,7 +68,7 @@ struct LeaderCallTests {
     func stoppedTogether() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
         group.isolated = [leader.member.id.rawValue]
-        leader.member.stop(into: &leader.output)
+        leader.member.stop()
         group.wait(milliseconds: 100)
         #expect(!leader.isClosed)
         for id in [1, 2, 3] as [MemberID] { leader.member.peer(id, isConnected: false, into: &leader.output) }

@@ -3,7 +3,9 @@
 import Bytes
 import EtcdAPI
 import Identifiers
+import MVCC
 import Member
+import MemoryShell
 import RaftMessages
 import StateMachine
 import Testing
@@ -55,7 +57,7 @@ struct LeaseTests {
     @Test("a long list of leases is sorted in several turns")
     func longList() throws {
         var options = TestShell.options
-        options.sliceKeys = 10
+        options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
         let leases = (1...100).map { LeaseID(rawValue: $0) }
         for lease in leases { grant(shell, lease, ttl: 1000 - lease.rawValue) }

@@ -8,9 +8,11 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
+import StateMachine
 import Testing
 import Watch
 
@@ -67,7 +69,7 @@ struct LimitTests {
     @Test("a turn applies a limited number of entries")
     func shareOfATurn() throws {
         var options = TestShell.options
-        options.turnWork = 60
+        options.work.turn = 60
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<35 { shell.put("k\(number)", "v") }
         shell.turn()
@@ -88,7 +90,8 @@ struct LimitTests {
         shell.runUntilIdle()
         _ = shell.responses()
         for _ in 0..<2_000 { shell.get("k", end: "l", serializable: true) }
-        #expect(shell.member.turnWork < 3 * TestShell.options.turnWork)
+        shell.turn()
+        #expect(shell.member.lastTurnWork < 3 * TestShell.options.work.turn)
         shell.runUntilIdle()
         #expect(shell.responses().count { $0.contains("100 keys") } == 2_000)
     }
@@ -96,7 +99,7 @@ struct LimitTests {
     @Test("a long list of leases is sorted in short turns")
     func longLeaseList() throws {
         var options = TestShell.options
-        (options.turnWork, options.sliceKeys) = (500, 50)
+        (options.work.turn, options.work.slice) = (500, 50)
         let shell = try FirstStepsTests.ready(options)
         // Leases with greater IDs expire earlier.
         for number in 1...8_000 as ClosedRange<Int64> {
@@ -134,7 +137,7 @@ struct LimitTests {
     @Test("other requests are served during a long range, which still shows a single revision")
     func longRange() throws {
         var options = TestShell.options
-        options.sliceKeys = 10
+        options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<1000 { shell.put("k\(1000 + number)", "v") }
         shell.runUntilIdle()
@@ -163,7 +166,7 @@ struct LimitTests {
     @Test("long reads take turns, and a cancelled one ends")
     func fairness() throws {
         var options = TestShell.options
-        options.sliceKeys = 10
+        options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<200 { shell.put("k\(1000 + number)", "v") }
         shell.runUntilIdle()
@@ -186,7 +189,7 @@ struct LimitTests {
     @Test("the hash of the whole file can be computed while keys are written")
     func wholeHash() throws {
         var options = TestShell.options
-        options.sliceKeys = 7
+        options.work.slice = 7
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<100 { shell.put("k\(number)", "v") }
         shell.runUntilIdle()
@@ -326,7 +329,7 @@ struct PlumbingTests {
             shell.turn()
             shell.syncLog()
             shell.syncPages()
-            isCompacting = shell.member.store.isCompacting
+            isCompacting = shell.member.isCompacting
         }
         // It needs about 50 slices. During the writes there was time for 32 of them, and one per 10 ms.
         #expect(turns > 100 && turns < 150)
@@ -357,6 +360,6 @@ struct PlumbingTests {
         let hashes = group.shells.values.map { $0.responses()[0].split(separator: " ").dropFirst().joined() }
         #expect(Set(hashes).count == 1)
         #expect(follower.member.membership.list == leader.member.membership.list)
-        #expect(follower.member.store.seed == follower.member.options.raft.seed, "the member keeps its own seed")
+        #expect(follower.member.state.store.seed == follower.member.options.raft.seed, "the member keeps its own seed")
     }
 }

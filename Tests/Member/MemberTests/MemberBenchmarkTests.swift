@@ -9,6 +9,7 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages

@@ -6,6 +6,7 @@ import Foundation
 import Identifiers
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import RaftMessages
 import Testing

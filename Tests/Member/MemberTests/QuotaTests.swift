@@ -4,6 +4,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import MemoryShell
 import Testing
 
 @Suite("Quota")

@@ -8,6 +8,7 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -77,7 +78,7 @@ struct StartingTests {
     @Test("an expensive entry that the database does not contain yet is applied in many turns")
     func expensiveEntry() throws {
         var options = TestShell.options
-        options.turnWork = 1_000
+        options.work.turn = 1_000
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
         shell.runUntilIdle()
         for first in stride(from: 0, to: 5_000, by: 100) {
@@ -88,7 +89,7 @@ struct StartingTests {
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
-        while shell.member.store.existingKeyCount > 0 || shell.member.hasWork {
+        while shell.member.existingKeyCount > 0 || shell.member.hasWork {
             shell.turn()
             shell.syncLog()
         }
@@ -101,8 +102,8 @@ struct StartingTests {
             next.syncLog()
             (turns, longest) = (turns + 1, max(longest, next.member.lastTurnWork))
         }
-        #expect(next.member.store.existingKeyCount == 0 && next.isLeader)
-        #expect(turns >= 5 && longest <= 2 * options.turnWork, "\(turns) turns, \(longest)")
+        #expect(next.member.existingKeyCount == 0 && next.isLeader)
+        #expect(turns >= 5 && longest <= 2 * options.work.turn, "\(turns) turns, \(longest)")
     }
 
     @Test("a log and a database that do not fit together")

@@ -47,11 +47,11 @@ struct StreamTests {
         shell.runUntilIdle()
         shell.send(.compact, CompactionRequest(revision: shell.member.revision))
         shell.runUntilIdle()
-        var isCompacting = shell.member.store.isCompacting
+        var isCompacting = shell.member.isCompacting
         #expect(isCompacting && shell.errors[request] == nil)
         shell.wait(milliseconds: 8000)
         shell.runUntilIdle()
-        isCompacting = shell.member.store.isCompacting
+        isCompacting = shell.member.isCompacting
         #expect(!isCompacting && shell.errors[request] == .compacted)
     }
 
@@ -69,7 +69,7 @@ struct StreamTests {
         #expect(shell.parts.count == 2 && shell.errors[request] == nil)
         shell.wait(milliseconds: 5000)
         shell.runUntilIdle()
-        let isCompacting = shell.member.store.isCompacting
+        let isCompacting = shell.member.isCompacting
         #expect(!isCompacting && shell.errors[request] == .compacted)
     }
 
@@ -112,7 +112,7 @@ struct StreamTests {
             shell.member.continueStream(second)
             shell.runUntilIdle()
         }
-        let isCompacting = shell.member.store.isCompacting
+        let isCompacting = shell.member.isCompacting
         #expect(!isCompacting && shell.responses().last?.hasSuffix(" keys at 3002 of 3000") == true)
     }
 
@@ -123,7 +123,7 @@ struct StreamTests {
         shell.member.cancel(request)
         shell.send(.compact, CompactionRequest(revision: shell.member.revision))
         shell.runUntilIdle()
-        let isCompacting = shell.member.store.isCompacting
+        let isCompacting = shell.member.isCompacting
         #expect(!isCompacting)
         let sorted = shell.send(.rangeStream, RangeRequest(key: "k", sortOrder: .descend))
         let filtered = shell.send(.rangeStream, RangeRequest(key: "k", minModRevision: 5))

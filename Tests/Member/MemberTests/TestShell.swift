@@ -1,17 +1,18 @@
-// TestShell.swift: a simple shell for one member, with disks in memory.
+// TestShell.swift: a member whose disks, clock and clients a test controls.
 //
-// It executes the member's effects. The log is an array of entries, and the database is a piece of memory. Both lose
-// unsynced data if the member crashes. A test decides when each disk has finished its work, or calls
-// `runUntilIdle()` to finish everything. It then checks the member's responses as text.
+// The member runs in a `MemoryShell`. A test decides when each disk has finished its work, or calls `runUntilIdle()` to
+// finish everything. It then checks the member's responses as text.
 
 import Backend
 import BoltFile
 import Bytes
 import EtcdAPI
 import Identifiers
+import Leases
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -20,27 +21,14 @@ import Testing
 import Trace
 import Watch
 
-/// The data that survives a crash.
-final class MemoryDisks {
-    let image: StableBytes
-    var length: Int
-    var hardState = HardState()
-    var snapshot = Snapshot()
-    var entries: [Entry] = []
-
-    init() {
-        image = StableBytes(zeros: 64 << 20)
-        let bytes = BoltFile.newFile(pageSize: 4096)
-        image.write(bytes.view, at: 0)
-        length = bytes.count
+extension MemoryDisks {
+    convenience init(databaseLimit: Int = 64 << 20) {
+        self.init(database: BoltFile.newFile(pageSize: 4096), capacity: databaseLimit)
     }
 
     /// The disks of a new member in a cluster of the members 1, 2, ... `count`.
-    init(initialMembers count: Int, databaseLimit: Int = 64 << 20) {
-        image = StableBytes(zeros: databaseLimit)
-        let bytes = BoltFile.newFile(pageSize: 4096)
-        image.write(bytes.view, at: 0)
-        length = bytes.count
+    convenience init(initialMembers count: Int, databaseLimit: Int = 64 << 20) {
+        self.init(databaseLimit: databaseLimit)
         entries = (1...UInt64(count)).map { number in
             let peer = ClusterPeer(
                 id: MemberID(rawValue: number), name: "m\(number)", peerURLs: ["http://127.0.0.1:\(2380 + number)"])
@@ -50,59 +38,34 @@ final class MemoryDisks {
         hardState = HardState(term: 1, vote: .none, commit: LogIndex(rawValue: UInt64(count)))
     }
 
-    func write(_ batch: PageBatch) {
-        if let fileLength = batch.fileLength { length = fileLength }
-        for write in batch.pages { image.write(write.bytes, at: write.offset) }
-        image.write(batch.meta.view, at: batch.metaOffset)
-    }
-
-    func write(_ write: Raft.Write) {
-        if let snapshot = write.snapshot {
-            self.snapshot = snapshot
-            entries = []
-        }
-        if let first = write.entries.first {
-            entries.removeAll { $0.index >= first.index }
-            entries += write.entries
-        }
-        if let state = write.hardState { hardState = state }
-    }
-
-    func save(_ snapshot: Snapshot) { self.snapshot = snapshot }
-
     /// Changes the database of a member that does not run.
     func change(_ body: (inout Backend) throws -> Void) throws {
-        var backend = try Backend(try BoltFile(mapping: image.view, fileLength: length))
+        var backend = try openDatabase()
         try body(&backend)
         if let batch = try backend.commit() {
             write(batch)
             backend.becameDurable(batch.transaction)
         }
     }
-
-    var memory: Raft.PersistentState {
-        var memory = Raft.PersistentState()
-        memory.hardState = hardState
-        memory.snapshot = snapshot.metadata
-        memory.entries = entries.filter { $0.index > snapshot.metadata.index }
-        memory.applied = snapshot.metadata.index
-        memory.confState = snapshot.metadata.confState
-        return memory
-    }
 }
 
-/// One member and its shell.
 final class TestShell {
-    let disks: MemoryDisks
-    var member: Member
-    var output = Member.Output()
+    let shell: MemoryShell
+    var disks: MemoryDisks { shell.disks }
+    var member: Member {
+        _read { yield shell.member }
+        _modify { yield &shell.member }
+    }
+    var output: Member.Output {
+        _read { yield shell.output }
+        _modify { yield &shell.output }
+    }
     /// The responses and events for clients, as text.
     var collected: [String] = []
     /// The messages for other members.
     var outbox: [Message] = []
     var offers: [Member.Output.Offer] = []
     var pinned: [(RequestID, FrozenVersion)] = []
-    var restores: [Snapshot] = []
     /// The messages of streamed responses, except the last ones.
     var parts: [(request: RequestID, message: ByteSlice)] = []
     var stopped: String?
@@ -122,36 +85,24 @@ final class TestShell {
     var errors: [RequestID: APIError] = [:]
     /// Whether the log's disk finishes no write.
     var diskHangs = false
-    // Work that the disks have not finished.
-    var writes: [Raft.Write] = []
-    var batches: [PageBatch] = []
-    var snapshots: [Snapshot] = []
+    /// Whether errands wait until the test finishes them.
+    var holdsErrands = false
     var now: Int64 = 0
     private var methods: [UInt64: Member.Method] = [:]
     private var nextRequest: UInt64 = 1
     /// The number of effects of each kind.
     var counts: [String: Int] = [:]
 
-    static let cluster = ClusterID(rawValue: 0xC1)
+    static let cluster = MemoryShell.cluster
 
     init(
         _ disks: MemoryDisks, id: UInt64 = 1, options: Member.Options = TestShell.options,
-        limits: Backend.Limits = .init(),
-        seed: UInt64 = 1, trace: Tracer = .off
+        limits: Backend.Limits = .init(), seed: UInt64 = 1, trace: Tracer = .off
     ) throws {
-        self.disks = disks
-        let id = MemberID(rawValue: id)
-        let backend = try Backend(try BoltFile(mapping: disks.image.view, fileLength: disks.length), limits: limits)
-        let members =
-            disks.snapshot.metadata.index > .zero
-            ? try Membership(clusterID: TestShell.cluster, ownID: id, snapshot: disks.snapshot.data.view)
-            : Membership(clusterID: TestShell.cluster, ownID: id)
         var options = options
-        options.name = "m\(id)"
-        options.raft.seed = id.rawValue
-        member = try Member(
-            id: id, cluster: TestShell.cluster, options: options, memory: disks.memory, backend: backend,
-            membership: members, requestSeed: seed, trace: trace)
+        (options.name, options.raft.seed) = ("m\(id)", id)
+        shell = try MemoryShell(
+            disks, id: MemberID(rawValue: id), options: options, limits: limits, requestSeed: seed, trace: trace)
         member.start(into: &output)
         execute()
     }
@@ -164,21 +115,23 @@ final class TestShell {
 
     var isLeader: Bool { member.isLeader }
     var isClosed: Bool { member.isClosed }
-    var hasWork: Bool { member.hasWork }
+    var isAway: Bool { member.isAway }
+    var hasWork: Bool { member.hasWork || shell.errand != nil && !holdsErrands }
+
+    // Work that the disks have not finished.
+    var writes: [Raft.Write] { shell.backlog.compactMap { if case .log(let write) = $0 { write } else { nil } } }
+    var batches: [PageBatch] { shell.backlog.compactMap { if case .pages(let batch) = $0 { batch } else { nil } } }
+    var snapshots: [Snapshot] { shell.backlog.compactMap { if case .save(let own) = $0 { own } else { nil } } }
+    var restores: [Snapshot] { shell.backlog.compactMap { if case .restore(let new) = $0 { new } else { nil } } }
 
     // MARK: Turns
 
-    func execute() {
-        for effect in output.effects { execute(effect) }
-        output.removeAll()
-    }
+    func execute() { shell.execute(note) }
 
-    private func execute(_ effect: Member.Output.Effect) {
+    private func note(_ effect: Member.Output.Effect) {
         counts[TestShell.kind(of: effect), default: 0] += 1
         switch effect {
-        case .persist(let place): writes.append(output.raft.writes[place])
         case .send(let place): outbox.append(output.raft.messages[place])
-        case .pages(let place): batches.append(output.batches[place])
         case .reply(let id, let from, let count):
             let response = output.bytes.view[from..<from + count]
             if methods[id.rawValue]?.isForLeases == true { leaseResponses[id] = ByteSlice(copying: response) }
@@ -197,18 +150,17 @@ final class TestShell {
         case .unimplemented(let id): collected.append("#\(id.rawValue) unimplemented")
         case .malformedWatch(let stream, let place):
             collected.append("watch \(stream.rawValue) malformed: \(output.wireErrors[place])")
+        case .rejectWatch(let stream, let error): collected.append("watch \(stream.rawValue) rejected: \(error.text)")
         case .watch(let stream, let from, let count):
             collected.append(words(stream, output.bytes.view[from..<from + count]))
         case .watchLong(let stream, let place):
             var whole = ByteBuffer()
             output.longReplies[place].takeAll(into: &whole)
             collected.append(words(stream, whole.view))
-        case .saveSnapshot(let place): snapshots.append(output.snapshots[place])
         case .releaseLog(let index): collected.append("release log up to \(index)")
         case .pinned(let id, let place): pinned.append((id, output.versions[place]))
         case .sendSnapshot(let place): offers.append(output.offers[place])
-        case .restore(let place): restores.append(output.snapshots[place])
-        case .leadership, .membership, .compacted: break
+        case .persist, .pages, .saveSnapshot, .restore, .errand, .leadership, .membership, .compacted: break
         case .requestVersions: wantsVersions = true
         case .compareHash(let own): comparisons.append(own)
         case .forwardPromotion(let id, let learner): forwards.append((id, learner))
@@ -232,6 +184,7 @@ final class TestShell {
 
     /// Runs a turn without any input.
     func turn() {
+        if !holdsErrands { shell.finishErrand() }
         member.finishTurn(into: &output)
         execute()
     }
@@ -244,7 +197,7 @@ final class TestShell {
             syncPages()
             storeSnapshots()
         } while stopped == nil
-            && (member.hasWork || !(writes.isEmpty || diskHangs) || !batches.isEmpty || !snapshots.isEmpty)
+            && (hasWork || !(writes.isEmpty || diskHangs) || !batches.isEmpty || !snapshots.isEmpty)
     }
 
     /// Runs turns until the member has no work left, and returns the work of the longest one.
@@ -260,33 +213,26 @@ final class TestShell {
     }
 
     func syncLog() {
-        guard !writes.isEmpty, !diskHangs else { return }
-        let done = writes
-        writes = []
-        for write in done { disks.write(write) }
-        member.logDurable(done.last!.ticket, into: &output)
-        member.finishTurn(into: &output)
-        execute()
+        if !diskHangs { finishDiskWork { if case .log = $0 { true } else { false } } }
     }
 
-    func syncPages() {
-        let done = batches
-        batches = []
-        for batch in done {
-            disks.write(batch)
-            member.pagesDurable(batch.transaction, into: &output)
-        }
-        if !done.isEmpty { turn() }
+    func syncPages() { finishDiskWork { if case .pages = $0 { true } else { false } } }
+    func storeSnapshots() { finishDiskWork { if case .save = $0 { true } else { false } } }
+
+    /// Lets the member continue with another database, as after a leader's snapshot.
+    func adopt(_ database: ByteSlice, _ snapshot: Snapshot) {
+        shell.backlog.removeAll { if case .pages = $0 { true } else if case .restore = $0 { true } else { false } }
+        shell.backlog.append(.restore(snapshot))
+        shell.receivedDatabase = database
+        finishDiskWork { if case .restore = $0 { true } else { false } }
     }
 
-    func storeSnapshots() {
-        let done = snapshots
-        snapshots = []
-        for snapshot in done {
-            disks.save(snapshot)
-            member.snapshotStored(snapshot.metadata.index, into: &output)
-        }
-        if !done.isEmpty { turn() }
+    private func finishDiskWork(where isFinished: (MemoryShell.DiskWork) -> Bool) {
+        let finished = shell.backlog.filter(isFinished)
+        guard !finished.isEmpty else { return }
+        shell.backlog.removeAll(where: isFinished)
+        do { try shell.finish(finished) } catch { Issue.record(error) }
+        turn()
     }
 
     /// Lets time pass, with a tick and a turn every 100 ms.
@@ -298,7 +244,7 @@ final class TestShell {
             member.tick(into: &output)
             turn()
             // Otherwise the shell would begin one turn after the other without any work.
-            #expect(member.hasWork || member.nextWakeMilliseconds ?? .max > now)
+            #expect(hasWork || member.nextWakeMilliseconds ?? .max > now)
         }
     }
 
@@ -638,29 +584,19 @@ final class Group {
 
     /// Copies the leader's database to the follower, which adopts it once the snapshot is in its log.
     private func carry(_ offer: Member.Output.Offer, from leader: TestShell, to follower: TestShell) {
-        let disks = MemoryDisks()
-        disks.length = leader.disks.length
-        disks.image.write(leader.disks.image.view.prefix(leader.disks.length), at: 0)
-        leader.member.unpin(offer.version)
+        let database = leader.shell.database(for: offer)
         follower.member.received(offer.message, into: &follower.output)
         follower.runUntilIdle()
-        leader.member.snapshotReported(to: follower.member.id, delivered: true, into: &leader.output)
         leader.turn()
-        guard let snapshot = follower.restores.popLast() else { return }
-        follower.disks.image.write(disks.image.view.prefix(disks.length), at: 0)
-        follower.disks.length = disks.length
-        follower.adopt(snapshot)
+        if let snapshot = follower.restores.last { follower.adopt(database, snapshot) }
     }
 }
 
-extension TestShell {
-    /// Lets the member continue with the database that has replaced its own.
-    func adopt(_ snapshot: Snapshot) {
-        batches = []
-        guard let file = try? BoltFile(mapping: disks.image.view, fileLength: disks.length),
-            let restored = try? member.restorer.restore(Backend(file), snapshot)
-        else { return }
-        member.adopt(restored, into: &output)
-        turn()
-    }
+extension MemoryDisks {
+    /// A copy of the database file.
+    var database: ByteSlice { ByteSlice(copying: image.view.prefix(length)) }
+}
+
+extension Member {
+    var leaseIDs: [LeaseID] { state.leases.ids }
 }

@@ -5,6 +5,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Testing
 import Trace
 
@@ -75,7 +76,7 @@ struct TracingTests {
         #expect(lines.contains("request-cancelled <- request-received"))
         #expect(lines.contains { $0.hasPrefix("pages-issued") })
         #expect(lines.contains { $0.hasPrefix("pages-durable <- pages-issued") })
-        shell.member.stop(into: &shell.output)
+        shell.member.stop()
         shell.execute()
         shell.syncPages()
         let last = try #require(responses().last)

@@ -30,7 +30,7 @@ final class AuthRig {
     @discardableResult
     func change(_ body: (inout Auth) throws -> Void) throws -> String {
         do { try body(&auth) } catch let error as APIError { return "\(error.text)" }
-        while auth.isChanging { try auth.save(to: &backend, budget: 3) }
+        try auth.save(to: &backend)
         return ""
     }
 
@@ -65,10 +65,10 @@ struct AuthTests {
     /// Everything that clients can see of users and roles.
     private static func text(_ auth: Auth) throws -> [String] {
         try ["\(auth.revision) \(auth.isEnabled)"]
-            + auth.userNames.joined().map { String(wire: $0.view) }.map {
+            + auth.userNames.map {
                 "\($0) \(try auth.roles(of: AuthUserGetRequest(name: $0)))"
             }
-            + auth.roleNames.joined().map { String(wire: $0.view) }.map {
+            + auth.roleNames.map {
                 "\($0) \(try auth.permissions(of: AuthRoleGetRequest(role: $0)))"
             }
     }
@@ -100,7 +100,7 @@ struct AuthTests {
             #expect(rig.auth.revision == UInt64(count) + 2)
             #expect(try Self.text(rig.restored()) == Self.text(rig.auth))
         }
-        #expect(Array(rig.auth.userNames) == [["root"]] && rig.auth.roleNames.next() == nil)
+        #expect(rig.auth.userNames == ["root"] && rig.auth.roleNames.isEmpty)
         // Enabling is not a change of users, but disabling counts as one, as in etcd.
         try rig.change { try $0.enable() }
         #expect(rig.auth.revision == 11 && rig.auth.isEnabled)
@@ -164,7 +164,7 @@ struct AuthTests {
         for change in changes { #expect(try rig.change(change) == "\(APIError.invalidAuthManagement.text)") }
         try rig.change { $0.disable() }
         for change in changes.reversed() { #expect(try rig.change(change) == "") }
-        #expect(rig.auth.userNames.next() == nil)
+        #expect(rig.auth.userNames.isEmpty)
     }
 
     @Test("a name that is not valid UTF-8 is stored and found as the same bytes")
@@ -173,7 +173,7 @@ struct AuthTests {
         let bytes: ByteSlice = [0x61, 0xff]
         try rig.add(user: String(wire: bytes.view))
         #expect(try rig.backend.get(bytes.view, in: .authUsers) != nil)
-        #expect(try rig.restored().userNames.next() == [bytes])
+        #expect(try rig.restored().userNames.map { ByteSlice(wire: $0) } == [bytes])
     }
 
     @Test("thousands of users are found and listed in order, however they were added and deleted")
@@ -184,12 +184,12 @@ struct AuthTests {
         for name in names[..<1_200].shuffled() {
             #expect(try rig.change { try $0.delete(AuthUserDeleteRequest(name: name)) } == "")
         }
-        #expect(rig.auth.userNames.joined().map(\.lossyText) == Array(names[1_200...]))
+        #expect(rig.auth.userNames == Array(names[1_200...]))
         #expect(try Self.text(rig.restored()) == Self.text(rig.auth))
     }
 
-    @Test("a change of a role reaches all users in steps, and increases the revision only with the last one")
-    func steps() throws {
+    @Test("a change of a role reaches all of its users, and increases the revision once")
+    func changeOfRole() throws {
         let rig = try AuthRig()
         let names: [ByteSlice] = ["alice", "bob", "carol"]
         try rig.add(role: "web", (10..<60).map { AuthPermission(key: ByteSlice(utf8: "k\($0)")) })
@@ -198,15 +198,9 @@ struct AuthTests {
             names.count { rig.auth.rejection(of: Caller(name: $0.view, revision: .max), .read, "k10") == nil }
         }
         let revision = rig.auth.revision
-        var steps = 0
-        try rig.auth.revokePermission(AuthRoleRevokePermissionRequest(role: "web", key: "k10"))
         #expect(readers() == 3)
-        while rig.auth.isChanging {
-            #expect(rig.auth.revision == revision)
-            try rig.auth.save(to: &rig.backend, budget: 5)
-            steps += 1
-        }
-        #expect(steps >= 10 && readers() == 0 && rig.auth.revision == revision + 1)
+        try rig.change { try $0.revokePermission(AuthRoleRevokePermissionRequest(role: "web", key: "k10")) }
+        #expect(readers() == 0 && rig.auth.revision == revision + 1)
     }
 
     @Test("a deleted role that is added again does not get its old permissions back")

@@ -47,7 +47,7 @@ struct CompactionTests {
         func write(_ steps: Int) throws {
             for _ in 0..<steps where fixture.store.isCompacting {
                 for _ in 0..<50 { try fixture.put("busy", "again") }
-                try fixture.store.compactionStep(in: &fixture.backend, budget: 100)
+                try fixture.compactionStep(budget: 100)
             }
         }
         try fixture.beginCompaction(400)
@@ -87,14 +87,14 @@ struct CompactionTests {
             try fixture.commit()
             try fixture.beginCompaction(55)
             for _ in 0..<crashAfter where fixture.store.isCompacting {
-                try fixture.store.compactionStep(in: &fixture.backend, budget: 2)
+                try fixture.compactionStep(budget: 2)
             }
             try fixture.commit()
             let again = try fixture.restarted()
             #expect(again.store.compacted == 55)
             #expect(try rejection { _ = try again.range(RangeRequest(key: "k1", revision: 54)) } == .compacted)
             while again.store.isCompacting {
-                try again.store.compactionStep(in: &again.backend, budget: 3)
+                try again.compactionStep(budget: 3)
                 #expect(try again.hash(60).compacted == 55)
             }
             #expect(again.store.finishedCompaction == 55 && again.store.check() == nil)
@@ -135,18 +135,19 @@ struct CompactionTests {
         let bytes = request.encoded()
         let view = try RangeRequest.View(decoding: bytes.view)
         var buffer = ByteBuffer()
-        let cursor = try #require(
-            try fixture.store.range(view, from: fixture.backend, header: fixture.header, budget: 2, into: &buffer))
+        var slice = Budget(2)
+        let started = try fixture.store.range(view, fixture.header, from: fixture.backend, &slice, into: &buffer)
+        let cursor = try #require(started)
         #expect(buffer.count == 0)
         try fixture.beginCompaction(25)
         #expect(try rejection { _ = try fixture.range(request) } == .compacted)
-        for _ in 0..<20 { try fixture.store.compactionStep(in: &fixture.backend) }
+        for _ in 0..<20 { try fixture.compactionStep() }
         #expect(fixture.store.isCompacting && fixture.store.isCompactionWaiting)
-        while try !fixture.store.step(cursor, from: fixture.backend, budget: 1) {}
+        while try !fixture.step(cursor, budget: 1) {}
         let reply = cursor.wholeReply()
         #expect(try RangeResponse(decoding: reply).kvs == expected)
         #expect(fixture.store.isCompactionWaiting == false)
-        while fixture.store.isCompacting { try fixture.store.compactionStep(in: &fixture.backend) }
+        while fixture.store.isCompacting { try fixture.compactionStep() }
         // Abandoning a cursor twice is allowed, and afterwards nothing delays the compaction.
         let other = try fixture.store.openHash(at: 0)
         fixture.store.abandon(other)
@@ -163,13 +164,14 @@ struct CompactionTests {
         let whole = try fixture.range(request)
         let bytes = request.encoded()
         let view = try RangeRequest.View(decoding: bytes.view)
-        let cursor = try fixture.store.openRange(streaming: view, header: fixture.header)
+        let cursor = try fixture.store.openRange(streaming: view)
         var pieces: [RangeResponse] = []
         var isDone = false
         while !isDone {
-            isDone = try fixture.store.step(cursor, from: fixture.backend, budget: 4)
+            var slice = Budget(4)
+            isDone = try fixture.store.step(cursor, from: fixture.backend, &slice) == .finished
             var buffer = ByteBuffer()
-            cursor.takePiece(into: &buffer)
+            cursor.takePiece(header: isDone ? whole.header : nil, into: &buffer)
             guard !buffer.isEmpty else { continue }
             pieces.append(try #require(try RangeStreamResponse(decoding: buffer.slice()).rangeResponse))
         }

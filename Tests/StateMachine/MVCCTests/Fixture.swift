@@ -37,10 +37,10 @@ final class Fixture {
     var store: Store
     var leases: Set<Int64> = []
     let header = HeaderFields(cluster: 7, member: 8, term: 2)
-    /// The budget of one step of a write or of its response.
+    /// The budget for one slice of the response to a write.
     var budget = 1000
-    /// Called between two steps of a write.
-    var whileWriting: (Fixture) throws -> Void = { _ in }
+    /// Called between two of those slices.
+    var whileResponding: (Fixture) throws -> Void = { _ in }
     /// The changes of the last write.
     private(set) var changes: [Change] = []
 
@@ -78,22 +78,36 @@ final class Fixture {
     func range(bytes: ByteSlice, budget: Int = 1000) throws -> RangeResponse {
         var buffer = ByteBuffer()
         let view = try RangeRequest.View(decoding: bytes.view)
-        if let cursor = try store.range(view, from: backend, header: header, budget: budget, into: &buffer) {
-            while try !store.step(cursor, from: backend, budget: budget) {}
-            let reply = cursor.wholeReply()
-            return try RangeResponse(decoding: reply)
+        var slice = Budget(budget)
+        guard let cursor = try store.range(view, header, from: backend, &slice, into: &buffer) else {
+            return try RangeResponse(decoding: buffer.slice())
         }
-        return try RangeResponse(decoding: buffer.slice())
+        while try !step(cursor, budget: budget) {}
+        return try RangeResponse(decoding: cursor.wholeReply())
+    }
+
+    /// Returns whether the response is complete.
+    func step(_ cursor: ResponseCursor, budget: Int) throws -> Bool {
+        var slice = Budget(budget)
+        return try store.step(cursor, from: backend, &slice) == .finished
+    }
+
+    func step(_ cursor: HashCursor, budget: Int) throws -> Bool {
+        var slice = Budget(budget)
+        return try store.step(cursor, from: backend, &slice) == .finished
+    }
+
+    func compactionStep(budget: Int = 1000) throws {
+        var slice = Budget(budget)
+        _ = try store.compactionStep(in: &backend, &slice)
     }
 
     @discardableResult
     func put(_ request: PutRequest) throws -> PutResponse {
         let bytes = request.encoded()
-        var buffer = ByteBuffer()
-        try store.put(
-            try PutRequest.View(decoding: bytes.view), to: &backend, header: header, hasLease: hasLease, into: &buffer)
-        changes = store.changes
-        return try PutResponse(decoding: buffer.slice())
+        defer { withExtendedLifetime(bytes) {} }
+        let result = try store.put(try PutRequest.View(decoding: bytes.view), in: &backend, hasLease: hasLease)
+        return try PutResponse(decoding: response(to: result))
     }
 
     @discardableResult
@@ -104,9 +118,9 @@ final class Fixture {
     @discardableResult
     func delete(_ request: DeleteRangeRequest) throws -> DeleteRangeResponse {
         let bytes = request.encoded()
-        store.begin(try DeleteRangeRequest.View(decoding: bytes.view))
-        try finishWrite()
-        return try DeleteRangeResponse(decoding: replyToWrite(bytes))
+        defer { withExtendedLifetime(bytes) {} }
+        let result = try store.deleteRange(try DeleteRangeRequest.View(decoding: bytes.view), in: &backend)
+        return try DeleteRangeResponse(decoding: response(to: result))
     }
 
     @discardableResult
@@ -117,49 +131,28 @@ final class Fixture {
     @discardableResult
     func txn(_ request: TxnRequest) throws -> TxnResponse {
         let bytes = request.encoded()
-        let view = try TxnRequest.View(decoding: bytes.view)
-        if !RequestCheck.isReadOnly(view) {
-            store.begin(view)
-            try finishWrite()
-            return try TxnResponse(decoding: replyToWrite(bytes))
-        }
+        defer { withExtendedLifetime(bytes) {} }
+        let result = try store.txn(try TxnRequest.View(decoding: bytes.view), in: &backend, hasLease: hasLease)
+        return try TxnResponse(decoding: response(to: result))
+    }
+
+    private func response(to result: OperationResult) throws -> ByteSlice {
+        changes = store.changes
         var buffer = ByteBuffer()
-        let cursor = try store.readTxn(view, bytes.view, from: backend, header: header, budget: budget, into: &buffer)
-        return try TxnResponse(decoding: try whole(cursor, buffer))
-    }
-
-    /// Executes all steps of a write that has begun.
-    func finishWrite(deletes: (UInt32) -> Bool = { _ in true }) throws {
-        changes = []
-        while true {
-            let isDone = try store.continueWrite(in: &backend, hasLease: hasLease, deletes: deletes, budget: budget)
-            changes += store.changes
-            if isDone { return }
-            try whileWriting(self)
+        var slice = Budget(budget)
+        guard let cursor = try store.respond(with: result, header, from: backend, &slice, into: &buffer) else {
+            return buffer.slice()
         }
-    }
-
-    private func replyToWrite(_ request: ByteSlice) throws -> ByteSlice {
-        var buffer = ByteBuffer()
-        let cursor = try store.reply(toWriteIn: request, from: backend, header: header, budget: budget, into: &buffer)
-        return try whole(cursor, buffer)
-    }
-
-    /// The response in `buffer`, or the one that the cursor writes.
-    private func whole(_ cursor: TxnCursor?, _ buffer: borrowing ByteBuffer) throws -> ByteSlice {
-        guard let cursor else { return buffer.slice() }
         let count = buffer.count
         #expect(count == 0)
-        while try !store.step(cursor, from: backend, budget: budget) {}
-        var whole = ByteBuffer()
-        cursor.reply.takeAll(into: &whole)
-        return whole.slice()
+        repeat { try whileResponding(self) } while try !step(cursor, budget: budget)
+        return cursor.wholeReply()
     }
 
     /// Executes a compaction completely.
     func compact(_ revision: Int64, budget: Int = 1000) throws {
         try beginCompaction(revision)
-        while store.isCompacting { try store.compactionStep(in: &backend, budget: budget) }
+        while store.isCompacting { try compactionStep(budget: budget) }
     }
 
     /// Starts a compaction. `compactionStep` does the rest.
@@ -170,7 +163,7 @@ final class Fixture {
 
     func hash(_ revision: Int64 = 0, budget: Int = 1000) throws -> (hash: UInt32, compacted: Int64) {
         let cursor = try store.openHash(at: Revision(rawValue: revision))
-        while try !store.step(cursor, in: backend, budget: budget) {}
+        while try !step(cursor, budget: budget) {}
         return (cursor.result.hash, cursor.result.compacted.rawValue)
     }
 
@@ -188,11 +181,11 @@ func rejection(_ body: () throws -> Void) throws -> APIError? {
     }
 }
 
-extension RangeCursor {
+extension ResponseCursor {
     /// The whole finished response.
     func wholeReply() -> ByteSlice {
         var whole = ByteBuffer()
-        reply.takeAll(into: &whole)
+        takeResponse().takeAll(into: &whole)
         return whole.slice()
     }
 }

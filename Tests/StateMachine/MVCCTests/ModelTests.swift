@@ -25,7 +25,7 @@ private final class Trial {
     /// The model at the time of the last commit.
     var durable = StoreModel()
     var fixture: Fixture
-    var ranges: [(cursor: RangeCursor, expected: RangeResponse)] = []
+    var ranges: [(cursor: ResponseCursor, expected: RangeResponse)] = []
     var hashes: [(cursor: HashCursor, expected: UInt32)] = []
 
     init(seed: UInt64) throws {
@@ -42,7 +42,7 @@ private final class Trial {
         requests.revision = model.revision
         requests.compacted = model.compacted
         fixture.budget = random.pick([1, 2, 7, 30, 1000])
-        readWhileWriting()
+        disturbResponses()
         switch random.roll(100) {
         case 0..<30: try put()
         case 30..<40: try delete()
@@ -60,14 +60,12 @@ private final class Trial {
         }
     }
 
-    /// Between two steps of a write, its changes are not visible.
-    private func readWhileWriting() {
-        fixture.whileWriting = { _ in }
-        let request = requests.range()
-        guard case .success(let expected) = model.range(request) else { return }
-        fixture.whileWriting = { [label] fixture in
-            let found = try fixture.range(request)
-            #expect(found == expected, "while writing: \(label) \(request)")
+    /// A response is read after its write, and must not notice what happens to the store in between.
+    private func disturbResponses() {
+        fixture.whileResponding = { [unowned self] fixture in
+            guard random.once(in: 3) else { return }
+            if random.once(in: 2), model.compact(model.revision) == nil { try fixture.beginCompaction(model.revision) }
+            for _ in 0..<3 where fixture.store.isCompacting { try fixture.compactionStep() }
         }
     }
 
@@ -128,14 +126,13 @@ private final class Trial {
 
     /// Starts a range that continues while other requests are executed.
     private func openRange() throws {
-        fixture.whileWriting = { _ in }
         let request = requests.range()
         guard case .success(let expected) = model.range(request) else { return }
         var buffer = ByteBuffer()
         let bytes = request.encoded()
         let view = try RangeRequest.View(decoding: bytes.view)
-        let cursor = try fixture.store.range(
-            view, from: fixture.backend, header: fixture.header, budget: 1, into: &buffer)
+        var slice = Budget(1)
+        let cursor = try fixture.store.range(view, fixture.header, from: fixture.backend, &slice, into: &buffer)
         if let cursor {
             ranges.append((cursor, expected))
         } else {
@@ -151,14 +148,14 @@ private final class Trial {
     /// Continues everything that was started.
     private func work() throws {
         if fixture.store.isCompacting {
-            try fixture.store.compactionStep(in: &fixture.backend, budget: random.pick([1, 3, 50]))
+            try fixture.compactionStep(budget: random.pick([1, 3, 50]))
         }
         ranges = try ranges.filter { range in
             if random.once(in: 30) {
                 fixture.store.abandon(range.cursor)
                 return false
             }
-            guard try fixture.store.step(range.cursor, from: fixture.backend, budget: 1 + random.roll(4)) else {
+            guard try fixture.step(range.cursor, budget: 1 + random.roll(4)) else {
                 return true
             }
             let reply = range.cursor.wholeReply()
@@ -166,7 +163,7 @@ private final class Trial {
             return false
         }
         hashes = try hashes.filter { hash in
-            guard try fixture.store.step(hash.cursor, in: fixture.backend, budget: 1 + random.roll(9)) else {
+            guard try fixture.step(hash.cursor, budget: 1 + random.roll(9)) else {
                 return true
             }
             #expect(hash.cursor.result.hash == hash.expected, "\(label)")
@@ -215,6 +212,8 @@ private final class Trial {
 
     private func checkChanges() {
         #expect(fixture.store.revision.rawValue == model.revision, "\(label)")
+        // A compaction during the response may have removed them.
+        guard model.compacted < model.revision else { return }
         for (place, change) in fixture.changes.enumerated() {
             let record = model.history[model.history.count - fixture.changes.count + place]
             #expect(change.revision.main.rawValue == record.main && change.revision.sub == record.sub, "\(label)")

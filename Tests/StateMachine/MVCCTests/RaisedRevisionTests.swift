@@ -24,7 +24,7 @@ import Testing
         #expect(restored.store.keyCount == 2)
         #expect(try rejection { _ = try restored.range(RangeRequest(key: "b", revision: 4)) } == .compacted)
         let before = try restored.hash()
-        while restored.store.isCompacting { try restored.store.compactionStep(in: &restored.backend) }
+        while restored.store.isCompacting { try restored.compactionStep() }
         #expect(try restored.hash() == before)
         #expect(before.hash == (try hashOfEverything(in: restored.backend)))
         #expect(try restored.range(RangeRequest(key: "\0", rangeEnd: "\0")).kvs.map(\.key) == ["b"])

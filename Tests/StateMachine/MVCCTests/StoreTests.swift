@@ -138,19 +138,14 @@ struct StoreTests {
 
     @Test("when a lease ends, its keys are deleted in one revision, in key order")
     func revocation() throws {
-        // The entries of b and a in the index. With too many of them, all keys are visited instead.
-        for entries in [[0, 1], nil] as [[UInt32]?] {
-            let fixture = try Fixture()
-            for key in ["b", "a", "c", "0"] { try fixture.put(key, "") }
-            try fixture.delete("c")
-            fixture.store.beginRevocation(of: entries)
-            try fixture.finishWrite { $0 < 2 }
-            #expect(fixture.store.revision == 7)
-            #expect(fixture.changes.map { fixture.store.key(of: $0).lossyText } == ["a", "b"])
-            fixture.store.beginRevocation(of: [])
-            try fixture.finishWrite()
-            #expect(fixture.store.revision == 7)
-        }
+        let fixture = try Fixture()
+        for key in ["b", "a", "c"] { try fixture.put(key, "") }
+        // The rows of b and a in the index.
+        try fixture.store.deleteKeys([0, 1], in: &fixture.backend)
+        #expect(fixture.store.revision == 5)
+        #expect(fixture.store.changes.map { fixture.store.key(of: $0).lossyText } == ["a", "b"])
+        try fixture.store.deleteKeys([], in: &fixture.backend)
+        #expect(fixture.store.revision == 5)
     }
 
     @Test("a restart restores the whole history")

@@ -25,7 +25,7 @@ struct LeasesTests {
 
     /// The keys of a lease, in order.
     private func keys(_ rig: Rig, _ lease: LeaseID) -> [String] {
-        (rig.state.leases.keys(of: lease, limit: .max) ?? []).map { rig.state.store.key($0).lossyText }.sorted()
+        rig.state.leases.keys(of: lease).map { rig.state.store.key($0).lossyText }.sorted()
     }
 
     @Test("a lease is granted once, with at least the shortest and at most the longest TTL")

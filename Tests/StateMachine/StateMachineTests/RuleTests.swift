@@ -74,7 +74,7 @@ struct RuleTests {
         ]
     }()
 
-    @Test("the keys of a large lease are checked in steps, before a write changes anything")
+    @Test("the keys of a large lease count for the cost of a put, and are checked before it changes anything")
     func largeLease() throws {
         let rig = try Self.guarded()
         _ = try rig.apply(.leaseGrant(LeaseGrantRequest(ttl: 100, id: 8)))
@@ -85,13 +85,12 @@ struct RuleTests {
         #expect(try put("other", by: "root") == "applied")
         for number in 100..<400 { #expect(try put("a\(number)", by: "alice") != "applied") }
         for number in 100..<400 { #expect(try put("a\(number)", by: "root") == "applied") }
-        (rig.budget, rig.steps) = (50, 0)
         let revision = rig.state.store.revision
-        #expect(try put("a", by: "alice") == "etcdserver: permission denied" && rig.steps == 7)
+        #expect(try put("a", by: "alice") == "etcdserver: permission denied" && rig.cost.spent > 300)
         #expect(rig.state.store.revision == revision)
         let deletion = DeleteRangeRequest(key: "other")
         #expect(try rig.apply(.deleteRange(deletion), by: "root", at: rig.state.auth.revision) == "applied")
-        #expect(try put("a", by: "alice") == "applied" && rig.steps == 7)
+        #expect(try put("a", by: "alice") == "applied" && rig.cost.spent > 300)
         #expect(rig.state.store.revision == revision.next.next)
     }
 

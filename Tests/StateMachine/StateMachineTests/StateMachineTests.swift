@@ -22,9 +22,8 @@ struct StateMachineTests {
         var length = 0
         var state: StateMachine
         var last: UInt64 = 0
-        /// The work of a step, and how many steps the last command has needed.
-        var budget = Int.max
-        var steps = 0
+        /// The estimate for the last command.
+        var cost = Budget.unlimited
 
         init() throws {
             let file = BoltFile.newFile(pageSize: 4096)
@@ -52,12 +51,10 @@ struct StateMachineTests {
         func apply(_ entry: Entry) throws -> String {
             var bytes = ByteBuffer()
             let command = try Command(entry)
-            var outcome = try state.apply(command, header: HeaderFields(), budget: budget, into: &bytes)
-            steps = 1
-            while case .unfinished = outcome {
-                outcome = try state.continueApplying(command, header: HeaderFields(), budget: budget, into: &bytes)
-                steps += 1
-            }
+            cost = .unlimited
+            try state.estimate(command, &cost)
+            let outcome = try state.apply(command, header: HeaderFields(), into: &bytes)
+            if case .applied = outcome { return "applied" }
             let count = bytes.count
             guard case .rejected(let error) = outcome else { return "\(outcome)" }
             #expect(count == 0)

@@ -1,6 +1,7 @@
 // WatchCrowdTests.swift: many watchers, long histories and slow clients: memory, time and fairness.
 
 import Bytes
+import Containers
 import EtcdAPI
 import Foundation
 import Identifiers
@@ -26,10 +27,9 @@ struct WatchCrowdTests {
 
     @Test("previous values count for the size of a slice, or a thousand deletions could need a gigabyte")
     func previous() throws {
-        var limits = WatchHub.Limits()
-        limits.bytesInSlice = 10_000
-        let rig = try WatchRig(limits)
-        let value = ByteSlice([UInt8](repeating: 7, count: 1000))
+        let rig = try WatchRig()
+        rig.work.history = 10
+        let value = ByteSlice([UInt8](repeating: 7, count: 10_000))
         rig.open(1)
         for number in 10..<60 { try rig.put(ByteSlice(utf8: "a\(number)"), value) }
         for number in 10..<60 { try rig.delete(ByteSlice(utf8: "a\(number)")) }
@@ -37,7 +37,7 @@ struct WatchCrowdTests {
         try rig.catchUp()
         let responses = rig.take().dropFirst()
         #expect(responses.flatMap(\.events).count == 50)
-        #expect(responses.allSatisfy { $0.encodedSize < 12_000 })
+        #expect(responses.allSatisfy { $0.events.count <= 2 })
     }
 
     @Test("one slice of history is shared by many watchers")
@@ -57,9 +57,9 @@ struct WatchCrowdTests {
     @Test("lagging watchers take turns, whether they have to read much or little")
     func turns() throws {
         var limits = WatchHub.Limits()
-        limits.changesInSlice = 10
         limits.readersInSlice = 2
         let rig = try WatchRig(limits)
+        rig.work.history = 10
         for _ in 0..<1000 { try rig.put("a") }
         // The streams start at different revisions, so that they cannot read the same slices for long.
         for stream in 1...20 as ClosedRange<UInt64> {
@@ -84,9 +84,8 @@ struct WatchCrowdTests {
 
     @Test("a stream with little history to read does not wait for one with much")
     func two() throws {
-        var limits = WatchHub.Limits()
-        limits.changesInSlice = 10
-        let rig = try WatchRig(limits)
+        let rig = try WatchRig()
+        rig.work.history = 10
         for _ in 0..<1000 { try rig.put("a") }
         for (stream, start) in [(1, 2), (2, 900)] as [(WatchStreamID, Revision)] {
             rig.open(stream)
@@ -160,10 +159,8 @@ struct WatchCrowdTests {
         for number in 0..<20 { try new.put("a", ByteSlice(utf8: "\(number)")) }
         new.hub = WatchHub(notified: 11, seed: 1)
         new.open(1)
-        var bytes = ByteBuffer()
         let create = WatchRequest(requestUnion: .createRequest(watching("a"))).encoded()
-        try new.hub.request(create.view, on: 1, old.store, new.header, into: &bytes)
-        new.hub.replies = []
+        try new.requestUnchecked(create, old.store)
         new.hub.storeReplaced(new.store)
         try new.notifyAll()
         try new.catchUp()
@@ -171,8 +168,7 @@ struct WatchCrowdTests {
 
         new.hub = WatchHub(notified: 11, seed: 1)
         new.open(1)
-        try new.hub.request(create.view, on: 1, old.store, new.header, into: &bytes)
-        new.hub.replies = []
+        try new.requestUnchecked(create, old.store)
         try new.compactStore(15)
         new.hub.storeReplaced(new.store)
         try new.notifyAll()
@@ -180,43 +176,43 @@ struct WatchCrowdTests {
         #expect(new.take().map(\.compactRevision) == [15])
     }
 
-    /// A stream with these watchers, and a hub that visits 100 watchers or ranges in a step.
+    /// A stream with these watchers, and a hub for which 100 watchers are expensive.
     private func crowd(_ count: Int, _ request: (Int) -> WatchCreateRequest) throws -> WatchRig {
         var limits = WatchHub.Limits()
-        (limits.visitsInStep, limits.rangesInStep, limits.progressMilliseconds) = (100, 100, 1_000)
+        limits.progressMilliseconds = 1_000
         let rig = try WatchRig(limits)
         rig.open(1)
         for number in 0..<count { try rig.watch(request(number)) }
         rig.received[1] = []
-        rig.budget = 10
+        (rig.work.slice, rig.work.expensive) = (10, 100)
         return rig
     }
 
-    @Test("a change with too many watchers for one step reaches each of them once")
+    @Test("a change with many watchers is expensive, and reaches each of them once")
     func manyWatchersOfOneKey() throws {
         let rig = try crowd(1_000) { _ in watching("a") }
         try rig.put("a")
-        #expect(rig.hub.laggingCount == 100 && rig.hub.notified < rig.store.revision)
+        #expect(rig.errands == 1 && rig.spent < 200)
         try rig.catchUp()
         let responses = rig.take()
         #expect(responses.map(\.watchID).sorted() == Array(0..<1_000) && responses.allSatisfy { $0.events.count == 1 })
     }
 
-    @Test("a change whose key is in too many ranges for one step reaches each watcher once")
+    @Test("a change whose key is in many ranges is expensive, and reaches each watcher once")
     func manyRangesOfOneKey() throws {
         let rig = try crowd(1_050) { watching(ByteSlice(utf8: "a\($0)"), to: $0 % 2 == 0 ? "c" : "b") }
         try rig.put("b")
-        #expect(rig.hub.laggingCount == 50 && rig.hub.notified < rig.store.revision)
+        #expect(rig.errands == 1 && rig.spent < 200)
         try rig.catchUp()
         #expect(rig.take().map(\.watchID).sorted() == Array(stride(from: 0, to: 1_050, by: 2)))
     }
 
     @Test(
-        "watchers that skip a change count for the limit of a step, and receive later ones", arguments: [false, true])
+        "watchers that skip a change count for its cost, and receive later ones", arguments: [false, true])
     func manySkippingWatchers(filters: Bool) throws {
         let rig = try crowd(1_000) { _ in filters ? watching("a", filters: [.noput]) : watching("a", from: 4) }
         try rig.put("a")
-        #expect(rig.hub.laggingCount == 100 && rig.hub.notified < rig.store.revision)
+        #expect(rig.errands == 1 && rig.spent < 200)
         try rig.put("a")
         try rig.delete("a")
         try rig.catchUp()
@@ -225,14 +221,7 @@ struct WatchCrowdTests {
         #expect(responses.allSatisfy { $0.events.map(\.type) == [.delete] })
     }
 
-    @Test("watchers that start at different revisions in the future catch up together")
-    func distantStarts() throws {
-        let rig = try crowd(200) { watching("a", from: Revision(rawValue: Int64($0 + 1) << 20)) }
-        try rig.put("a")
-        #expect(try rig.catchUp() < 5 && rig.hub.laggingCount == 0)
-    }
-
-    @Test("progress notifications are sent in steps, between which watchers can be cancelled")
+    @Test("progress notifications are sent in slices, between which watchers can be cancelled")
     func manyNotifications() throws {
         let rig = try crowd(1_000) { _ in watching("a", progress: true) }
         try rig.advance(2_000)
@@ -246,13 +235,13 @@ struct WatchCrowdTests {
         #expect((first + [cancelled] + rig.take().map(\.watchID)).sorted() == Array(0..<1_000))
     }
 
-    @Test("after the store is replaced, the watchers are visited in steps")
+    @Test("after the store is replaced, visiting many watchers is expensive")
     func manyReplaced() throws {
         let rig = try crowd(1_000) { _ in watching("a") }
         try rig.write([.put("a", "v")], isQuiet: true)
         rig.hub.storeReplaced(rig.store)
         try rig.put("a")
-        #expect(rig.hub.laggingCount == 10)
+        #expect(rig.errands == 1 && rig.hub.laggingCount == 1_000)
         try rig.catchUp()
         #expect(rig.take().map(\.events.count) == Array(repeating: 2, count: 1_000))
     }
@@ -260,8 +249,8 @@ struct WatchCrowdTests {
     @Test("the search for a free ID does not try all that the client has chosen")
     func chosenIDs() throws {
         let rig = try crowd(1_000) { watching("a", id: Int64($0)) }
-        let before = rig.hub.work
-        #expect(try rig.watch(watching("a")).watchID >= 1_000 && rig.hub.work - before < 300)
+        rig.work.expensive = 10
+        #expect(try rig.watch(watching("a")).watchID >= 1_000 && rig.spent < 20)
     }
 
     @Test("a slice of history is shorter if its keys are in thousands of watched ranges")
@@ -281,12 +270,8 @@ struct WatchCrowdTests {
         let rig = try WatchRig()
         rig.open(1)
         func send(_ request: WatchRequest.RequestUnion) throws -> WatchResponse? {
-            var bytes = ByteBuffer()
             let message = WatchRequest(requestUnion: request).encoded()
-            try rig.hub.request(message.view, on: 1, rig.store, rig.header, into: &bytes)
-            rig.hub.drained(1)
-            defer { rig.hub.replies.removeAll() }
-            return bytes.isEmpty ? nil : try WatchResponse(decoding: bytes.view)
+            return try rig.requestUnchecked(message, rig.store).map { try WatchResponse(decoding: $0) }
         }
         func create(_ id: Int64) throws -> Bool {
             var request = watching(ByteSlice(utf8: "key\(id)"))
@@ -313,15 +298,9 @@ struct WatchCrowdTests {
             return WatchRequest(requestUnion: .createRequest(watching(key))).encoded()
         }
         rig.open(1)
-        var bytes = ByteBuffer()
         let residentBefore = residentBytes()
         let created = try cpuTime {
-            for request in requests {
-                try rig.hub.request(request.view, on: 1, rig.store, rig.header, into: &bytes)
-                rig.hub.drained(1)
-                bytes.removeAll()
-                rig.hub.replies.removeAll(keepingCapacity: true)
-            }
+            for request in requests { try rig.requestUnchecked(request, rig.store) }
         }
         let resident = (residentBytes() - residentBefore) / count
         let each = rig.hub.memoryBytes / count
@@ -335,11 +314,12 @@ struct WatchCrowdTests {
                 [.put(ByteSlice(utf8: "/registry/pods/default/pod-\(100_000 + number * 97)"), "v")], isQuiet: true)
         }
         let notified = try cpuTime {
-            try rig.hub.notify(rig.store, rig.backend, rig.header, into: &bytes)
+            var budget = Budget.unlimited
+            _ = try rig.hub.notify(rig.store, rig.backend, rig.header, &budget, limit: .max)
         }
         #expect(rig.hub.replies.count == puts)
         rig.hub.checkRules()
-        let closed = cpuTime { rig.hub.close(1) }
+        let closed = cpuTime { rig.close(1) }
         #expect(rig.hub.watcherCount == 0)
         rig.hub.checkRules()
         guard WatchSettings.isBenchmark else { return }

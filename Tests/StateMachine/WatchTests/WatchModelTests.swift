@@ -75,13 +75,13 @@ private final class Model {
         limits.totalBytes = random.roll(4) == 0 ? 1500 : 1 << 20
         limits.revisionsInReply = 1 + random.roll(5)
         limits.readersInSlice = 1 + random.roll(5)
-        limits.changesInSlice = 1 + random.roll(12)
-        limits.bytesInSlice = 20 + random.roll(1000)
-        limits.visitsInStep = 1 + random.roll(4) * random.roll(40)
-        limits.rangesInStep = 1 + random.roll(8)
+        limits.eventsInBatch = random.pick([1, 3, 1000])
+        limits.longReplyBytes = random.pick([100, 1 << 20])
         limits.progressMilliseconds = 100
         rig = try WatchRig(limits)
-        rig.budget = random.pick([1, 3, 30, 300, .max])
+        rig.work.slice = random.pick([1, 3, 30, 300])
+        rig.work.history = 1 + random.roll(12)
+        rig.work.expensive = random.pick([2, 10, 10_000])
     }
 
     // MARK: Steps
@@ -285,7 +285,8 @@ private final class Model {
         for stream in open { rig.unblock(stream) }
         try rig.notifyAll()
         try rig.catchUp()
-        tally.met["long revisions", default: 0] += rig.longReplies
+        tally.met["long responses", default: 0] += rig.longReplies
+        tally.met["expensive revisions", default: 0] += rig.errands
         try checkResponses()
         #expect(rig.hub.laggingCount == 0)
         for watcher in watchers {
@@ -325,7 +326,7 @@ struct WatchModelTests {
         guard WatchSettings.seeds >= 30 else { return }
         for what in [
             "compactions", "progress on request", "cancelled by compaction", "progress at intervals", "fragments",
-            "from history", "previous values", "long revisions",
+            "from history", "previous values", "long responses", "expensive revisions",
         ] {
             #expect(tally.met[what, default: 0] > 10, "\(what): too few cases to prove anything")
         }

@@ -6,6 +6,7 @@
 import Backend
 import BoltFile
 import Bytes
+import Containers
 import EtcdAPI
 import Foundation
 import Identifiers
@@ -47,9 +48,12 @@ final class WatchRig {
     var received: [WatchStreamID: [WatchResponse]] = [:]
     /// Streams whose clients do not read.
     var blocked: Set<WatchStreamID> = []
-    /// How much work one call of the hub may do.
-    var budget = Int.max
-    /// The number of responses with a long revision.
+    /// How much work one call of the hub may do, and what is expensive.
+    var work = WorkLimits()
+    /// The work of the last call.
+    private(set) var spent = 0
+    /// How often the hub found a revision expensive, and how many responses were long.
+    private(set) var errands = 0
     private(set) var longReplies = 0
     /// The size of each response.
     var sizes: [Int] = []
@@ -69,8 +73,8 @@ final class WatchRig {
     /// Executes one transaction. Sends its events immediately, unless `isQuiet` is true.
     func write(_ ops: [WatchOp], isQuiet: Bool = false) throws {
         let request = TxnRequest(success: ops.map(\.request)).encoded()
-        store.begin(try TxnRequest.View(decoding: request.view))
-        while try !store.continueWrite(in: &backend, hasLease: { _ in false }, budget: .max) {}
+        _ = try store.txn(try TxnRequest.View(decoding: request.view), in: &backend, hasLease: { _ in false })
+        withExtendedLifetime(request) {}
         if !isQuiet { try notify() }
     }
 
@@ -93,7 +97,8 @@ final class WatchRig {
     func compactionSteps(_ steps: Int) throws {
         var left = steps
         while store.isCompacting, left > 0 {
-            try store.compactionStep(in: &backend)
+            var slice = Budget(1000)
+            _ = try store.compactionStep(in: &backend, &slice)
             left -= 1
         }
     }
@@ -101,19 +106,31 @@ final class WatchRig {
     // MARK: The hub
 
     func notify() throws {
-        try call { try $0.hub.notify($0.store, $0.backend, $0.header, budget: $0.budget, into: &$1) }
+        try callOrErrand(work.slice) { try hub.notify(store, backend, header, &$0, limit: $1) }
     }
 
     func notifyAll() throws { while hub.notified < store.revision { try notify() } }
 
     func catchUpOnce() throws {
-        try call { try $0.hub.catchUp($0.store, $0.backend, $0.header, budget: $0.budget, into: &$1) }
+        try notifyAll()
+        try callOrErrand(work.history) { try hub.catchUp(store, backend, header, &$0, limit: $1) }
+    }
+
+    /// Repeats an expensive call without a limit, as the member does.
+    private func callOrErrand(_ budget: Int, _ body: (inout Budget, _ limit: Int) throws -> Completion) throws {
+        try call(budget) { slice in
+            guard try body(&slice, work.expensive) == .expensive else { return }
+            errands += 1
+            var one = Budget(1)
+            _ = try body(&one, .max)
+        }
     }
 
     /// Calls `catchUp` of the hub until it has no more work. Returns the number of slices.
     @discardableResult
     func catchUp() throws -> Int {
         var slices = 0
+        try notifyAll()
         while hub.hasWork {
             try catchUpOnce()
             slices += 1
@@ -123,7 +140,7 @@ final class WatchRig {
     }
 
     func advance(_ milliseconds: Int64) throws {
-        try call { $0.hub.advance(toMilliseconds: milliseconds, $0.header, budget: $0.budget, into: &$1) }
+        try call(work.slice) { _ = hub.advance(toMilliseconds: milliseconds, header, &$0) }
     }
 
     var nextWake: Int64? { hub.nextWakeMilliseconds }
@@ -131,7 +148,8 @@ final class WatchRig {
     func open(_ stream: WatchStreamID, at now: Int64 = 0) { hub.open(stream, nowMilliseconds: now) }
 
     func close(_ stream: WatchStreamID) {
-        hub.close(stream)
+        var budget = Budget.unlimited
+        _ = hub.close(stream, &budget)
         blocked.remove(stream)
         received[stream] = nil
     }
@@ -144,7 +162,7 @@ final class WatchRig {
 
     func request(_ request: WatchRequest, on stream: WatchStreamID) throws {
         let message = request.encoded()
-        try call { try $0.hub.request(message.view, on: stream, $0.store, $0.header, into: &$1) }
+        try call(work.expensive) { try hub.request(message.view, on: stream, store, header, &$0) }
     }
 
     /// Creates a watcher and returns the response with `created`.
@@ -171,35 +189,42 @@ final class WatchRig {
     enum RigError: Error { case endless }
 
     /// Calls the hub, checks its rules, and delivers the responses.
-    private func call(_ body: (WatchRig, inout ByteBuffer) throws -> Void) throws {
-        var bytes = ByteBuffer()
-        // The buffer may already contain other responses. Positions are relative to its beginning.
-        bytes.append(literal: "other")
-        try body(self, &bytes)
+    private func call(_ limit: Int, _ body: (inout Budget) throws -> Void) throws {
+        var budget = Budget(limit)
+        try body(&budget)
+        spent = budget.spent
         hub.checkRules()
-        let replies = hub.replies
-        let longReplies = hub.longReplies
-        hub.replies = []
-        hub.longReplies = []
-        var end = 5
-        for reply in replies {
-            var message = ByteBuffer()
-            if reply.isLong {
-                self.longReplies += 1
-                longReplies[reply.from].takeAll(into: &message)
-            } else {
-                #expect(reply.from == end)
-                end += reply.count
-                message.append(bytes.view[reply.from..<end])
-            }
+        var streams: Set<WatchStreamID> = []
+        while let reply = hub.replies.popFirst() {
+            let message = bytes(of: reply)
             let response = try WatchResponse(decoding: message.view)
             // Encoding the message again must produce the same bytes.
-            #expect(response.encoded() == message.slice())
+            #expect(response.encoded() == message)
             received[reply.stream, default: []].append(response)
-            sizes.append(reply.count)
+            sizes.append(message.count)
+            streams.insert(reply.stream)
         }
-        #expect(end == bytes.count)
-        for stream in Set(replies.map(\.stream)) where !blocked.contains(stream) { hub.drained(stream) }
+        for stream in streams where !blocked.contains(stream) { hub.drained(stream) }
+    }
+
+    /// Passes a request to the hub without checking its rules, which takes long with many watchers.
+    @discardableResult
+    func requestUnchecked(_ message: ByteSlice, _ store: borrowing Store) throws -> ByteSlice? {
+        var budget = Budget.unlimited
+        try hub.request(message.view, on: 1, store, header, &budget)
+        hub.drained(1)
+        return hub.replies.popFirst().map(bytes)
+    }
+
+    private func bytes(of reply: WatchReply) -> ByteSlice {
+        switch reply.message {
+        case .short(let message): return message
+        case .long(let parts):
+            longReplies += 1
+            var message = ByteBuffer()
+            parts.takeAll(into: &message)
+            return message.slice()
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 // WatchTests.swift: the responses that a client receives in each situation.
 
 import Bytes
+import Containers
 import EtcdAPI
 import Foundation
 import Identifiers
@@ -251,10 +252,9 @@ struct WatchTests {
     func unreadable() throws {
         let rig = try WatchRig()
         rig.open(1)
-        var bytes = ByteBuffer()
         let broken = ByteSlice([0x0A, 0x05, 0x0A])
         #expect(throws: (any Error).self) {
-            try rig.hub.request(broken.view, on: 1, rig.store, rig.header, into: &bytes)
+            try rig.requestUnchecked(broken, rig.store)
         }
         try rig.request(WatchRequest(), on: 1)
         // Requests may still arrive for a stream that has just been closed.
@@ -354,9 +354,8 @@ struct WatchProgressTests {
         for _ in 0..<1_600 { try rig.watch(watching("z")) }
         try rig.cancel(future)
         rig.received[1] = []
-        let before = rig.hub.work
         for _ in 0..<10 { try rig.requestProgress() }
-        #expect(rig.take().count == 10 && rig.hub.work - before <= 100)
+        #expect(rig.take().count == 10 && rig.spent < 10)
     }
 
     @Test("the watchers of a stream can be removed in slices")
@@ -365,8 +364,9 @@ struct WatchProgressTests {
         rig.open(1)
         for _ in 0..<25 { try rig.watch(watching("z")) }
         for (isClosed, left) in [(false, 15), (false, 5), (true, 0)] {
-            let result = rig.hub.close(1, limit: 10)
-            #expect(result == isClosed && rig.hub.watcherCount == left)
+            var slice = Budget(20)
+            let result = rig.hub.close(1, &slice)
+            #expect((result == .finished) == isClosed && rig.hub.watcherCount == left)
             rig.hub.checkRules()
         }
     }

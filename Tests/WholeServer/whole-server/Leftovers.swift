@@ -27,7 +27,9 @@ extension Operator {
         if run.hasUsers { client.insist(AuthDisableRequest()) }
         RawClient(run: run, server: pick(servers)).requestPages(isLarge: run.hasLargeValues)
         checkGivingUp()
-        let hasNoLeases = kernel.poll(upTo: 15 * second) { servers.allSatisfy { $0.has { !$0.isAway && $0.state.leases.ids.isEmpty } } }
+        let hasNoLeases = kernel.poll(upTo: 15 * second) {
+            servers.allSatisfy { $0.has { !$0.isAway && $0.state.leases.ids.isEmpty } }
+        }
         require(hasNoLeases, "leases do not expire")
         checkHistory()
         kernel.kill(observer)

@@ -1,0 +1,64 @@
+// MemoryDisks.swift: a log that is an array, and a database file that is a block of memory.
+//
+// They have only what was written to them, so a member that starts from them has lost everything else, as after a
+// power failure.
+
+package import Backend
+package import BoltFile
+package import Bytes
+package import Raft
+package import RaftMessages
+
+package final class MemoryDisks {
+    package var hardState = HardState()
+    package var snapshot = Snapshot()
+    package var entries: [Entry] = []
+
+    /// The database file is the first `length` bytes of `image`.
+    package private(set) var image: StableBytes
+    package private(set) var length: Int
+
+    /// The database can grow up to `capacity` bytes.
+    package init(database: ByteSlice, capacity: Int) {
+        (image, length) = (StableBytes(zeros: capacity), database.count)
+        image.write(database.view, at: 0)
+    }
+
+    // MARK: The log
+
+    package func write(_ write: Raft.Write) {
+        if let new = write.snapshot { (snapshot, entries) = (new, []) }
+        if let first = write.entries.first { entries.removeAll { $0.index >= first.index } }
+        entries += write.entries
+        hardState = write.hardState ?? hardState
+    }
+
+    /// What Raft finds at a start.
+    package var memory: Raft.PersistentState {
+        var memory = Raft.PersistentState()
+        (memory.hardState, memory.snapshot) = (hardState, snapshot.metadata)
+        (memory.applied, memory.confState) = (snapshot.metadata.index, snapshot.metadata.confState)
+        memory.entries = entries.filter { $0.index > snapshot.metadata.index }
+        return memory
+    }
+
+    // MARK: The database
+
+    package func write(_ batch: PageBatch) {
+        length = batch.fileLength ?? length
+        for page in batch.pages { image.write(page.bytes, at: page.offset) }
+        image.write(batch.meta.view, at: batch.metaOffset)
+    }
+
+    package func openDatabase(_ limits: Backend.Limits = Backend.Limits()) throws -> Backend {
+        try Backend(BoltFile(mapping: image.view, fileLength: length), limits: limits)
+    }
+
+    /// Returns the memory of the old database, which the member reads until it has adopted the new one.
+    func replaceDatabase(by file: ByteSlice) -> StableBytes {
+        let old = exchange(&image, with: StableBytes(zeros: image.view.count))
+        image.write(file.view, at: 0)
+        length = file.count
+        return old
+    }
+}

@@ -1,0 +1,119 @@
+// MemoryShell.swift: the smallest shell around a member. START HERE.
+//
+// A member only asks for writes. This shell collects them, and its owner decides when each one is finished, or lets the
+// member crash before:
+//
+//     member ---> output ---execute---> backlog ---finish---> MemoryDisks, and a report to the member
+//                                 +---> all other effects go to the owner
+//
+// The tests of `Member` use it, and so does the search for disasters, which starts thousands of clusters per second. The
+// simulator is slower and closer to the server: it writes etcd's files to a disk with faults.
+//
+// READ NEXT  MemoryDisks.swift
+
+package import Backend
+package import BoltFile
+package import Bytes
+package import Identifiers
+package import Member
+package import Membership
+package import Raft
+package import RaftMessages
+package import Trace
+
+package final class MemoryShell {
+    package enum DiskWork {
+        case log(Raft.Write)
+        case pages(PageBatch)
+        /// Stores the member's own snapshot.
+        case save(Snapshot)
+        /// Replaces the database by `receivedDatabase`.
+        case restore(Snapshot)
+    }
+
+    package static let cluster = ClusterID(rawValue: 0xC1)
+
+    package let disks: MemoryDisks
+    package var member: Member
+    package var output = Member.Output()
+    /// The work that the disks have not finished, in order.
+    package var backlog: [DiskWork] = []
+    /// The errand that has not run yet.
+    package private(set) var errand: Errand?
+    /// The database that came with the last snapshot from a leader.
+    package var receivedDatabase: ByteSlice?
+    private let limits: Backend.Limits
+
+    /// Restores a member from the disks. Call its `start` next. `prepare` may change the members that it finds.
+    package init(
+        _ disks: MemoryDisks, id: MemberID, options: Member.Options, limits: Backend.Limits, requestSeed: UInt64,
+        trace: Tracer, prepare: (inout Membership) throws -> Void = { _ in }
+    ) throws {
+        var membership =
+            disks.snapshot.data.isEmpty
+            ? Membership(clusterID: Self.cluster, ownID: id)
+            : try Membership(clusterID: Self.cluster, ownID: id, snapshot: disks.snapshot.data.view)
+        try prepare(&membership)
+        (self.disks, self.limits) = (disks, limits)
+        member = try Member(
+            id: id, cluster: Self.cluster, options: options, memory: disks.memory, backend: disks.openDatabase(limits),
+            membership: membership, requestSeed: requestSeed, trace: trace)
+    }
+
+    /// Takes the work for the disks from the output, shows every effect to `observe`, and empties the output.
+    package func execute(_ observe: (Member.Output.Effect) -> Void) {
+        for effect in output.effects {
+            switch effect {
+            case .persist(let place): backlog.append(.log(output.raft.writes[place]))
+            case .pages(let place): backlog.append(.pages(output.batches[place]))
+            case .saveSnapshot(let place): backlog.append(.save(output.snapshots[place]))
+            case .restore(let place): backlog.append(.restore(output.snapshots[place]))
+            case .errand: errand = output.errand
+            default: break
+            }
+            observe(effect)
+        }
+        output.removeAll()
+    }
+
+    /// Finishes work from the backlog, and tells the member. One sync covers all of its writes to the log.
+    package func finish(_ works: [DiskWork]) throws {
+        var synced: Raft.Ticket?
+        for work in works {
+            switch work {
+            case .log(let write):
+                disks.write(write)
+                if write.mustSync { synced = write.ticket }
+            case .pages(let batch):
+                disks.write(batch)
+                member.pagesDurable(batch.transaction, into: &output)
+            case .save(let snapshot):
+                disks.snapshot = snapshot
+                member.snapshotStored(snapshot.metadata.index, into: &output)
+            case .restore(let snapshot):
+                guard let file = receivedDatabase else { continue }
+                let old = disks.replaceDatabase(by: file)
+                let state = try member.restorer.restore(disks.openDatabase(limits), snapshot)
+                member.adopt(state, keeping: old, into: &output)
+            }
+        }
+        if let synced { member.logDurable(synced, into: &output) }
+    }
+
+    /// Runs the errand, and gives the serving half back.
+    package func finishErrand() {
+        guard let errand = errand.take() else { return }
+        errand.run()
+        member.takeBack(errand, into: &output)
+    }
+
+    /// Returns the database for a follower that needs a snapshot, and tells the member that it was delivered.
+    package func database(for offer: Member.Output.Offer) -> ByteSlice {
+        var copy = CopyStream(offer.version)
+        var file = ByteBuffer(capacity: copy.byteCount)
+        while let piece = copy.next(upTo: 1 << 20) { file.append(piece) }
+        member.unpin(offer.version)
+        member.snapshotReported(to: offer.message.to, delivered: true, into: &output)
+        return file.slice()
+    }
+}

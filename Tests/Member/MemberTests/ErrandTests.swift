@@ -1,0 +1,198 @@
+// ErrandTests.swift: what a member does while its serving half is away, and when it comes back.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Member
+import MemoryShell
+import Protobuf
+import Raft
+import RaftMessages
+import StateMachine
+import Testing
+import Trace
+import Watch
+
+@Suite("Expensive work on another thread")
+struct ErrandTests {
+    /// Deleting ten keys is expensive.
+    private static var options: Member.Options {
+        var options = TestShell.options
+        options.work.expensive = 100
+        return options
+    }
+
+    private static let deletion = DeleteRangeRequest(key: "k", rangeEnd: "l")
+
+    /// Puts twenty keys, and leaves the shell in the errand that deletes them.
+    @discardableResult
+    private func leave(_ shell: TestShell, _ settle: () -> Void) throws -> RequestID {
+        for number in 10..<30 { shell.put("k\(number)", "v") }
+        settle()
+        _ = shell.responses()
+        shell.holdsErrands = true
+        let id = shell.send(.deleteRange, Self.deletion)
+        settle()
+        try #require(shell.isAway)
+        return id
+    }
+
+    @Test("a leader stays the leader during a long errand, and then replies")
+    func leaderStays() throws {
+        let group = try Group(3, options: Self.options)
+        let leader = try group.elect()
+        let id = try leave(leader, group.runUntilIdle)
+        let term = leader.member.term
+        group.wait(milliseconds: 5_000)
+        #expect(leader.isLeader && leader.member.term == term && leader.responses() == [])
+        #expect(leader.member.revision == 21, "the summary is that from before the errand")
+        leader.holdsErrands = false
+        group.runUntilIdle()
+        #expect(leader.responses() == ["#\(id.rawValue) deleted 20 at 22"])
+    }
+
+    @Test("followers append and vote during an errand")
+    func followersVote() throws {
+        let group = try Group(3, options: Self.options)
+        let leader = try group.elect()
+        let followers = group.shells.values.filter { $0 !== leader }
+        for follower in followers { follower.holdsErrands = true }
+        try leave(leader, group.runUntilIdle)
+        leader.holdsErrands = false
+        let id = leader.put("a", "1")
+        group.runUntilIdle()
+        #expect(leader.responses().last == "#\(id.rawValue) put at 23")
+        group.isolated = [leader.member.id.rawValue]
+        group.wait(milliseconds: 5_000)
+        #expect(followers.allSatisfy { $0.member.isAway } && followers.contains { $0.isLeader })
+    }
+
+    @Test("requests wait in their order, and a cancelled one has no effect")
+    func order() throws {
+        let shell = try FirstStepsTests.ready(Self.options)
+        let deletion = try leave(shell, shell.runUntilIdle)
+        let (read, cancelled) = (shell.get("k10", serializable: true), shell.put("a", "no"))
+        shell.member.cancel(cancelled)
+        let write = shell.put("b", "yes")
+        shell.runUntilIdle()
+        #expect(shell.responses() == [])
+        shell.holdsErrands = false
+        shell.runUntilIdle()
+        #expect(
+            shell.responses() == [
+                "#\(deletion.rawValue) deleted 20 at 22", "#\(read.rawValue) [] at 22", "#\(write.rawValue) put at 23",
+            ])
+    }
+
+    @Test("the inbox has a limit")
+    func fullInbox() throws {
+        var options = Self.options
+        options.waitingRequests = 30
+        let shell = try FirstStepsTests.ready(options)
+        try leave(shell, shell.runUntilIdle)
+        let ids = (0..<40).map { _ in shell.get("a", serializable: true) }
+        shell.holdsErrands = false
+        shell.runUntilIdle()
+        #expect(ids.map { shell.errors[$0] } == (0..<40).map { $0 < 30 ? nil : .tooManyRequests })
+    }
+
+    @Test("a lease does not expire while its renewal waits (Member-E2)")
+    func renewal() throws {
+        var options = Self.options
+        // The renewal is not among the inputs that the first turn delivers.
+        options.work.turn = 100
+        let shell = try FirstStepsTests.ready(options)
+        for id in [1, 2] as [LeaseID] { shell.send(.leaseGrant, LeaseGrantRequest(ttl: 3, id: id)) }
+        try leave(shell, shell.runUntilIdle)
+        for _ in 0..<100 { shell.get("a", serializable: true) }
+        shell.wait(milliseconds: 1_000)
+        let renewal = shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+        shell.wait(milliseconds: 4_000)
+        shell.holdsErrands = false
+        shell.runUntilIdle()
+        #expect(shell.responses().contains("#\(renewal.rawValue) renewed, 3 s"))
+        // The other lease has its time, and at most that of the errand in addition.
+        for _ in 0..<55 {
+            shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+            shell.wait(milliseconds: 100)
+            shell.runUntilIdle()
+        }
+        #expect(shell.member.leaseIDs == [1])
+    }
+
+    @Test("after a crash during an errand, the entry is applied once")
+    func crash() throws {
+        let shell = try FirstStepsTests.ready(Self.options)
+        try leave(shell, shell.runUntilIdle)
+        let next = try shell.crashed(options: Self.options)
+        next.runUntilIdle()
+        next.wait(milliseconds: 3_000)
+        next.runUntilIdle()
+        #expect(next.member.revision == 22 && next.member.existingKeyCount == 0)
+    }
+
+    @Test("a snapshot that arrives during an errand replaces its result")
+    func snapshot() throws {
+        var options = Self.options
+        (options.snapshotCount, options.keptEntries) = (10, 1)
+        let group = try Group(3, options: options)
+        let leader = try group.elect()
+        let follower = try #require(group.shells.values.first { $0 !== leader })
+        follower.holdsErrands = true
+        try leave(leader, group.runUntilIdle)
+        leader.holdsErrands = false
+        group.isolated = [follower.member.id.rawValue]
+        for number in 0..<40 {
+            leader.put("a", "\(number)")
+            group.wait(milliseconds: 100)
+        }
+        group.isolated = []
+        #expect(group.catchUp(follower, from: leader) > 0 && follower.member.isAway)
+        follower.holdsErrands = false
+        follower.runUntilIdle()
+        follower.adopt(leader.disks.database, try #require(follower.restores.last))
+        leader.put("a", "last")
+        group.wait(milliseconds: 500)
+        #expect(try follower.member.keyspaceHash() == leader.member.keyspaceHash())
+    }
+
+    @Test("expensive comparisons of a transaction that only reads need an errand, but no entry")
+    func comparisons() throws {
+        let shell = try FirstStepsTests.ready(Self.options)
+        for number in 100..<300 { shell.put("k\(number)", "v") }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        let last = shell.member.lastEntry
+        let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
+        let id = shell.send(.txn, TxnRequest(compare: [compare]))
+        shell.runUntilIdle()
+        #expect(shell.responses() == ["#\(id.rawValue) txn yes, 0 at 201"])
+        #expect(shell.counts["errand"] == 1 && shell.member.lastEntry == last)
+    }
+
+    @Test("clients and the trace see the same, whatever is expensive (Member-E1)")
+    func sameResults() throws {
+        func run(expensive: Int) throws -> (responses: [String], events: [String], errands: Int) {
+            var options = TestShell.options
+            options.work.expensive = expensive
+            let memory = TraceMemory()
+            let recorder = TraceRecorder(TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1)), sink: memory)
+            let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, trace: Tracer(to: recorder))
+            shell.runUntilIdle()
+            shell.member.openWatch(WatchStreamID(rawValue: 1))
+            shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "k", rangeEnd: "l"))))
+            for number in 0..<5 {
+                shell.put("k\(number)", "v")
+                shell.runUntilIdle()
+            }
+            shell.send(.deleteRange, Self.deletion)
+            shell.runUntilIdle()
+            let events = memory.records.map { String("\($0.event)".prefix { $0 != "(" }) }
+            return (shell.responses(), events.sorted(), shell.counts["errand"] ?? 0)
+        }
+        let (here, away) = (try run(expensive: 10_000), try run(expensive: 1))
+        #expect(here.errands == 0 && away.errands >= 12)
+        #expect(here.responses == away.responses && here.events == away.events)
+    }
+}
