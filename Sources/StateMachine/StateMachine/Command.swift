@@ -20,7 +20,7 @@
 // DECODED IN PLACE. `init` finds the parts and copies nothing. The body is decoded later, by `StateMachine.apply`.
 //
 // COST     a put: one allocation to write, none to read.
-// IN ETCD    api/etcdserverpb/raft_internal.proto: InternalRaftRequest.
+// IN ETCD    api/etcdserverpb/raft_internal.pb.go: InternalRaftRequest.
 // READ NEXT  Rules.swift
 
 package import Auth

@@ -89,15 +89,16 @@ struct CancellingTests {
         #expect(Array(shell.errors.values) == Array(repeating: .tooManyRequests, count: 44))
     }
 
-    @Test("they expire 2,000 per turn, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
+    @Test("they expire a slice at a time, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
     func expire(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)
         let before = shell.member.queueSteps
         shell.now += 8000
-        for turn in 1...Int(Self.count) / 2_000 {
+        let slice = shell.member.options.work.slice
+        for turn in 1...Int(Self.count) / slice {
             shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
-            try #require(shell.output.effects.count == 2_000 * turn)
+            try #require(shell.output.effects.count == slice * turn)
         }
         let steps = shell.member.queueSteps - before
         #expect(steps >= Int(Self.count) && steps <= 4 * Int(Self.count), "\(steps) places were visited")

@@ -137,7 +137,7 @@ struct MemberCrashTests {
         shell.put("a", "1")
         shell.runUntilIdle()
         shell.member.stop()
-        shell.execute()
+        shell.turn()
         #expect(!shell.isClosed)
         shell.syncPages()
         #expect(shell.isClosed)

@@ -137,7 +137,7 @@ struct LimitTests {
     @Test("other requests are served during a long range, which still shows a single revision")
     func longRange() throws {
         var options = TestShell.options
-        options.work.slice = 10
+        (options.work.turn, options.work.slice) = (40, 10)
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<1000 { shell.put("k\(1000 + number)", "v") }
         shell.runUntilIdle()

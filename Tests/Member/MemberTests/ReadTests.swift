@@ -287,8 +287,8 @@ struct DeadlineTests {
         }
         leader.wait(milliseconds: 6900)
         leader.now += 200
-        // A turn rejects at most 2,000.
-        for _ in 0..<2 {
+        // A turn rejects at most 1,000.
+        for _ in 0..<4 {
             leader.member.advance(toMilliseconds: leader.now, into: &leader.output)
             leader.turn()
         }

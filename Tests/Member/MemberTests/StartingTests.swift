@@ -75,7 +75,7 @@ struct StartingTests {
         #expect(rejection(disks)?.hasPrefix(collected) == true)
     }
 
-    @Test("an expensive entry that the database does not contain yet is applied in many turns")
+    @Test("an expensive entry that the database does not contain yet is applied on an errand")
     func expensiveEntry() throws {
         var options = TestShell.options
         options.work.turn = 1_000
@@ -89,21 +89,15 @@ struct StartingTests {
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
-        while shell.member.existingKeyCount > 0 || shell.member.hasWork {
-            shell.turn()
-            shell.syncLog()
-        }
+        shell.holdsErrands = true
+        shell.runUntilIdle()
 
         let next = try shell.crashed(options: options)
-        var (turns, longest) = (1, next.member.lastTurnWork)
         #expect(!next.isLeader)
-        while next.member.hasWork {
-            next.turn()
-            next.syncLog()
-            (turns, longest) = (turns + 1, max(longest, next.member.lastTurnWork))
-        }
+        let longest = next.longestTurn()
+        next.runUntilIdle()
         #expect(next.member.existingKeyCount == 0 && next.isLeader)
-        #expect(turns >= 5 && longest <= 2 * options.work.turn, "\(turns) turns, \(longest)")
+        #expect(next.counts["errand"] == 1 && longest <= 2 * options.work.turn, "\(longest)")
     }
 
     @Test("a log and a database that do not fit together")

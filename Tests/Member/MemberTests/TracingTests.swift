@@ -77,7 +77,7 @@ struct TracingTests {
         #expect(lines.contains { $0.hasPrefix("pages-issued") })
         #expect(lines.contains { $0.hasPrefix("pages-durable <- pages-issued") })
         shell.member.stop()
-        shell.execute()
+        shell.turn()
         shell.syncPages()
         let last = try #require(responses().last)
         #expect(last.hasPrefix("member-stopped"))
