@@ -2,22 +2,23 @@
 //
 // Package.swift: the modules, and what each of them may import.
 //
-// A module imports only what its row names, so a reader can understand one module at a time. Tests/Architecture checks that
-// the rows agree with the table in Tutorials/modules.md. Every module except those in `Base` may import `Bytes`, `Containers`,
-// `Identifiers` and `JSON`. Everything comes from the toolchain and from Debian's C libraries; no Swift package is fetched.
+// A module imports only what its row names, so a reader can understand one module at a time. Tests/Architecture checks
+// that the rows agree with the table in Tutorials/modules.md. Every module except those in `Base` may import `Bytes`,
+// `Containers`, `Identifiers` and `JSON`. Everything comes from the toolchain and from Debian's C libraries; no Swift
+// package is fetched.
 
 import PackageDescription
 
 /// Tests/Fuzzing/fuzz.sh sets this variable to compile everything with libFuzzer's instrumentation.
 let fuzzing: [String] = Context.environment["ETCD_FUZZING"].map { ["-sanitize=\($0)"] } ?? []
 
-/// Tests/run.sh sets this variable to build with a sanitizer. A sanitizer replaces functions of shared libraries, so the
-/// programs then use Swift's shared libraries and export their own functions.
+/// Tests/run.sh sets this variable to build with a sanitizer. A sanitizer replaces functions of shared libraries, so
+/// the programs then use Swift's shared libraries and export their own functions.
 let isSanitized = Context.environment["ETCD_TEST_SANITIZE"].map { !$0.isEmpty } ?? false
 
 // Access is at most `package`, except in Bytes, Containers, Identifiers and Protobuf, whose API is `public` and
-// `@inlinable`: Swift 6.3 does not inline `package` functions into other modules. Decoding a put took 123 ns that way and
-// takes 37 ns now (MessageBenchmarks).
+// `@inlinable`: Swift 6.3 does not inline `package` functions into other modules. Decoding a put took 123 ns that way
+// and takes 37 ns now (MessageBenchmarks).
 
 /// The settings of every Swift target.
 let strict: [SwiftSetting] =
@@ -70,9 +71,10 @@ func tests(
         path: "Tests/\(layer)/\(name)Tests", exclude: files, swiftSettings: strict + speed)
 }
 
-/// A program. Release builds link Swift's standard library and the C libraries statically, so it runs on a machine without
-/// them. It also starts in a third of the time, because the dynamic linker does not have to look up 6,000 functions. For the
-/// C libraries, the linker searches the folder `Static` first. Its files name the static version of each library.
+/// A program. Release builds link Swift's standard library and the C libraries statically, so it runs on a machine
+/// without them. It also starts in a third of the time, because the dynamic linker does not have to look up 6,000
+/// functions. For the C libraries, the linker searches the folder `Static` first. Its files name the static version of
+/// each library.
 func program(
     _ name: String, in path: String, imports: [Target.Dependency], settings: [SwiftSetting] = strict
 ) -> Target {
@@ -209,8 +211,8 @@ let simulation: [Target] = [
         ]),
 ]
 
-/// A C library from Debian: a module map, and a few lines of C for macros that Swift cannot see. `package` is its name for
-/// pkg-config, if it is not in the usual folders.
+/// A C library from Debian: a module map, and a few lines of C for macros that Swift cannot see. `package` is its name
+/// for pkg-config, if it is not in the usual folders.
 func library(_ name: String, in folder: String = "Sources/System", package: String? = nil, from debian: String)
     -> Target
 {
@@ -249,7 +251,8 @@ let system: [Target] = [
 
 let net: [Target] = [
     module("HTTP", in: "Net", imports: ["EventLoop", "HTTP2Session", "TLS"]),
-    // What tests that use the network share: ports, raw bytes over a real socket, a loop that runs until something is true.
+    // What tests that use the network share: ports, raw bytes over a real socket, a loop that runs until something is
+    // true.
     .target(
         name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient", swiftSettings: strict),
     tests(of: "HTTP", in: "Net", imports: ["EventLoop", "HTTP2Session", "RawClient", "TLS"]),
@@ -314,8 +317,8 @@ let server: [Target] = [
             "WriteAheadLog",
         ],
         path: "Tests/Benchmarks/LogBenchmarks", swiftSettings: strict),
-    // A small program that writes a log and a database until a test kills it. The tests do not depend on it, because they
-    // would then be linked with the static standard library too.
+    // A small program that writes a log and a database until a test kills it. The tests do not depend on it, because
+    // they would then be linked with the static standard library too.
     program(
         "crashwriter", in: "Tests/Server",
         imports: [

@@ -3,11 +3,11 @@
 // Raft passes on committed entries in order, and the state machine applies each one. Only the member that proposed an
 // entry has a request waiting for it, and only that member turns the result into a response.
 //
-//     entry 41  put a         reply at revision 7      a request waits for it: the reply goes to its client
+//     entry 41  put a         revision 7               a request waits for it: the reply goes to its client
 //     entry 42  ConfChange    applied or rejected      Raft is informed; a rejected change has no effect
-//     entry 43  put b         reply at revision 8      no request waits: another member proposed it
+//     entry 43  put b         revision 8               no request waits: another member proposed it
 //
-// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied on another thread (Errand.swift).
+// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied on another thread (Job.swift).
 //
 // BACKPRESSURE. When the database file cannot be written fast enough, applying pauses. The committed entries wait in
 // the log, which is on disk anyway. Once more than `backlogEntries` of them wait, new writes are rejected.
@@ -31,7 +31,7 @@ import StateMachine
 import Trace
 import Watch
 
-/// An entry that an errand has applied.
+/// An entry that a job has applied.
 struct AppliedEntry {
     fileprivate let entry: Entry
     /// The trace event that has committed it.
@@ -93,7 +93,7 @@ extension ServingHalf {
     /// Applying an entry and responding to it, in addition to the work of the state machine.
     private static var costOfEntry: Int { 8 }
 
-    // MARK: On an errand
+    // MARK: In a job
 
     mutating func applyExpensiveEntry() -> AppliedEntry? {
         guard let (entry, cause) = expensive.entry.take() else { return nil }

@@ -9,7 +9,7 @@
 //     all others        become `News`: a new leader, a ReadIndex, a snapshot to send or to restore
 //
 // THE BORDER. The serving half knows Raft only through a copy of its `RaftStatus`, the news, and the functions at the
-// end of this file, and it passes on its own wishes with `step`. Nothing here calls the serving half.
+// end of this file, and it gives inputs to Raft with `step`. Nothing here calls the serving half.
 //
 // IN ETCD    server/etcdserver/raft.go: raftNode. What this file calls effects is a `Ready` there.
 // READ NEXT  Applying.swift
@@ -68,7 +68,7 @@ struct ConsensusHalf {
     private(set) var raft: Raft
     var now: Int64 = 0
     private(set) var status = RaftStatus()
-    /// Whether Raft has run since the serving half has last taken all news.
+    /// Whether the serving half has to look at `status` and the news again.
     private(set) var hasChanged = true
     private(set) var isRemoved = false
     private(set) var hasFailed = false
@@ -79,7 +79,7 @@ struct ConsensusHalf {
     private var durableTicket = Raft.Ticket.zero
     /// The last known leader. It is kept while the member knows no current one.
     private var lastLeader = MemberID.none
-    /// How many ticks the first one counts for, once another member is connected.
+    /// After a start, Raft gets this many ticks at once (`tick`).
     private var firstTicks: Int?
     private var hasRejectedProposal = false
     private var reportedApplied: LogIndex
@@ -156,7 +156,8 @@ struct ConsensusHalf {
         case .rejectRead: break
         case .rejectProposal(let why, _):
             switch why {
-            // Raft has appended the rest of the batch, and an empty entry instead of this change. Its request times out.
+            // Raft has appended the rest of the batch, and an empty entry instead of this change. Its request times
+            // out.
             case .changePending, .mustLeaveJointFirst, .notJoint, .unreadableChange: break
             default: hasRejectedProposal = true
             }
@@ -226,8 +227,8 @@ struct ConsensusHalf {
         return !hasRejectedProposal
     }
 
-    /// Tells Raft how far the serving half has come. Returns false if that is nothing new, or if a snapshot has replaced
-    /// these entries in the meantime.
+    /// Tells Raft how far the serving half has come. Returns false if that is nothing new, or if a snapshot has
+    /// replaced these entries in the meantime.
     mutating func report(applied: LogIndex, into output: inout Member.Output) -> Bool {
         guard applied > reportedApplied, applied >= status.compacted else { return false }
         reportedApplied = applied

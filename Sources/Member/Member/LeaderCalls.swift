@@ -70,8 +70,8 @@ extension ServingHalf {
 
     mutating func beginStopping() { leaderCalls.mustStop = true }
 
-    /// Closes the database when another member leads, or when the transfer has failed. If the whole cluster stops, there
-    /// is no voter left that could lead.
+    /// Closes the database when another member leads, or when the transfer has failed. If the whole cluster stops,
+    /// there is no voter left that could lead.
     mutating func continueStopping(_ consensus: inout ConsensusHalf, into output: inout Output) {
         if exchange(&leaderCalls.mustStop, with: false) {
             guard isLeader, let target = transferee(consensus) else { return closeDatabase() }

@@ -40,7 +40,7 @@ import Trace
 /// A walk over all leases in the order of their IDs. It continues in the next turn.
 ///
 /// A million leases are not examined in one turn. A new leader adds them to its clock in slices, and measures the time
-/// when all of them are there. Later, each turn examines at most 10,000.
+/// when all of them are there.
 struct LeaseWalk {
     fileprivate var last: LeaseID?
     fileprivate(set) var isDone = false

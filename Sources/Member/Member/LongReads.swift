@@ -15,7 +15,7 @@
 // (PinnedVersions.swift).
 //
 // THE RESULT OF A WRITE may contain ranges, too (MVCC/Answers.swift). They are read in the same way, after the entry is
-// applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need an errand.
+// applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
 //
 // STREAMS. RangeStream, a call of etcd 3.7, is a range whose response consists of several messages, so that the member
 // need not keep all of it. After each message, the member waits until the client has read enough (`continueStream`).
@@ -79,7 +79,7 @@ final class FileHash {
     }
 }
 
-/// A read-only transaction whose comparisons an errand has evaluated.
+/// A read-only transaction whose comparisons a job has evaluated.
 struct EvaluatedTransaction {
     fileprivate let id: RequestID
     fileprivate let result: Result<OperationResult, StoreError>
@@ -95,8 +95,8 @@ struct LongReads {
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// Streams that wait for their clients.
     fileprivate var paused: Set<RequestID> = []
-    /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges, and
-    /// the users of a replaced database. Each turn frees one.
+    /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges,
+    /// and the users of a replaced database. Each turn frees one.
     var discarded: [Any] = []
     /// Since when a compaction has waited for the paused streams.
     fileprivate var delaysSince: Int64?
@@ -150,7 +150,7 @@ extension ServingHalf {
         state.store.estimate(request, &cost)
         turn.count(cost)
         guard !cost.isSpent else {
-            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .errand) }
+            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .job) }
             return reject(id, .tooManyRequests, name: name, into: &output)
         }
         do throws(StoreError) {
@@ -158,7 +158,7 @@ extension ServingHalf {
         } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
     }
 
-    /// On an errand: evaluates the next transaction whose client still waits.
+    /// In a job: evaluates the next transaction whose client still waits.
     mutating func evaluateExpensiveTransaction() -> EvaluatedTransaction? {
         while let (id, message) = expensive.takeTransaction() {
             guard waiting.contains(id), let request = try? TxnRequest.View(decoding: message.view) else { continue }
@@ -247,8 +247,8 @@ extension ServingHalf {
 
     // MARK: Slices
 
-    /// Advances the next reads by one slice each, until the turn's budget is spent. The connections take turns, whatever
-    /// number of reads they have, so a turn does not take longer when more reads wait.
+    /// Advances the next reads by one slice each, until the turn's budget is spent. The connections take turns,
+    /// whatever number of reads they have, so a turn does not take longer when more reads wait.
     mutating func stepLongReads(into output: inout Output) {
         guard longReads.hasWork else { return }
         stepComparison(into: &output)

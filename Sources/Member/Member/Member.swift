@@ -9,7 +9,7 @@
 //                                               entries
 //
 // RAFT NEVER WAITS. Both halves run on one thread, and most entries take a microsecond. For an expensive one, the
-// serving half moves to another thread, while the consensus half continues to tick, append and vote (Errand.swift).
+// serving half moves to another thread, while the consensus half continues to tick, append and vote (Job.swift).
 //
 // RULES    Member-M1  an entry changes the database once, even if the member crashes and reads it again.
 //          Member-M2  a write is acknowledged only when a quorum has it on disk, even if the quorum is one member.
@@ -51,7 +51,7 @@ package struct Member: ~Copyable {
     package let trace: Tracer
 
     var consensus: ConsensusHalf
-    /// Nil while it is away on an errand.
+    /// Nil while it is away in a job.
     var servingIfHere: ServingHalf?
     var inbox = Inbox()
 
@@ -72,7 +72,7 @@ package struct Member: ~Copyable {
         _read {
             switch servingIfHere {
             case .some(let serving): yield serving
-            case .none: preconditionFailure("Member-E1: the serving half is used while it is away")
+            case .none: preconditionFailure("the serving half is used while it is away")
             }
         }
         _modify { yield &servingIfHere! }
@@ -123,13 +123,13 @@ package struct Member: ~Copyable {
     }
 
     /// Lets the serving half react to what Raft has done.
-    mutating func follow(into output: inout Output) { servingIfHere?.follow(&consensus, into: &output) }
+    mutating func reactToRaft(into output: inout Output) { servingIfHere?.follow(&consensus, into: &output) }
 
     /// Advances Raft's clock by one tick, the unit of its election and heartbeat timeouts.
     package mutating func tick(into output: inout Output) {
         guard !hasFailed else { return }
         consensus.tick(into: &output)
-        follow(into: &output)
+        reactToRaft(into: &output)
     }
 
     /// Passes an input to Raft. With `transferLeadership`, `proposeChange` or `campaign`, the simulator starts an
@@ -137,7 +137,7 @@ package struct Member: ~Copyable {
     package mutating func operate(_ input: Raft.Input, into output: inout Output) {
         guard !hasFailed else { return }
         consensus.step(input, into: &output)
-        follow(into: &output)
+        reactToRaft(into: &output)
     }
 
     // MARK: Peers
@@ -147,7 +147,7 @@ package struct Member: ~Copyable {
     package mutating func received(_ message: Message, as name: MessageName? = nil, into output: inout Output) {
         guard !hasFailed else { return }
         consensus.receive(message, as: name, into: &output)
-        follow(into: &output)
+        reactToRaft(into: &output)
     }
 
     /// Reports that messages to this peer were probably lost.
@@ -160,7 +160,7 @@ package struct Member: ~Copyable {
     package mutating func peer(_ peer: MemberID, isConnected: Bool, into output: inout Output) {
         consensus.note(peer, isConnected: isConnected)
         if !isConnected, options.electsEarly, peer == leader { operate(.forgetLeader, into: &output) }
-        follow(into: &output)
+        reactToRaft(into: &output)
     }
 
     /// Reports that this member is not in the cluster any more. A member that was down during its removal learns it
@@ -184,7 +184,7 @@ package struct Member: ~Copyable {
                     nanoseconds: nanoseconds))
         }
         consensus.logDurable(ticket, into: &output)
-        follow(into: &output)
+        reactToRaft(into: &output)
         trace.cause = .none
     }
 

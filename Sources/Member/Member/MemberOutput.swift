@@ -100,8 +100,8 @@ extension Member {
             case defragmented(from: Int, to: Int, milliseconds: Int64)
             /// Execute `passwords[_]` on another thread, because it takes about 50 ms.
             case password(RequestID, Int)
-            /// Run `errand` on another thread, then pass it to `takeBack`.
-            case errand
+            /// Run `job` on another thread, then pass it to `takeBack`.
+            case job
             /// Sign a token for `logIns[_]`, add it to its response, and send that.
             case signToken(RequestID, Int)
             /// Send this part of `bytes` to the peer URLs of the leader, with `POST /leases` for a renewal and with
@@ -165,7 +165,7 @@ extension Member {
         package internal(set) var logIns: [LogIn] = []
         package internal(set) var wireErrors: [WireError] = []
         package internal(set) var warnings: [String] = []
-        package internal(set) var errand: Errand?
+        package internal(set) var job: Job?
         /// Whether a compaction has done a slice, for the metrics.
         package internal(set) var hasCompacted = false
         package internal(set) var stopReason = ""
@@ -184,7 +184,7 @@ extension Member {
         package mutating func removeAll() {
             effects.removeAll(keepingCapacity: true)
             raft.removeAll()
-            (seen, errand, hasCompacted) = (0, nil, false)
+            (seen, job, hasCompacted) = (0, nil, false)
             bytes.removeAll()
             bytes.shrink(to: Self.keptBytes)
             if !longReplies.isEmpty { longReplies.removeAll() }

@@ -105,7 +105,7 @@ extension ServingHalf {
     fileprivate mutating func start(_ consensus: inout ConsensusHalf, into output: inout Output) {
         if options.flaws.contains(.forgetsAppliedIndex) { forgetAppliedIndex() }
         consensus.step(.applied(through: applied), into: &output)
-        follow(&consensus, into: &output)
+        reactToRaft(&consensus, into: &output)
         lastOfStart = raft.lastToApply
         defragment(above: options.defragmentsAtStartAbove)
     }

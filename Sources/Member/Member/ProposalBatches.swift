@@ -228,8 +228,8 @@ extension ServingHalf {
         return (InternalRaftRequest(command: command, header: RequestHeader(id: number)).encoded(), number)
     }
 
-    /// Appends commands to the log of this leader, and never forwards them to another one (Member-L2). Returns the index
-    /// of the last one, or nil if Raft rejects them, for example during a leadership transfer.
+    /// Appends commands to the log of this leader, and never forwards them to another one (Member-L2). Returns the
+    /// index of the last one, or nil if Raft rejects them, for example during a leadership transfer.
     mutating func proposeHere(
         _ commands: [InternalRaftRequest.Command], _ consensus: inout ConsensusHalf, into output: inout Output
     ) -> LogIndex? {

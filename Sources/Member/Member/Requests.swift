@@ -112,7 +112,7 @@ extension ServingHalf {
         case .slices(let read): abandon(read, id)
         case .lease(let call): forget(call)
         case .password(let call): forget(call)
-        case .pages, .compaction, .defragmentation, .leader, .login, .errand: break
+        case .pages, .compaction, .defragmentation, .leader, .login, .job: break
         }
     }
 

@@ -16,7 +16,7 @@
 //     a watcher's range has this key?   --->  watch 3
 //     a batch of changed pages is due?  --->  pages
 //
-// Each of the following files has one task and one part of this struct, whose state only that file can change.
+// Each task has a file, and keeps its state in one property of this struct.
 //
 // IN ETCD    server/etcdserver/v3_server.go, and applyAll in server.go.
 // READ NEXT  Requests.swift
@@ -46,7 +46,7 @@ struct ServingHalf: ~Copyable {
 
     // What all parts may read.
 
-    /// A copy, which `follow` renews whenever Raft has run.
+    /// A copy, which `reactToRaft` renews whenever Raft has run.
     private(set) var raft: RaftStatus
     var now: Int64 = 0
     /// The last entry that was applied since the start, or at first the index of the log's snapshot. The database may
@@ -127,7 +127,7 @@ struct ServingHalf: ~Copyable {
 
     /// Reacts to what Raft has done. Applying entries can lead to more news and more entries, so this repeats until
     /// nothing is left, or the turn has done enough.
-    mutating func follow(_ consensus: inout ConsensusHalf, into output: inout Output) {
+    mutating func reactToRaft(_ consensus: inout ConsensusHalf, into output: inout Output) {
         while !hasFailed, !consensus.hasFailed {
             raft = consensus.status
             releasePages(into: &output)
@@ -149,7 +149,8 @@ struct ServingHalf: ~Copyable {
         case .readIndex(let index, let context): readIndexKnown(at: index, context, into: &output)
         case .sendSnapshot(let message, let event): waitForPages(to: .offer(message, event))
         case .restore(let snapshot):
-            // This follows `releasePages`, so the shell gets all batches of the old database before it replaces the file.
+            // This follows `releasePages`, so the shell gets all batches of the old database before it replaces the
+            // file.
             output.effects.append(.restore(output.snapshots.count))
             output.snapshots.append(snapshot)
         }

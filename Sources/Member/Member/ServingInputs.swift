@@ -1,7 +1,7 @@
 // ServingInputs.swift: the inputs of a member that go to its serving half.
 //
 // Each function passes its input on at once, or adds it to the inbox if the half is away or earlier inputs still wait
-// (Errand.swift). The half itself never notices the difference: to it, the input has arrived a little later.
+// (Job.swift). The half itself never notices the difference: to it, the input has arrived a little later.
 //
 // READ NEXT  Summary.swift
 
@@ -62,7 +62,7 @@ extension Member {
     /// Continues a response in several messages, because its client has read most of the last one.
     package mutating func continueStream(_ id: RequestID) { pass { $0.continueStream(id) } }
 
-    /// Checks a client of a page that only root may use. The users cannot be looked up during an errand.
+    /// Checks a client of a page that only root may use. The users cannot be looked up during a job.
     package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
         guard isAway else { return serving.rejectionUnlessRoot(credentials) }
         return summary.checksUsers ? .tooManyRequests : nil
@@ -131,7 +131,7 @@ extension Member {
     /// finished all batches of the old database. `old` is kept for as long as the member reads that database.
     package mutating func adopt(_ restored: RestoredState, keeping old: Any? = nil, into output: inout Output) {
         pass(into: &output) { serving, output in withExtendedLifetime(old) { serving.adopt(restored, into: &output) } }
-        follow(into: &output)
+        reactToRaft(into: &output)
     }
 
     // MARK: Results of other effects

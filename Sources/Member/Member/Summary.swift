@@ -1,7 +1,7 @@
 // Summary.swift: what the shell may know about the serving half at any time.
 //
 // Peers, `/metrics` and log lines need a few facts about the data, also while the serving half is away
-// (Errand.swift). They read a summary, which is then as old as the errand.
+// (Job.swift). They read a summary, which is then as old as the job.
 //
 // READ NEXT  LinearizableReads.swift
 
@@ -60,8 +60,8 @@ extension Member {
 
     package subscript<Value>(dynamicMember property: KeyPath<Summary, Value>) -> Value { summary[keyPath: property] }
 
-    /// Whether the shell must look for the credentials of a request. An entry that is being applied may enable auth, and
-    /// a learner has to recognize the health checks of its own server.
+    /// Whether the shell must look for the credentials of a request. An entry that is being applied may enable auth,
+    /// and a learner has to recognize the health checks of its own server.
     package var needsCredentials: Bool { isBusy || serving.checksUsers || serving.isLearner }
 
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.

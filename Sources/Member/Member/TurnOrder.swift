@@ -1,14 +1,15 @@
 // TurnOrder.swift: what the serving half does at the end of each turn, and in which order.
 //
-// A turn is one pass of the shell's event loop. Inputs only add to queues and batches. When all of them have arrived,
-// `finishTurn` goes through the steps below, and each step continues its part a little. Each step also says when it next
-// has something to do, and the earliest of these times is when the shell begins a turn without an input.
+// A turn is one pass of the shell's event loop. An input does at once what is cheap and needs no other one: a short
+// read is answered, a committed entry is applied. Everything else collects in queues and batches. At the end,
+// `finishTurn` goes through the steps below, and each step continues its part a little. Each step also says when it
+// next has something to do, and the earliest of these times is when the shell begins a turn without an input.
 //
 // A turn should take a few milliseconds at most, because Raft sends no heartbeat meanwhile. It has a budget of work
-// (MVCC/Budget.swift). When that is spent, it applies no further entry, and the other steps do only their least.
+// (MVCC/Budget.swift). When that is spent, it applies no further entry, and each other step does at most one slice.
 //
 // IN ETCD    most of these steps are goroutines, which `Start` and `run` in server/etcdserver/server.go begin.
-// READ NEXT  Errand.swift
+// READ NEXT  Job.swift
 
 import Backend
 import Containers
@@ -27,7 +28,7 @@ private enum TurnStep: CaseIterable {
     case shortReads, longReads, compact, defragment
     case saveSnapshot, compactLog, stop
     // After the last step that can apply an entry: a watcher receives its events in the same turn as the writer its
-    // response. Nothing may change the watchers between this step and an errand.
+    // response. Nothing may change the watchers between this step and a job.
     case watchers
     // Last, because many of the steps above wait for a batch of pages.
     case writePages
@@ -41,11 +42,11 @@ extension Int64 {
 }
 
 extension ServingHalf {
-    /// Returns the work of the turn. Leases expire by `leaseTime`, which may be earlier than `now` (Errand.swift).
+    /// Returns the work of the turn. Leases expire by `leaseTime`, which may be earlier than `now` (Job.swift).
     mutating func finishTurn(_ consensus: inout ConsensusHalf, leaseTime: Int64, into output: inout Output) -> Int {
         for step in TurnStep.inOrder where !hasFailed && !consensus.hasFailed {
             switch step {
-            case .applyEntries: follow(&consensus, into: &output)
+            case .applyEntries: reactToRaft(&consensus, into: &output)
             case .finishStart: finishStart(&consensus, into: &output)
             case .earlyRequests: continueEarlyRequests(into: &output)
             case .publish: publish(consensus, into: &output)
@@ -67,7 +68,7 @@ extension ServingHalf {
             case .watchers: updateWatchers(into: &output)
             case .writePages: issuePages(consensus, into: &output)
             }
-            if consensus.hasChanged { follow(&consensus, into: &output) }
+            if consensus.hasChanged { reactToRaft(&consensus, into: &output) }
         }
         return exchange(&turn, with: TurnWork(options.work)).budget.spent
     }
@@ -117,8 +118,8 @@ struct TurnWork {
     /// Whether the turn has done twice its work. Requests arrive regardless of the budget, so their work adds up.
     var isOverworked: Bool { budget.spent >= 2 * budget.limit }
 
-    /// What a new request may do at once. If the turn is long already, it is little, but enough for a short request,
-    /// which then need not wait for the long ones of others.
+    /// What a new request may do at once. Even in a long turn it may read a few keys, so a short read does not wait
+    /// for the long reads of other clients.
     var firstSlice: Budget { Budget(isOverworked ? 1 : min(slice, max(budget.left, 50))) }
 
     /// What is left of the turn, but at least a slice, for steps that must not starve.

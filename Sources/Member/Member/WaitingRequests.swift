@@ -60,13 +60,13 @@ struct WaitingRequests {
         indirect case password(PasswordCall)
         /// The login of its token is applied (Callers.swift).
         case login
-        /// An errand has evaluated the comparisons of its transaction (LongReads.swift).
-        case errand
+        /// A job has evaluated the comparisons of its transaction (LongReads.swift).
+        case job
 
         fileprivate var hasDeadline: Bool {
             switch self {
             case .entry, .leader, .lease: true
-            case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login, .errand: false
+            case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login, .job: false
             }
         }
     }

@@ -3,7 +3,7 @@
 // The hub (Watch.swift) knows which watcher wants which keys, and reads the events from the store. The member decides
 // when it does so:
 //
-//     once per turn        for all writes of the turn together: a watcher of a busy key gets one message, not forty
+//     once per turn        for all writes of the turn, so that the events of a busy key share one write to the socket
 //     before a compaction  events must be sent before the compaction removes them from the store
 //     one slice per turn   for watchers that read old revisions, or that lag because their stream was full
 //
@@ -82,7 +82,7 @@ extension ServingHalf {
         sendWatchReplies(Budget(options.work.turn), into: &output)
     }
 
-    /// After an errand, very many responses may wait. The hub adds no more until most of them are sent.
+    /// After a job, very many responses may wait. The hub adds no more until most of them are sent.
     private var mayAddReplies: Bool { expensive.watchers == nil && hub.replies.count < options.work.slice }
 
     /// Sends the synced watchers the events of all revisions since the last call, as far as the turn allows it.
@@ -110,7 +110,7 @@ extension ServingHalf {
         turn.count(slice)
     }
 
-    /// On an errand: repeats the call that was expensive, for one revision of any size.
+    /// In a job: repeats the call that was expensive, for one revision of any size.
     mutating func updateExpensiveWatchers() -> StoreError? {
         let header = header
         var one = Budget(1)

@@ -3,7 +3,7 @@
 // The member (Sources/Member/Member) is a value that only computes: requests, timer ticks and reports from the disks go
 // in, and effects come out, such as "append these entries" or "send this reply". This module is the shell around it.
 // One event loop owns the member. It receives requests, passes them to the member and executes the effects. Two threads
-// make the slow calls to the disk, and a third one applies expensive entries, so the loop never waits:
+// make the slow calls to the disk, and an expensive entry gets a thread of its own, so the loop never waits:
 //
 //     clients ==> HTTP/2 ==> gRPC --request--> +---------+ --persist--> LogThread  ==> wal/
 //     clock   ==> timer  --------tick------->  |  Member | --pages----> PageThread ==> snap/db
@@ -82,7 +82,7 @@ package final class EtcdServer {
     /// All traffic with other members: messages, snapshots and the pages of the peer port.
     private(set) var peerMessages: PeerMessages!
     private(set) var timers: Timers!
-    private(set) var errands: Errands!
+    private(set) var jobs: Jobs!
     private(set) var slowRequests: SlowRequests!
     private(set) var ending: Ending!
     /// Nil without the flag `--enable-fault-injection`.
@@ -104,7 +104,7 @@ package final class EtcdServer {
         logIns = LogIns(tokens, of: self)
         peerMessages = PeerMessages(of: self)
         timers = Timers(of: self)
-        errands = Errands(of: self)
+        jobs = Jobs(of: self)
         slowRequests = SlowRequests(of: self)
         ending = Ending(of: self)
         faultPage = peers.faults.map { FaultPage($0, of: self) }

@@ -9,7 +9,7 @@
 //
 //     warning                             when
 //     request stats                       a request took longer than `--warning-unary-request-duration`
-//     apply request took too long         a turn of the event loop or an errand took longer than
+//     apply request took too long         a turn of the event loop or a job took longer than
 //                                         `--warning-apply-duration`, with the commands that it applied. Only in the
 //                                         first case is `raft-waited` true
 //     slow fdatasync                      a sync of the write-ahead log took longer than a second
@@ -52,8 +52,8 @@ final class SlowRequests {
     private var processorTime: UInt64 = 0
     /// When the member has needed more than a millisecond since then, and for what.
     private var slowWork: [(end: UInt64, names: Set<String>)] = []
-    /// The duration of an errand that has ended in this turn.
-    private var errandTime: UInt64 = 0
+    /// The duration of a job that has ended in this turn.
+    private var jobTime: UInt64 = 0
     /// The peers whose clocks differ from that of this machine.
     private var driftingPeers: Set<MemberID> = []
 
@@ -76,7 +76,8 @@ final class SlowRequests {
             let (method, peer) = (call.method, call.exchange.connection.peer)
             server.loop.admit(for: server.grpc) { [unowned self] in report(method, from: peer, time) }
         }
-        // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the limit.
+        // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the
+        // limit.
         server.loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply / 10)))) { [unowned self] in
             reportIfLong($0)
             FreeMemory.mergeSmallBlocks()
@@ -125,8 +126,8 @@ final class SlowRequests {
     func reportTurn(applying commands: [Member.Output.Applied], compacting: Bool, since turnBegan: UInt64) {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
-        if !commands.isEmpty { server.metrics.count(commands, in: time + errandTime) }
-        errandTime = 0
+        if !commands.isEmpty { server.metrics.count(commands, in: time + jobTime) }
+        jobTime = 0
         if compacting { server.metrics.compactionPauses.add(time) }
         if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {
             slowWork.append((end, commands.isEmpty ? ["requests"] : Set(commands.map(\.name))))
@@ -143,13 +144,13 @@ final class SlowRequests {
         warnOfSlow(work, took: time, loopTime: min(time, processorTime - before))
     }
 
-    /// Call this when an errand has returned.
-    func report(_ errand: Errand, since began: UInt64) {
-        errandTime = EventLoop.preciseNow &- began
-        if errandTime > UInt64(max(0, settings.slowApply)) { warnOfSlow(errand.tasks, took: errandTime, loopTime: nil) }
+    /// Call this when a job has returned.
+    func report(_ job: Job, since began: UInt64) {
+        jobTime = EventLoop.preciseNow &- began
+        if jobTime > UInt64(max(0, settings.slowApply)) { warnOfSlow(job.tasks, took: jobTime, loopTime: nil) }
     }
 
-    /// `loopTime` is how long the event loop has used a processor for this work. Nil for an errand.
+    /// `loopTime` is how long the event loop has used a processor for this work. Nil for a job.
     private func warnOfSlow(_ work: [String], took time: UInt64, loopTime: UInt64?) {
         server.metrics.slowTurns += 1
         log.warn("apply request took too long") {

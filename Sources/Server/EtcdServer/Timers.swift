@@ -4,7 +4,7 @@
 //     purge    every 30 seconds: deletes old files
 //     wake     begins a turn when the member has a deadline, or work left from the last turn
 //
-// READ NEXT  Errands.swift
+// READ NEXT  Jobs.swift
 
 internal import EtcdAPI
 internal import EventLoop

@@ -104,7 +104,7 @@ extension EtcdServer: TurnParticipant {
         case .malformedWatch(let stream, let place):
             handlers.watches[stream.rawValue]?.fail(.malformed(inFlight.wireErrors[place]))
         case .rejectWatch(let stream, let error): handlers.watches[stream.rawValue]?.fail(error.status)
-        case .errand: if let errand = inFlight.errand { errands.run(errand) }
+        case .job: if let job = inFlight.job { jobs.run(job) }
         case .saveSnapshot(let place): save(inFlight.snapshots[place])
         case .pinned(let id, let place): SnapshotCall.begin(id, inFlight.versions[place], on: self)
         case .releaseLog: removeOldFiles()

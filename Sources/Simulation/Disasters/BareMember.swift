@@ -123,7 +123,7 @@ final class BareMember {
     }
 
     private func finishTurn(of shell: MemoryShell) {
-        shell.finishErrand()
+        shell.finishJob()
         shell.member.finishTurn(into: &shell.output)
         var offers: [Member.Output.Offer] = []
         shell.execute { effect in
@@ -142,7 +142,7 @@ final class BareMember {
         for offer in offers { outbox.append(Envelope(message: offer.message, database: shell.database(for: offer))) }
         if wasRemoved { shell.member.trace.emit(MemberStopped(reason: "removed from the cluster")) }
         if wasRemoved || shell.member.hasFailed { return self.shell = nil }
-        if shell.member.hasWork || shell.errand != nil || !offers.isEmpty { finishTurn(of: shell) }
+        if shell.member.hasWork || shell.job != nil || !offers.isEmpty { finishTurn(of: shell) }
     }
 }
 

@@ -6,8 +6,8 @@
 //     member ---> output ---execute---> backlog ---finish---> MemoryDisks, and a report to the member
 //                                 +---> all other effects go to the owner
 //
-// The tests of `Member` use it, and so does the search for disasters, which starts thousands of clusters per second. The
-// simulator is slower and closer to the server: it writes etcd's files to a disk with faults.
+// The tests of `Member` use it, and so does the search for disasters, which starts thousands of clusters per second.
+// The simulator is slower and closer to the server: it writes etcd's files to a disk with faults.
 //
 // READ NEXT  MemoryDisks.swift
 
@@ -38,8 +38,8 @@ package final class MemoryShell {
     package var output = Member.Output()
     /// The work that the disks have not finished, in order.
     package var backlog: [DiskWork] = []
-    /// The errand that has not run yet.
-    package private(set) var errand: Errand?
+    /// The job that has not run yet.
+    package private(set) var job: Job?
     /// The database that came with the last snapshot from a leader.
     package var receivedDatabase: ByteSlice?
     private let limits: Backend.Limits
@@ -68,7 +68,7 @@ package final class MemoryShell {
             case .pages(let place): backlog.append(.pages(output.batches[place]))
             case .saveSnapshot(let place): backlog.append(.save(output.snapshots[place]))
             case .restore(let place): backlog.append(.restore(output.snapshots[place]))
-            case .errand: errand = output.errand
+            case .job: job = output.job
             default: break
             }
             observe(effect)
@@ -100,11 +100,11 @@ package final class MemoryShell {
         if let synced { member.logDurable(synced, into: &output) }
     }
 
-    /// Runs the errand, and gives the serving half back.
-    package func finishErrand() {
-        guard let errand = errand.take() else { return }
-        errand.run()
-        member.takeBack(errand, into: &output)
+    /// Runs the job, and gives the serving half back.
+    package func finishJob() {
+        guard let job = job.take() else { return }
+        job.run()
+        member.takeBack(job, into: &output)
     }
 
     /// Returns the database for a follower that needs a snapshot, and tells the member that it was delivered.

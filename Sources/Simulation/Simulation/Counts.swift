@@ -39,7 +39,7 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     /// Databases that were made smaller.
     case defragmentations
     /// Expensive work for which the serving half of a member was away.
-    case errands
+    case jobs
     /// Alarms that operators raised, and hashes that a leader compared with its own.
     case alarms = "alarms raised", comparisons = "compared hashes"
     /// Users that operators deleted.

@@ -7,7 +7,7 @@
 //     input --> Member --> effects:  persist, saveSnapshot   the log is written after the turn, and synced later
 //                                    pages, restore          a queue; each step is an event of its own
 //                                    send, sendSnapshot      the network
-//                                    errand                  runs a little later, as an event of its own
+//                                    job                     runs a little later, as an event of its own
 //                                    reply, watch            a client (Clients.swift)
 //
 // THE STEPS of writing to disk are those of the server (MemberStorage.swift). Other events happen between them, and the
@@ -151,7 +151,7 @@ package final class SimulatedMember {
     /// Nil while the process is down.
     package var role: Raft.Role? { member?.raft.role }
     /// The keys and values of this member, which may lag behind the others. Empty while the process is down. Do not
-    /// ask during an errand.
+    /// ask during a job.
     package var values: [String: String] { member?.values ?? [:] }
     /// The revision of this member's keys; 0 while the process is down.
     var revision: Int64 { member?.revision.rawValue ?? 0 }

@@ -310,21 +310,21 @@ package final class Cluster {
             forwardLease(id, ByteSlice(copying: output.bytes.view[from..<(from + count)]), by: member)
         case .releaseLog: try member.purge()
         case .defragmented: counts[.defragmentations] += 1
-        case .errand:
-            counts[.errands] += 1
-            if let errand = output.errand { plan(errand, of: member) }
+        case .job:
+            counts[.jobs] += 1
+            if let job = output.job { plan(job, of: member) }
         case .malformedWatch, .rejectWatch, .pinned, .forwardPromotion, .replyPart, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }
     }
 
-    /// Most errands are short. Some outlast an election, or the arrival of a snapshot.
-    private func plan(_ errand: Errand, of member: SimulatedMember) {
+    /// Most jobs are short. Some outlast an election, or the arrival of a snapshot.
+    private func plan(_ job: Job, of member: SimulatedMember) {
         let duration = random.roll(40) == 0 ? random.roll(20 * settings.tickTime) : random.roll(3)
         plan(after: duration, of: member) { [unowned self] member in
-            errand.run()
-            turn(member) { $0.takeBack(errand, into: &$1) }
+            job.run()
+            turn(member) { $0.takeBack(job, into: &$1) }
         }
     }
 

@@ -38,7 +38,8 @@ package import Trace
 /// per name, and `auth` has the revision and whether auth is enabled. A user's password is stored as a bcrypt hash. All
 /// records are also kept in memory, because every request needs them.
 ///
-/// While auth is disabled, a request costs one branch. Otherwise it costs two binary searches: for the user and the key.
+/// While auth is disabled, a request costs one branch. Otherwise it costs two binary searches: for the user and the
+/// key.
 package struct Auth {
     package internal(set) var isEnabled = false
     /// Counts the changes, from 1 (Auth-P2).

@@ -1,7 +1,7 @@
 // Permissions.swift: the keys that a user may read and write.
 //
-// A request may need a range of keys that no single permission covers, although several together do. Each user therefore
-// keeps the ranges of all its roles, sorted, and merged where they overlap or touch:
+// A request may need a range of keys that no single permission covers, although several together do. Each user
+// therefore keeps the ranges of all its roles, sorted, and merged where they overlap or touch:
 //
 //     role web      [a ------ f)              [m --------- z)
 //     role backup          [e ------------ n)

@@ -21,6 +21,7 @@
 // RULES    Leases-L1  the bucket `lease` contains exactly the leases in memory.
 //          Leases-L2  each attached key is in the list of its lease, and in no other.
 // IN ETCD    server/lease/lessor.go: the lessor, which also measures the time.
+// READ NEXT  Member/LeaseClock.swift
 // SHOWN BY   LeasesTests, LeaseTests; random runs of the simulator
 
 package import Backend
@@ -57,8 +58,8 @@ package struct Leases {
     ///     lease 7   TTL 10 s   first key --> 31 <--> 12 <--> 40    a linked list, so that attaching and detaching take
     ///     lease 9   TTL 60 s   first key --> none                  the same time however many keys a lease has
     ///
-    /// Here, 31, 12 and 40 are keys: the numbers of their rows in the store's index (MVCC/KeyTable.swift). A key
-    /// keeps its number while it exists.
+    /// Here, 31, 12 and 40 are keys: their rows in the store's index (MVCC/KeyTable.swift). A key
+    /// keeps its row while it exists.
     private struct Link {
         var lease: LeaseID
         var previous: UInt32
@@ -128,7 +129,7 @@ package struct Leases {
 
     package subscript(id: LeaseID) -> Lease? { leases[id] }
 
-    /// The numbers of the keys that are attached to a lease, in any order.
+    /// The rows of the keys that are attached to a lease, in any order.
     package func keys(of id: LeaseID) -> [UInt32] {
         var keys: [UInt32] = []
         var next = leases[id]?.firstKey ?? Self.none

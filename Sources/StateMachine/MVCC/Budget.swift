@@ -6,7 +6,8 @@
 //     work                                        how                                    what waits for it
 //     reading: ranges, hashes, lagging watchers   in SLICES, with other work between     only its own client
 //     cleaning up: compaction, defragmentation    in slices                              nothing
-//     an EXPENSIVE write, with its events         in one piece, on another thread        other requests for data
+//     an EXPENSIVE write or comparison, and       as a JOB: in one piece, on another     other requests for data
+//       the events of one large revision            thread
 //
 // Work in slices always has the same shape. A cursor remembers the position, and the caller continues it until it is
 // finished:
@@ -28,7 +29,7 @@ package struct WorkLimits: Hashable, Sendable {
     package var slice = 1_000
     /// One slice of the history for lagging watchers. It is larger, so that a response can have 1,000 revisions.
     package var history = 4_096
-    /// Work that cannot be split and costs more than this moves to another thread (Member/Errand.swift).
+    /// Work that cannot be split and costs more than this moves to another thread (Member/Job.swift).
     package var expensive = 10_000
 
     package init() {}

@@ -1,8 +1,8 @@
 // Costs.swift: estimates the work of a write before it is executed.
 //
-// A request of twenty bytes can delete a million keys. A write cannot pause, so the member asks first what it will cost,
-// and gives an expensive one to another thread (Budget.swift). The estimate counts the keys in all ranges, and both
-// branches of each transaction. It stops when the budget is spent, so it is cheap itself.
+// A request of twenty bytes can delete a million keys. A write cannot pause, so the member asks first what it will
+// cost, and gives an expensive one to another thread (Budget.swift). The estimate counts the keys in all ranges, and
+// both branches of each transaction. It stops when the budget is spent, so it is cheap itself.
 //
 // An estimate only decides where a write is executed, never what it does.
 //

@@ -74,6 +74,7 @@ struct FoundChange: BitwiseCopyable {
     var created: Int64 = 0
     var version: Int64 = 0
 
+    var isNewest: Bool { version > 0 }
     var revision: KeyRevision { KeyRevision(main: Revision(rawValue: main), sub: place.sub) }
 }
 

@@ -10,6 +10,7 @@
 //
 //     bucket `key`   2_0 a=1    3_0 b=1    4_0 a=2    5_0 t b     6_0 a=3    6_1 c=1       in the file, by revision
 //     index          a: 2_0 4_0 6_0        b: 3_0 5_0 t           c: 6_1                   in memory, by key
+//                    (`t` marks a deletion)
 //
 //     get a at revision 5  ->  index: the newest change of a that is not after 5 is 4_0  ->  file: a=2
 //

@@ -138,7 +138,7 @@ extension Store {
     ) throws(StoreError) -> Bool {
         // The creation revision may have to be read from the file, so get it only if there is a filter for it.
         var created = found.created
-        if found.version == 0, filters.minimumCreated != 0 || filters.maximumCreated != 0 {
+        if !found.isNewest, filters.minimumCreated != 0 || filters.maximumCreated != 0 {
             created = try pair(found, from: backend).createRevision.rawValue
         }
         return filters.pass(modified: found.main, created: created)
@@ -175,7 +175,7 @@ extension Store {
         }
         var fields = PairFields(
             key: index.key(found.row), created: found.created, modified: found.main, version: found.version)
-        if found.version == 0 || found.place.hasLease {
+        if !found.isNewest || found.place.hasLease {
             let pair = try pair(found, from: backend)
             fields.created = pair.createRevision.rawValue
             fields.version = pair.version

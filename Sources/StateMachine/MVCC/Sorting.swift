@@ -7,9 +7,9 @@
 //     found      [ a: mod 9, version 1 | b: mod 4, version 7 | c: mod 9, version 2 ]
 //     by MOD     [ b | a | c ]                      equal elements stay in key order
 //
-// SORTING IN SLICES. Sorting a million keys at once would delay other requests, so each slice sorts the keys that it has
-// found into a run. Afterwards the runs are merged while pairs are written: a heap contains the first element of each
-// run, and the smallest of them is written next:
+// SORTING IN SLICES. Sorting a million keys at once would delay other requests, so each slice sorts the keys that it
+// has found into a run. Afterwards the runs are merged while pairs are written: a heap contains the first element of
+// each run, and the smallest of them is written next:
 //
 //     runs       [ 4 7 9 ]  [ 2 3 8 ]  [ 5 6 ]      heap: 2, 4, 5     write 2, then 3, 4, 5, ...
 //
@@ -130,7 +130,7 @@ extension Store {
         if target == .key { return SortWord(value: index.key(found.row)) }
         if target == .value { return SortWord(value: try pair(found, from: backend).value) }
         if target == .mod { return SortWord(number: found.main) }
-        if found.version == 0 {
+        if !found.isNewest {
             let pair = try pair(found, from: backend)
             return SortWord(number: target == .version ? pair.version : pair.createRevision.rawValue)
         }

@@ -169,6 +169,7 @@ extension Store {
     private mutating func describe(_ range: RangeRequest.View) throws(StoreError) -> OperationResult {
         operations.countGet()
         var plan = try RangePlan(range, current: revisionSoFar, compacted: compacted)
+        // After a write of this transaction, the get sees the new revision, but only its changes so far.
         if plan.at == nextChange.main.rawValue { plan.sub = nextChange.sub }
         return .range(at: revisionSoFar, RangeCursor(plan))
     }

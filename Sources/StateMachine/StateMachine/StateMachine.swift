@@ -7,7 +7,7 @@
 // from the election timeout, so all members should have the same one.)
 //
 //                command             applied by             result
-//     entry 41   put a               `Store`                revision 7, and a reply for the client
+//     entry 41   put a               `Store`                revision 7
 //     entry 42   (no data)           -                      nothing changes; a new leader begins with such an entry
 //     entry 43   add member 3        `Membership`           the list of members; then Raft changes its configuration
 //     entry 44   put b, lease 9      `Store`                rejected: there is no lease 9, on any member

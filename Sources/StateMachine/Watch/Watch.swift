@@ -7,10 +7,10 @@
 //
 //     next    the first revision whose events the watcher has not received
 //
-// A watcher that has received every event so far is SYNCED. When a new revision is written, the hub looks up the synced
-// watchers whose range contains the key and sends them the event immediately. It does not update their `next`, because
-// one number, `notified`, says how far all synced watchers are. All other watchers are LAGGING. For them, the hub reads
-// the old changes from the store's history in the file (MVCC/MVCC.swift), one slice at a time:
+// There is no queue of events: the store's history (MVCC/MVCC.swift) already has every change, in order, and the hub
+// reads it. A watcher that has received every event so far is SYNCED. At the end of each turn, the hub reads the new
+// revisions once for all of them, and one number, `notified`, says how far they are. All other watchers are LAGGING.
+// They read older parts of the history, one slice at a time:
 //
 //                 start <= revision                            start = 0 (from now on), or in the future
 //      create ------------------------+                  +----------------------------- create
@@ -27,7 +27,7 @@
 // RULES    Watch-W1  A watcher receives its events in the order of their revisions and sub revisions. Each change in
 //              its range from the start revision on is sent exactly once, unless a filter drops it. The events of one
 //              revision are sent in one response, which may be split into fragments if it is large.
-//          Watch-W2  A synced watcher has received all events up to `notified`. After each call of `notify`, `next` of
+//          Watch-W2  A synced watcher has received all events up to `notified`. When `notify` has finished, `next` of
 //              a lagging watcher is at most `notified`, unless it starts later.
 //          Watch-W3  A synced watcher is in the list of its range, a lagging one in the list of its stream.
 //          Watch-W4  If a response has no events (progress), all later events of this watcher, or of this stream, have

@@ -12,7 +12,7 @@
 // WHEN TO CALL `notify`: after one or several log entries that wrote something, and before each compaction, because it
 // could delete events that have not been sent yet.
 //
-// A revision is sent in one piece. If it has too many changes or watchers, `notify` says so before it sends anything,
+// A revision is sent in one piece. If it has too many changes or watchers, `notify` says so before it sends any of it,
 // and the member calls it again on another thread (MVCC/Budget.swift).
 //
 // COST     One comparison if there are no watchers. Otherwise a scan of the new changes, a lookup for each of them
@@ -28,7 +28,7 @@ package import MVCC
 
 extension WatchHub {
     /// Sends the events of the revisions after `notified` to the synced watchers. A single revision may cost up to
-    /// `limit`, whatever is left of the budget.
+    /// `limit`, even if less is left of the budget.
     package mutating func notify(
         _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, _ budget: inout Budget,
         limit: Int

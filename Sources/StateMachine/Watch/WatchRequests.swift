@@ -116,8 +116,8 @@ extension WatchHub {
         return options
     }
 
-    /// The next ID that is not in use on the stream. If the client has chosen hundreds of the next ones itself, the search
-    /// continues at an ID that the client cannot predict.
+    /// The next ID that is not in use on the stream. If the client has chosen hundreds of the next ones itself, the
+    /// search continues at an ID that the client cannot predict.
     private mutating func freeID(on stream: UInt32) -> Int64 {
         var attempts = 0
         while case let id = streams[stream].nextID, watcher(id, on: stream) != nil {

@@ -1,7 +1,7 @@
 // ExpensiveRequestTests.swift: a search for the request that keeps Raft waiting for the longest time.
 //
-// Raft waits during each turn of a member, so no turn may take long, whatever its clients ask for. An errand may
-// (Member/Errand.swift). To break this rule, the test generates requests of every call, measures the longest turn until
+// Raft waits during each turn of a member, so no turn may take long, whatever its clients ask for. A job may
+// (Member/Job.swift). To break this rule, the test generates requests of every call, measures the longest turn until
 // each one is finished, and changes the worst ones to make them worse:
 //
 //     choices  [ 3, 991, 17, 4, ... ]  --->  txn with 4 ranges, sorted by value ...  --->  longest turn 3.1 ms
@@ -10,8 +10,8 @@
 //
 // A request is built from a list of random numbers, so every request can be changed in the same way.
 //
-// By default, the test uses a small store for a few seconds, and judges the counted work, which is the same on every machine.
-// To search for ten minutes with a million keys, and to judge the CPU time:
+// By default, the test uses a small store for a few seconds, and judges the counted work, which is the same on every
+// machine. To search for ten minutes with a million keys, and to judge the CPU time:
 //
 //     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
 //         --testing-library swift-testing --filter ExpensiveRequestTests
@@ -281,7 +281,8 @@ private final class Searched {
     /// Puts the keys again after they were deleted, with or without their lease.
     func fillIfNeeded() {
         isMeasuring = false
-        // For each put of alice, all keys of its lease are checked, as in etcd. With a million keys, that would take hours.
+        // For each put of alice, all keys of its lease are checked, as in etcd. With a million keys, that would take
+        // hours.
         let user = client
         if shell.member.checksUsers { client = .certificate("root") }
         defer { client = user }
@@ -342,15 +343,15 @@ private final class Searched {
     /// Runs turns and disks until no work is left.
     private func finish() {
         while true {
-            let errand = shell.output.errand
+            let job = shell.output.job
             let (ticket, pages) = takeEffects()
             if ticket > .zero { turn { $0.logDurable(ticket, into: &$1) } }
             for transaction in pages { turn { $0.pagesDurable(transaction, into: &$1) } }
-            if let errand {
-                errand.run()
-                turn { $0.takeBack(errand, into: &$1) }
+            if let job {
+                job.run()
+                turn { $0.takeBack(job, into: &$1) }
             }
-            if ticket > .zero || !pages.isEmpty || errand != nil { continue }
+            if ticket > .zero || !pages.isEmpty || job != nil { continue }
             guard shell.member.hasWork else { return }
             turn { _, _ in }
         }

@@ -9,7 +9,8 @@
 //     watchers      15220  15271  17247  17529  20221     events are missing, repeated, too early or too old
 //     permissions   14571                          a member has old ones
 //
-// One more, 20271, is among the CrashTests of BoltFile: both meta pages of a database referred to a page that did not exist.
+// One more, 20271, is among the CrashTests of BoltFile: both meta pages of a database referred to a page that did not
+// exist.
 
 import Backend
 import BoltFile
@@ -285,9 +286,9 @@ struct KnownEtcdBugsTests {
 
     @Test("17247: a watcher received an event twice, because two parts of the history overlapped")
     func overlappingHistory() throws {
-        // etcd merges the database with a buffer of recent writes. Here a watcher reads the history in parts, while some
-        // changes are on disk, some are being written and some are only in memory. A part ends after `slice` changes, or
-        // when the response is full.
+        // etcd merges the database with a buffer of recent writes. Here a watcher reads the history in parts, while
+        // some changes are on disk, some are being written and some are only in memory. A part ends after `slice`
+        // changes, or when the response is full.
         for slice in [4, 100] {
             var options = TestShell.options
             options.work.history = slice

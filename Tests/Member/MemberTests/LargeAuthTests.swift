@@ -29,13 +29,13 @@ struct LargeAuthTests {
         return shell
     }
 
-    @Test("a change of a role reaches its users on an errand", arguments: [false, true])
+    @Test("a change of a role reaches its users in a job", arguments: [false, true])
     func changeOfRole(deletes: Bool) throws {
         let shell = try Self.crowded()
         shell.counts = [:]
         let id =
             deletes ? shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web")) : shell.grant("a")
-        #expect(shell.longestTurn() < 2 * Self.turnWork && shell.counts["errand"] == 1)
+        #expect(shell.longestTurn() < 2 * Self.turnWork && shell.counts["job"] == 1)
         #expect(shell.responses().count { $0.hasPrefix("#\(id.rawValue) ") && $0.hasSuffix(" bytes") } == 1)
     }
 
@@ -43,7 +43,7 @@ struct LargeAuthTests {
     func crash() throws {
         let shell = try Self.crowded()
         shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web"))
-        shell.holdsErrands = true
+        shell.holdsJobs = true
         shell.runUntilIdle()
         try #require(shell.isAway)
         let restarted = try shell.crashed()

@@ -75,7 +75,7 @@ struct StartingTests {
         #expect(rejection(disks)?.hasPrefix(collected) == true)
     }
 
-    @Test("an expensive entry that the database does not contain yet is applied on an errand")
+    @Test("an expensive entry that the database does not contain yet is applied in a job")
     func expensiveEntry() throws {
         var options = TestShell.options
         options.work.turn = 1_000
@@ -89,7 +89,7 @@ struct StartingTests {
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
-        shell.holdsErrands = true
+        shell.holdsJobs = true
         shell.runUntilIdle()
 
         let next = try shell.crashed(options: options)
@@ -97,7 +97,7 @@ struct StartingTests {
         let longest = next.longestTurn()
         next.runUntilIdle()
         #expect(next.member.existingKeyCount == 0 && next.isLeader)
-        #expect(next.counts["errand"] == 1 && longest <= 2 * options.work.turn, "\(longest)")
+        #expect(next.counts["job"] == 1 && longest <= 2 * options.work.turn, "\(longest)")
     }
 
     @Test("a log and a database that do not fit together")

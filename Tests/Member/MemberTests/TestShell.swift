@@ -85,8 +85,8 @@ final class TestShell {
     var errors: [RequestID: APIError] = [:]
     /// Whether the log's disk finishes no write.
     var diskHangs = false
-    /// Whether errands wait until the test finishes them.
-    var holdsErrands = false
+    /// Whether jobs wait until the test finishes them.
+    var holdsJobs = false
     var now: Int64 = 0
     private var methods: [UInt64: Member.Method] = [:]
     private var nextRequest: UInt64 = 1
@@ -116,7 +116,7 @@ final class TestShell {
     var isLeader: Bool { member.isLeader }
     var isClosed: Bool { member.isClosed }
     var isAway: Bool { member.isAway }
-    var hasWork: Bool { member.hasWork || shell.errand != nil && !holdsErrands }
+    var hasWork: Bool { member.hasWork || shell.job != nil && !holdsJobs }
 
     // Work that the disks have not finished.
     var writes: [Raft.Write] { shell.backlog.compactMap { if case .log(let write) = $0 { write } else { nil } } }
@@ -160,7 +160,7 @@ final class TestShell {
         case .releaseLog(let index): collected.append("release log up to \(index)")
         case .pinned(let id, let place): pinned.append((id, output.versions[place]))
         case .sendSnapshot(let place): offers.append(output.offers[place])
-        case .persist, .pages, .saveSnapshot, .restore, .errand, .leadership, .membership, .compacted: break
+        case .persist, .pages, .saveSnapshot, .restore, .job, .leadership, .membership, .compacted: break
         case .requestVersions: wantsVersions = true
         case .compareHash(let own): comparisons.append(own)
         case .forwardPromotion(let id, let learner): forwards.append((id, learner))
@@ -184,7 +184,7 @@ final class TestShell {
 
     /// Runs a turn without any input.
     func turn() {
-        if !holdsErrands { shell.finishErrand() }
+        if !holdsJobs { shell.finishJob() }
         member.finishTurn(into: &output)
         execute()
     }

@@ -192,7 +192,7 @@ struct WatchCrowdTests {
     func manyWatchersOfOneKey() throws {
         let rig = try crowd(1_000) { _ in watching("a") }
         try rig.put("a")
-        #expect(rig.errands == 1 && rig.spent < 200)
+        #expect(rig.jobs == 1 && rig.spent < 200)
         try rig.catchUp()
         let responses = rig.take()
         #expect(responses.map(\.watchID).sorted() == Array(0..<1_000) && responses.allSatisfy { $0.events.count == 1 })
@@ -202,7 +202,7 @@ struct WatchCrowdTests {
     func manyRangesOfOneKey() throws {
         let rig = try crowd(1_050) { watching(ByteSlice(utf8: "a\($0)"), to: $0 % 2 == 0 ? "c" : "b") }
         try rig.put("b")
-        #expect(rig.errands == 1 && rig.spent < 200)
+        #expect(rig.jobs == 1 && rig.spent < 200)
         try rig.catchUp()
         #expect(rig.take().map(\.watchID).sorted() == Array(stride(from: 0, to: 1_050, by: 2)))
     }
@@ -212,7 +212,7 @@ struct WatchCrowdTests {
     func manySkippingWatchers(filters: Bool) throws {
         let rig = try crowd(1_000) { _ in filters ? watching("a", filters: [.noput]) : watching("a", from: 4) }
         try rig.put("a")
-        #expect(rig.errands == 1 && rig.spent < 200)
+        #expect(rig.jobs == 1 && rig.spent < 200)
         try rig.put("a")
         try rig.delete("a")
         try rig.catchUp()
@@ -241,7 +241,7 @@ struct WatchCrowdTests {
         try rig.write([.put("a", "v")], isQuiet: true)
         rig.hub.storeReplaced(rig.store)
         try rig.put("a")
-        #expect(rig.errands == 1 && rig.hub.laggingCount == 1_000)
+        #expect(rig.jobs == 1 && rig.hub.laggingCount == 1_000)
         try rig.catchUp()
         #expect(rig.take().map(\.events.count) == Array(repeating: 2, count: 1_000))
     }

@@ -286,7 +286,7 @@ private final class Model {
         try rig.notifyAll()
         try rig.catchUp()
         tally.met["long responses", default: 0] += rig.longReplies
-        tally.met["expensive revisions", default: 0] += rig.errands
+        tally.met["expensive revisions", default: 0] += rig.jobs
         try checkResponses()
         #expect(rig.hub.laggingCount == 0)
         for watcher in watchers {

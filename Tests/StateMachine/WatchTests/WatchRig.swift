@@ -53,7 +53,7 @@ final class WatchRig {
     /// The work of the last call.
     private(set) var spent = 0
     /// How often the hub found a revision expensive, and how many responses were long.
-    private(set) var errands = 0
+    private(set) var jobs = 0
     private(set) var longReplies = 0
     /// The size of each response.
     var sizes: [Int] = []
@@ -106,21 +106,21 @@ final class WatchRig {
     // MARK: The hub
 
     func notify() throws {
-        try callOrErrand(work.slice) { try hub.notify(store, backend, header, &$0, limit: $1) }
+        try callOrJob(work.slice) { try hub.notify(store, backend, header, &$0, limit: $1) }
     }
 
     func notifyAll() throws { while hub.notified < store.revision { try notify() } }
 
     func catchUpOnce() throws {
         try notifyAll()
-        try callOrErrand(work.history) { try hub.catchUp(store, backend, header, &$0, limit: $1) }
+        try callOrJob(work.history) { try hub.catchUp(store, backend, header, &$0, limit: $1) }
     }
 
     /// Repeats an expensive call without a limit, as the member does.
-    private func callOrErrand(_ budget: Int, _ body: (inout Budget, _ limit: Int) throws -> Completion) throws {
+    private func callOrJob(_ budget: Int, _ body: (inout Budget, _ limit: Int) throws -> Completion) throws {
         try call(budget) { slice in
             guard try body(&slice, work.expensive) == .expensive else { return }
-            errands += 1
+            jobs += 1
             var one = Budget(1)
             _ = try body(&one, .max)
         }

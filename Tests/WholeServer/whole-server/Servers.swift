@@ -86,7 +86,7 @@ final class Server {
         ]
     }
 
-    /// With the lowest limit, every put needs an errand; with the next one, only what has several keys or watchers.
+    /// With the lowest limit, every put needs a job; with the next one, only what has several keys or watchers.
     private var work: WorkLimits {
         var work = WorkLimits()
         work.expensive = pick([3, 24, work.expensive])

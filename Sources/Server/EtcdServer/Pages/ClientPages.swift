@@ -3,7 +3,7 @@
 //     GET /health      {"health":"true","reason":""}        no alarm is active, there is a leader, and a linearizable
 //                                                           read succeeded
 //     GET /livez       ok                                   a read from the local store succeeded, or the member is busy
-//                                                           with expensive work (Member/Errand.swift)
+//                                                           with expensive work (Member/Job.swift)
 //     GET /readyz      ok                                   a linearizable read succeeded, too, this member is not a
 //                                                           learner, and the alarm CORRUPT is not active
 //     GET /version     {"etcdserver":"3.5.33","etcdcluster":"3.5.0"}

@@ -6,7 +6,7 @@
 //     request                                                      status
 //     it has the header `Origin`: a script of another site         403
 //     its `Host` is not a name of this server: DNS rebinding       421
-//     auth is enabled, and the users are away on an errand         503
+//     auth is enabled, and the member is busy with a job           503
 //     auth is enabled, and it has no valid token or certificate    401
 //     auth is enabled, and its user lacks the role root            403
 //

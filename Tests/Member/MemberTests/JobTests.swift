@@ -1,4 +1,4 @@
-// ErrandTests.swift: what a member does while its serving half is away, and when it comes back.
+// JobTests.swift: what a member does while its serving half is away, and when it comes back.
 
 import Bytes
 import EtcdAPI
@@ -15,7 +15,7 @@ import Trace
 import Watch
 
 @Suite("Expensive work on another thread")
-struct ErrandTests {
+struct JobTests {
     /// Deleting ten keys is expensive.
     private static var options: Member.Options {
         var options = TestShell.options
@@ -25,20 +25,20 @@ struct ErrandTests {
 
     private static let deletion = DeleteRangeRequest(key: "k", rangeEnd: "l")
 
-    /// Puts twenty keys, and leaves the shell in the errand that deletes them.
+    /// Puts twenty keys, and leaves the shell in the job that deletes them.
     @discardableResult
     private func leave(_ shell: TestShell, _ settle: () -> Void) throws -> RequestID {
         for number in 10..<30 { shell.put("k\(number)", "v") }
         settle()
         _ = shell.responses()
-        shell.holdsErrands = true
+        shell.holdsJobs = true
         let id = shell.send(.deleteRange, Self.deletion)
         settle()
         try #require(shell.isAway)
         return id
     }
 
-    @Test("a leader stays the leader during a long errand, and then replies")
+    @Test("a leader stays the leader during a long job, and then replies")
     func leaderStays() throws {
         let group = try Group(3, options: Self.options)
         let leader = try group.elect()
@@ -46,20 +46,20 @@ struct ErrandTests {
         let term = leader.member.term
         group.wait(milliseconds: 5_000)
         #expect(leader.isLeader && leader.member.term == term && leader.responses() == [])
-        #expect(leader.member.revision == 21, "the summary is that from before the errand")
-        leader.holdsErrands = false
+        #expect(leader.member.revision == 21, "the summary is that from before the job")
+        leader.holdsJobs = false
         group.runUntilIdle()
         #expect(leader.responses() == ["#\(id.rawValue) deleted 20 at 22"])
     }
 
-    @Test("followers append and vote during an errand")
+    @Test("followers append and vote during a job")
     func followersVote() throws {
         let group = try Group(3, options: Self.options)
         let leader = try group.elect()
         let followers = group.shells.values.filter { $0 !== leader }
-        for follower in followers { follower.holdsErrands = true }
+        for follower in followers { follower.holdsJobs = true }
         try leave(leader, group.runUntilIdle)
-        leader.holdsErrands = false
+        leader.holdsJobs = false
         let id = leader.put("a", "1")
         group.runUntilIdle()
         #expect(leader.responses().last == "#\(id.rawValue) put at 23")
@@ -77,7 +77,7 @@ struct ErrandTests {
         let write = shell.put("b", "yes")
         shell.runUntilIdle()
         #expect(shell.responses() == [])
-        shell.holdsErrands = false
+        shell.holdsJobs = false
         shell.runUntilIdle()
         #expect(
             shell.responses() == [
@@ -92,12 +92,12 @@ struct ErrandTests {
         let shell = try FirstStepsTests.ready(options)
         try leave(shell, shell.runUntilIdle)
         let ids = (0..<40).map { _ in shell.get("a", serializable: true) }
-        shell.holdsErrands = false
+        shell.holdsJobs = false
         shell.runUntilIdle()
         #expect(ids.map { shell.errors[$0] } == (0..<40).map { $0 < 30 ? nil : .tooManyRequests })
     }
 
-    @Test("a lease does not expire while its renewal waits (Member-E2)")
+    @Test("a lease does not expire while its renewal waits (Member-J2)")
     func renewal() throws {
         var options = Self.options
         // The renewal is not among the inputs that the first turn delivers.
@@ -109,10 +109,10 @@ struct ErrandTests {
         shell.wait(milliseconds: 1_000)
         let renewal = shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
         shell.wait(milliseconds: 4_000)
-        shell.holdsErrands = false
+        shell.holdsJobs = false
         shell.runUntilIdle()
         #expect(shell.responses().contains("#\(renewal.rawValue) renewed, 3 s"))
-        // The other lease has its time, and at most that of the errand in addition.
+        // The other lease has its time, and at most that of the job in addition.
         for _ in 0..<55 {
             shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
             shell.wait(milliseconds: 100)
@@ -121,7 +121,7 @@ struct ErrandTests {
         #expect(shell.member.leaseIDs == [1])
     }
 
-    @Test("after a crash during an errand, the entry is applied once")
+    @Test("after a crash during a job, the entry is applied once")
     func crash() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         try leave(shell, shell.runUntilIdle)
@@ -132,16 +132,16 @@ struct ErrandTests {
         #expect(next.member.revision == 22 && next.member.existingKeyCount == 0)
     }
 
-    @Test("a snapshot that arrives during an errand replaces its result")
+    @Test("a snapshot that arrives during a job replaces its result")
     func snapshot() throws {
         var options = Self.options
         (options.snapshotCount, options.keptEntries) = (10, 1)
         let group = try Group(3, options: options)
         let leader = try group.elect()
         let follower = try #require(group.shells.values.first { $0 !== leader })
-        follower.holdsErrands = true
+        follower.holdsJobs = true
         try leave(leader, group.runUntilIdle)
-        leader.holdsErrands = false
+        leader.holdsJobs = false
         group.isolated = [follower.member.id.rawValue]
         for number in 0..<40 {
             leader.put("a", "\(number)")
@@ -149,7 +149,7 @@ struct ErrandTests {
         }
         group.isolated = []
         #expect(group.catchUp(follower, from: leader) > 0 && follower.member.isAway)
-        follower.holdsErrands = false
+        follower.holdsJobs = false
         follower.runUntilIdle()
         follower.adopt(leader.disks.database, try #require(follower.restores.last))
         leader.put("a", "last")
@@ -157,7 +157,7 @@ struct ErrandTests {
         #expect(try follower.member.keyspaceHash() == leader.member.keyspaceHash())
     }
 
-    @Test("expensive comparisons of a transaction that only reads need an errand, but no entry")
+    @Test("expensive comparisons of a transaction that only reads need a job, but no entry")
     func comparisons() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         for number in 100..<300 { shell.put("k\(number)", "v") }
@@ -168,12 +168,12 @@ struct ErrandTests {
         let id = shell.send(.txn, TxnRequest(compare: [compare]))
         shell.runUntilIdle()
         #expect(shell.responses() == ["#\(id.rawValue) txn yes, 0 at 201"])
-        #expect(shell.counts["errand"] == 1 && shell.member.lastEntry == last)
+        #expect(shell.counts["job"] == 1 && shell.member.lastEntry == last)
     }
 
-    @Test("clients and the trace see the same, whatever is expensive (Member-E1)")
+    @Test("clients and the trace see the same, whatever is expensive (Member-J1)")
     func sameResults() throws {
-        func run(expensive: Int) throws -> (responses: [String], events: [String], errands: Int) {
+        func run(expensive: Int) throws -> (responses: [String], events: [String], jobs: Int) {
             var options = TestShell.options
             options.work.expensive = expensive
             let memory = TraceMemory()
@@ -189,10 +189,10 @@ struct ErrandTests {
             shell.send(.deleteRange, Self.deletion)
             shell.runUntilIdle()
             let events = memory.records.map { String("\($0.event)".prefix { $0 != "(" }) }
-            return (shell.responses(), events.sorted(), shell.counts["errand"] ?? 0)
+            return (shell.responses(), events.sorted(), shell.counts["job"] ?? 0)
         }
         let (here, away) = (try run(expensive: 10_000), try run(expensive: 1))
-        #expect(here.errands == 0 && away.errands >= 12)
+        #expect(here.jobs == 0 && away.jobs >= 12)
         #expect(here.responses == away.responses && here.events == away.events)
     }
 }

@@ -1,24 +1,24 @@
-// Errand.swift: expensive work on another thread, while Raft continues.
+// Job.swift: expensive work on another thread, while Raft continues.
 //
 // Deleting a million keys takes a second, and a leader that sends no heartbeat for a second loses its role. The work
-// could be cut into slices, but then every algorithm would have to remember where it stopped. Instead, the whole serving
-// half moves to another thread, does the work in one piece, and comes back:
+// could be cut into slices, but then every algorithm would have to remember where it stopped. Instead, the whole
+// serving half moves to another thread, does the work in one piece, and comes back:
 //
 //     event loop     apply 41 | 42 is expensive | tick, append, vote, tick ... | reply to 42, apply 43
-//                                   | errand                                   ^ takeBack
+//                                   | job                                      ^ takeBack
 //     other thread                  +---> apply 42 ----------------------------+
 //
-// The halves share nothing that changes, so no lock is needed: whoever has the value may use it. The member does not know
-// about threads. It emits the effect `errand`, and the shell decides where and when to call `run`.
+// The halves share nothing that changes, so no lock is needed: whoever has the value may use it. The member does not
+// know about threads. It emits the effect `job`, and the shell decides where and when to call `run`.
 //
-// WHILE THE HALF IS AWAY, its inputs wait in the inbox, in order, and its reads and streams pause. Peers and metrics see
-// the `Summary` that it has left behind.
+// WHILE THE HALF IS AWAY, its inputs wait in the inbox, in order, and its reads and streams pause. Peers and metrics
+// see the `Summary` that it has left behind.
 //
-// RULES    Member-E1  an errand does what the event loop would have done. Its cost decides only where.
-//          Member-E2  no lease expires while a renewal that came in time waits in the inbox.
+// RULES    Member-J1  a job does what the event loop would have done. Its cost decides only where.
+//          Member-J2  no lease expires while a renewal that came in time waits in the inbox.
 // IN ETCD    entries are always applied by another goroutine than Raft's, and locks protect the store.
 // READ NEXT  ServingInputs.swift
-// SHOWN BY   ErrandTests; random runs of the simulator; Tests/Interop/cases/expensive_requests.py
+// SHOWN BY   JobTests; random runs of the simulator; Tests/Interop/cases/expensive_requests.py
 
 import Bytes
 import Containers
@@ -28,12 +28,12 @@ import RaftMessages
 import StateMachine
 import Trace
 
-/// The work that waits for the next errand. The parts of the serving half add it when they find it expensive.
+/// The work that waits for the next job. The parts of the serving half add it when they find it expensive.
 struct ExpensiveWork {
     enum Watchers { case notify, catchUp }
 
     var watchers: Watchers?
-    /// Read-only transactions with their encoded requests. Each errand evaluates one.
+    /// Read-only transactions with their encoded requests. Each job evaluates one.
     private var transactions = Queue<(id: RequestID, message: ByteSlice)>()
     private var transactionBytes = 0
     /// The next entry to apply, and the trace event that has committed it.
@@ -57,7 +57,7 @@ struct ExpensiveWork {
 }
 
 /// The serving half on its way to another thread and back.
-package final class Errand {
+package final class Job {
     fileprivate var serving: ServingHalf?
     fileprivate let events = TraceBuffer()
     fileprivate var watchersError: StoreError?
@@ -69,7 +69,7 @@ package final class Errand {
     /// What `run` has done, for the server's log.
     package private(set) var tasks: [String] = []
 
-    /// Does the work, on any thread. Then pass the errand to `takeBack`.
+    /// Does the work, on any thread. Then pass the job to `takeBack`.
     package func run() {
         if serving?.expensive.watchers != nil { tasks.append("watchers") }
         // The watchers come first, because they were chosen before the entry changes the store.
@@ -92,8 +92,8 @@ struct Inbox {
     /// What the half has left behind, and when. Nil while it is here.
     fileprivate(set) var summary: Member.Summary?
     fileprivate var awaySince: Int64?
-    /// How long the half was last away, and the time at which it has been back for as long.
-    fileprivate var lag: (milliseconds: Int64, until: Int64) = (0, 0)
+    /// After a job, leases expire this much later, for a while (`leaseTime`).
+    private var grace: (milliseconds: Int64, until: Int64) = (0, 0)
     /// The watch streams that the half does not know yet.
     var unopenedStreams: Set<UInt64> = []
 
@@ -115,45 +115,51 @@ struct Inbox {
         return first.input
     }
 
-    /// The time by which a leader lets leases expire (Member-E2). Renewals also wait in the inboxes of its followers,
-    /// which apply the same expensive entry, and may be slower. For them, this time stays behind for a while after an
-    /// errand, as if the errand had taken none.
+    /// The time by which a leader lets leases expire (Member-J2): never later than the oldest input that still waits.
+    ///
+    /// Its followers apply the same expensive entry, and renewals wait in their inboxes, too. The leader cannot see
+    /// those, so it allows for a follower that needs twice as long. After a job from 10 s to 13 s, the time for leases
+    /// is 3 s late until 16 s.
     func leaseTime(at now: Int64) -> Int64 {
-        min(inputs.isEmpty ? now : deliveredUntil, now < lag.until ? now - lag.milliseconds : now)
+        min(inputs.isEmpty ? now : deliveredUntil, now < grace.until ? now - grace.milliseconds : now)
+    }
+
+    fileprivate mutating func noteReturn(at now: Int64, after duration: Int64) {
+        summary = nil
+        if now + duration > grace.until { grace = (duration, now + duration) }
     }
 }
 
 extension Member {
-    /// Whether the serving half is on an errand.
+    /// Whether the serving half is in a job.
     package var isAway: Bool { inbox.awaySince != nil }
 
     /// Whether an input for the serving half would wait.
     package var isBusy: Bool { isAway || !inbox.isEmpty }
 
-    /// Sends the serving half on an errand if it has expensive work. A member that shuts down leaves that work to its
+    /// Sends the serving half in a job if it has expensive work. A member that shuts down leaves that work to its
     /// next start.
     mutating func leaveIfNecessary(into output: inout Output) {
         guard !serving.expensive.isEmpty, !serving.pages.isClosing, !hasFailed else { return }
         (inbox.summary, inbox.awaySince) = (summary, now)
-        let errand = Errand(servingIfHere.take())
-        if trace.isOn { errand.serving?.report(to: errand.events.makeTracer()) }
-        output.errand = errand
-        output.effects.append(.errand)
+        let job = Job(servingIfHere.take())
+        if trace.isOn { job.serving?.report(to: job.events.makeTracer()) }
+        output.job = job
+        output.effects.append(.job)
     }
 
-    /// Takes the serving half back after `run`, and replies to those who have waited for the errand.
-    package mutating func takeBack(_ errand: Errand, into output: inout Output) {
-        guard let since = inbox.awaySince.take() else { preconditionFailure("Member-E1: no errand is in progress") }
-        inbox.summary = nil
-        if 2 * now - since > inbox.lag.until { inbox.lag = (now - since, 2 * now - since) }
-        servingIfHere = errand.serving.take()
+    /// Takes the serving half back after `run`, and replies to those who have waited for the job.
+    package mutating func takeBack(_ job: Job, into output: inout Output) {
+        guard let since = inbox.awaySince.take() else { preconditionFailure("no job is in progress") }
+        inbox.noteReturn(at: now, after: now - since)
+        servingIfHere = job.serving.take()
         servingIfHere?.report(to: trace)
         guard !hasFailed else { return }
-        trace.cause = errand.entry?.cause ?? .none
-        trace.join(errand.events)
-        servingIfHere?.finish(errand, &consensus, into: &output)
+        trace.cause = job.entry?.cause ?? .none
+        trace.join(job.events)
+        servingIfHere?.finish(job, &consensus, into: &output)
         trace.cause = .none
-        follow(into: &output)
+        reactToRaft(into: &output)
         servingIfHere?.advance(toMilliseconds: consensus.now, into: &output)
     }
 
@@ -168,10 +174,10 @@ extension Member {
 }
 
 extension ServingHalf {
-    fileprivate mutating func finish(_ errand: Errand, _ consensus: inout ConsensusHalf, into output: inout Output) {
+    fileprivate mutating func finish(_ job: Job, _ consensus: inout ConsensusHalf, into output: inout Output) {
         now = consensus.now
-        if let error = errand.watchersError { return watchingFailed(error, into: &output) }
-        if let transaction = errand.transaction { finish(transaction, into: &output) }
-        if let entry = errand.entry { finish(entry, &consensus, into: &output) }
+        if let error = job.watchersError { return watchingFailed(error, into: &output) }
+        if let transaction = job.transaction { finish(transaction, into: &output) }
+        if let entry = job.entry { finish(entry, &consensus, into: &output) }
     }
 }

@@ -1,0 +1,36 @@
+// Jobs.swift: runs the member's expensive work on another thread.
+//
+// The member hands over its serving half as a `Job` (Member/Job.swift), at most one at a time. Each job gets a
+// new thread. In the event loop's pool it could have to wait for a thousand passwords, and so would all requests for
+// data.
+//
+// READ NEXT  SlowRequests.swift
+
+internal import EventLoop
+internal import Files
+internal import Member
+
+final class Jobs {
+    private unowned let server: EtcdServer
+    private var began: UInt64 = 0
+    /// Created for the first job. Most servers never have one.
+    private lazy var finished = Mailbox<Handover<Job>>(on: server.loop) { [unowned self] jobs in
+        for job in jobs.compactMap({ $0.take() }) {
+            server.enter()
+            server.slowRequests.report(job, since: began)
+            server.member.takeBack(job, into: &server.output)
+        }
+    }
+
+    init(of server: EtcdServer) { self.server = server }
+
+    func run(_ job: Job) {
+        began = EventLoop.preciseNow
+        let (outbound, finished) = (Handover(job), finished)
+        _ = WorkerThread(named: "etcd-job") {
+            guard let job = outbound.take() else { return }
+            job.run()
+            finished.post(Handover(job))
+        }
+    }
+}
