@@ -4,8 +4,8 @@
 //
 // A module imports only what its row names, so a reader can understand one module at a time. Tests/Architecture checks
 // that the rows agree with the table in Tutorials/modules.md. Every module except those in `Base` may import `Bytes`,
-// `Containers`, `Identifiers` and `JSON`. Everything comes from the toolchain and from Debian's C libraries; no Swift
-// package is fetched.
+// `Containers`, `Identifiers`, `JSON` and `Work`. Everything comes from the toolchain and from Debian's C libraries; no
+// Swift package is fetched.
 
 import PackageDescription
 
@@ -16,7 +16,7 @@ let fuzzing: [String] = Context.environment["ETCD_FUZZING"].map { ["-sanitize=\(
 /// the programs then use Swift's shared libraries and export their own functions.
 let isSanitized = Context.environment["ETCD_TEST_SANITIZE"].map { !$0.isEmpty } ?? false
 
-// Access is at most `package`, except in Bytes, Containers, Identifiers and Protobuf, whose API is `public` and
+// Access is at most `package`, except in Bytes, Containers, Identifiers, Protobuf and Work, whose API is `public` and
 // `@inlinable`: Swift 6.3 does not inline `package` functions into other modules. Decoding a put took 123 ns that way
 // and takes 37 ns now (MessageBenchmarks).
 
@@ -47,7 +47,7 @@ let unhurried: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .
 func module(
     _ name: String, in layer: String, imports: [Target.Dependency] = [], excluding files: [String] = []
 ) -> Target {
-    let shared: [Target.Dependency] = layer == "Base" ? [] : ["Bytes", "Containers", "Identifiers"]
+    let shared: [Target.Dependency] = layer == "Base" ? [] : ["Bytes", "Containers", "Identifiers", "Work"]
     let path = layer == "Visualizer" ? "Visualizer/\(name)" : "Sources/\(layer)/\(name)"
     var settings = strict
     if ["System", "Net"].contains(layer) || ["EtcdServer", "Trace"].contains(name) { settings += hot }
@@ -62,7 +62,7 @@ func module(
 func tests(
     of name: String, in layer: String, imports: [Target.Dependency] = [], excluding files: [String] = []
 ) -> Target {
-    let always = ["Bytes", "Containers", "Identifiers", "RandomGenerator"]
+    let always = ["Bytes", "Containers", "Identifiers", "RandomGenerator", "Work"]
     let shared = (always.contains(name) ? always : always + [name]).map(Target.Dependency.init(stringLiteral:))
     // The tests of Diagrams examine every pixel of 600 images.
     let speed = name == "Diagrams" ? [] : unhurried
@@ -79,7 +79,7 @@ func program(
     _ name: String, in path: String, imports: [Target.Dependency], settings: [SwiftSetting] = strict
 ) -> Target {
     .executableTarget(
-        name: name, dependencies: ["Bytes", "Containers", "Identifiers"] + imports, path: "\(path)/\(name)",
+        name: name, dependencies: ["Bytes", "Containers", "Identifiers", "Work"] + imports, path: "\(path)/\(name)",
         swiftSettings: settings,
         linkerSettings: [
             .unsafeFlags(
@@ -97,6 +97,7 @@ let base: [Target] = [
     tests(of: "Bytes", in: "Base"),
     module("Containers", in: "Base", imports: ["Bytes"]),
     tests(of: "Containers", in: "Base"),
+    module("Work", in: "Base"),
     module("Identifiers", in: "Base"),
     tests(of: "Identifiers", in: "Base"),
     module("JSON", in: "Base", imports: ["Bytes"]),

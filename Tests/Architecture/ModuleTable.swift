@@ -26,7 +26,7 @@ struct ModuleTable {
     let modules: [String: Module]
 
     /// The modules that all others may import.
-    static let shared: Set<String> = ["Bytes", "Containers", "Identifiers", "JSON"]
+    static let shared: Set<String> = ["Bytes", "Containers", "Identifiers", "JSON", "Work"]
     /// Layers that must not use clocks, randomness, threads or I/O.
     static let pureLayers: Set<String> = [
         "Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation",

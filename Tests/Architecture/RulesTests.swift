@@ -41,7 +41,10 @@ struct RulesTests {
                 "Bytes", "Trace", "Protobuf", "EtcdAPI", "Backend", "MVCC", "Files", "TLS", "HTTP",
             ])
         #expect(Self.table.modules["MVCC"]?.folder == "Sources/Storage/MVCC")
-        #expect(Self.table.modules["HTTP"]?.imports == ["Bytes", "Containers", "Identifiers", "JSON", "Files", "TLS"])
+        #expect(
+            Self.table.modules["HTTP"]?.imports == [
+                "Bytes", "Containers", "Identifiers", "JSON", "Work", "Files", "TLS",
+            ])
         #expect(Self.table.modules["Backend"]?.imports.contains("Protobuf") == true)
         #expect(throws: ModuleTableError.self) { try ModuleTable(page: "no table here") }
         let twice = Self.page.replacing("| | `Trace`", with: "| | `Bytes`")

@@ -30,6 +30,7 @@ import RaftMessages
 import StateMachine
 import Trace
 import Watch
+import Work
 
 /// An entry that a job has applied.
 struct AppliedEntry {

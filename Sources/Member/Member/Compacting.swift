@@ -20,6 +20,7 @@ import Identifiers
 import MVCC
 import StateMachine
 import Trace
+import Work
 
 /// A compaction whose client waits until the history is removed from the database file.
 struct PhysicalCompaction {

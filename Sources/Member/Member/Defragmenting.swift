@@ -32,6 +32,7 @@ import Identifiers
 import MVCC
 import StateMachine
 import Trace
+import Work
 
 /// The defragmentation in progress, if there is one.
 struct Defragmenting {
@@ -101,12 +102,12 @@ extension ServingHalf {
             var work = defragmenting.work.take()
         else { return }
         do throws(BoltError) {
-            let progress = try state.backend.defragment(&work)
-            turn.budget.spend(options.work.slice)
-            if progress == .finished { return endDefragmentation(into: &output) }
+            var slice = Budget(options.work.slice)
+            defer { turn.count(slice) }
+            if try state.backend.defragment(&work, &slice) == .finished { return endDefragmentation(into: &output) }
             defragmenting.work = work
-            defragmenting.isBlocked = progress == .isBlocked
-            guard progress == .needsCommit else { return }
+            defragmenting.isBlocked = work.pause == .forReaders
+            guard work.pause == .forCommit else { return }
             defragmenting.isWriting = true
             waitForPages(to: .defragmentation)
         } catch {

@@ -1,15 +1,15 @@
 // Job.swift: expensive work on another thread, while Raft continues.
 //
 // Deleting a million keys takes a second, and a leader that sends no heartbeat for a second loses its role. The work
-// could be cut into slices, but then every algorithm would have to remember where it stopped. Instead, the whole
+// could be cut into slices, but then every algorithm would have to store where it stopped. Instead, the whole
 // serving half moves to another thread, does the work in one piece, and comes back:
 //
 //     event loop     apply 41 | 42 is expensive | tick, append, vote, tick ... | reply to 42, apply 43
 //                                   | job                                      ^ takeBack
 //     other thread                  +---> apply 42 ----------------------------+
 //
-// The halves share nothing that changes, so no lock is needed: whoever has the value may use it. The member does not
-// know about threads. It emits the effect `job`, and the shell decides where and when to call `run`.
+// The halves share nothing that changes, so no lock is needed: the thread that has the value may use it. The member
+// does not know about threads. It emits the effect `job`, and the shell decides where and when to call `run`.
 //
 // WHILE THE HALF IS AWAY, its inputs wait in the inbox, in order, and its reads and streams pause. Peers and metrics
 // see the `Summary` that it has left behind.
@@ -27,6 +27,7 @@ import MVCC
 import RaftMessages
 import StateMachine
 import Trace
+import Work
 
 /// The work that waits for the next job. The parts of the serving half add it when they find it expensive.
 struct ExpensiveWork {
@@ -148,7 +149,7 @@ extension Member {
         output.effects.append(.job)
     }
 
-    /// Takes the serving half back after `run`, and replies to those who have waited for the job.
+    /// Takes the serving half back after `run`, and replies to the requests that have waited for the job.
     package mutating func takeBack(_ job: Job, into output: inout Output) {
         guard let since = inbox.awaySince.take() else { preconditionFailure("no job is in progress") }
         inbox.noteReturn(at: now, after: now - since)

@@ -34,6 +34,7 @@ import Protobuf
 import Raft
 import StateMachine
 import Trace
+import Work
 
 /// A request about a lease that the leader has to answer.
 struct LeaseCall {
@@ -200,7 +201,7 @@ extension ServingHalf {
             // Subtract 1 ms and round down to seconds, so that a new lease of 10 s has 9 s left, as in etcd.
             let left = (leaseClock.deadline(of: call.lease) ?? now) - now - 1
             var response = LeaseTimeToLiveResponse(id: call.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
-            if wantsKeys, lease.keyCount > LeaseKeys.shortCount {
+            if wantsKeys, lease.keyCount > options.work.slice {
                 response.header = responseHeader
                 let keys = LeaseKeys(of: call.lease, after: response, for: call.identity)
                 read(.leaseKeys(keys), call.request, call.name, because: call.name)

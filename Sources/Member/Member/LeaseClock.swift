@@ -36,6 +36,7 @@ import Raft
 import RaftMessages
 import StateMachine
 import Trace
+import Work
 
 /// A walk over all leases in the order of their IDs. It continues in the next turn.
 ///
@@ -81,7 +82,6 @@ struct LeaseClock {
 
     private static let stepMilliseconds: Int64 = 100
     private static let revocationsPerStep = 100
-    private static let examinationsPerTurn = 10_000
     /// The number of steps after which a lease is examined even if it has not expired.
     private static let longestWait: Int64 = 600
     /// The deadline of a lease whose revocation was proposed. Subtracting the time from it must not overflow.
@@ -125,12 +125,11 @@ struct LeaseClock {
     // MARK: Expiry
 
     /// Whether any lease has expired. Examines each step once, when it is over.
-    mutating func hasExpired(at now: Int64) -> Bool {
-        var left = Self.examinationsPerTurn
-        while step < now / Self.stepMilliseconds, left > 0 {
+    mutating func hasExpired(at now: Int64, _ budget: inout Budget) -> Bool {
+        while step < now / Self.stepMilliseconds, !budget.isSpent {
             var leases = steps.removeValue(forKey: step) ?? Queue()
-            while left > 0, let lease = leases.popFirst() {
-                left -= 1
+            while !budget.isSpent, let lease = leases.popFirst() {
+                budget.spend()
                 // A lease that was revoked and granted again may be in two lists. Only one of them counts.
                 if times[lease]?.step == step { examine(lease, at: now) }
             }
@@ -222,7 +221,9 @@ extension ServingHalf {
         }
         if !leaseClock.isComplete { addLeases(into: &output) }
         guard leaseClock.isComplete else { return }
-        if leaseClock.hasExpired(at: time) {
+        var slice = turn.rest
+        defer { turn.count(slice) }
+        if leaseClock.hasExpired(at: time, &slice) {
             if hasRecentQuorum { revokeExpired(at: time, &consensus, into: &output) } else { confirmLeadership() }
         }
         if now >= leaseClock.nextCheckpoint {

@@ -21,6 +21,7 @@ import MVCC
 import Protobuf
 import StateMachine
 import Trace
+import Work
 
 /// Whether a user may access all keys of a lease, or of all leases.
 struct LeaseCheck {
@@ -85,8 +86,6 @@ final class LeaseRenewal {
 
 /// The response to a request for the keys of a lease, which is written in slices.
 final class LeaseKeys {
-    /// The keys of a lease with fewer are sorted at once.
-    static let shortCount = 4_096
     /// Shorter responses of the leader are decoded at once.
     static let shortBytes = 64 << 10
 
@@ -144,7 +143,7 @@ extension ServingHalf {
         var error = state.auth.rejectionUnlessUser(identity.caller)
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
             let count = state.leases[call.lease]?.keyCount ?? 0
-            guard count <= (turn.isOverworked ? 16 : LeaseKeys.shortCount) else {
+            guard count <= (turn.isOverworked ? 16 : options.work.slice) else {
                 return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.name, because: call.name)
             }
             turn.budget.spend(2 * count)

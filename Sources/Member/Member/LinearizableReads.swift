@@ -30,6 +30,7 @@ import Protobuf
 import Raft
 import RaftMessages
 import Trace
+import Work
 
 /// A read that waits until this member has applied everything that was committed at its arrival.
 struct LinearizableRead {
@@ -88,8 +89,6 @@ struct LinearizableReads {
     private var byteCount = 0
 
     private static let byteLimit = 64 << 20
-    /// A hundred thousand reads can wait for one ReadIndex, which is too many to answer in one turn.
-    fileprivate static let answersPerTurn = 500
     /// The time between two attempts.
     fileprivate static let retryMilliseconds: Int64 = 500
 
@@ -210,11 +209,12 @@ extension ServingHalf {
 
     var hasAppliedReads: Bool { reads.known.first.map { $0.index <= applied } ?? false }
 
-    /// Answers the reads whose index is applied now.
+    /// Answers the reads whose index is applied now. A hundred thousand may wait for one index, so it can take many
+    /// turns.
     mutating func serveAppliedReads(into output: inout Output) {
-        while hasAppliedReads, !hasFailed, turn.answeredReads < LinearizableReads.answersPerTurn {
+        while hasAppliedReads, !hasFailed, turn.answeredReads < options.work.reads {
             let (known, before) = (reads.known[0], trace.cause)
-            let readers = known.readers.prefix(LinearizableReads.answersPerTurn - turn.answeredReads)
+            let readers = known.readers.prefix(options.work.reads - turn.answeredReads)
             turn.answeredReads += readers.count
             reads.known[0].readers = known.readers.dropFirst(readers.count)
             if reads.known[0].readers.isEmpty { reads.known.removeFirst() }

@@ -34,6 +34,7 @@ import MVCC
 import Protobuf
 import StateMachine
 import Trace
+import Work
 
 /// A read that is executed in slices.
 struct LongRead {
@@ -411,10 +412,6 @@ extension ServingHalf {
 extension FileHash {
     /// Hashes the next keys.
     fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Completion {
-        let count = budget.left
-        budget.spend(count)
-        do throws(BoltError) { return try hash.step(limit: count) ? .unfinished : .finished } catch {
-            throw .file(error)
-        }
+        do throws(BoltError) { return try hash.step(&budget) } catch { throw .file(error) }
     }
 }

@@ -55,7 +55,7 @@ package struct Member: ~Copyable {
     var servingIfHere: ServingHalf?
     var inbox = Inbox()
 
-    /// The work of the last turn that has ended (MVCC/Budget.swift).
+    /// The work of the last turn that has ended (Work.swift).
     package private(set) var lastTurnWork = 0
 
     /// MemberStartup.swift restores the halves.
@@ -123,7 +123,7 @@ package struct Member: ~Copyable {
     }
 
     /// Lets the serving half react to what Raft has done.
-    mutating func reactToRaft(into output: inout Output) { servingIfHere?.follow(&consensus, into: &output) }
+    mutating func reactToRaft(into output: inout Output) { servingIfHere?.reactToRaft(&consensus, into: &output) }
 
     /// Advances Raft's clock by one tick, the unit of its election and heartbeat timeouts.
     package mutating func tick(into output: inout Output) {

@@ -12,6 +12,7 @@ import EtcdAPI
 import Identifiers
 import Protobuf
 import StateMachine
+import Work
 
 extension Member {
     /// A set of mistakes.
@@ -31,7 +32,8 @@ extension Member {
 extension ServingHalf {
     /// Proposes the revocations like a client's writes, which a follower forwards.
     mutating func forwardExpiredLeases() {
-        guard leaseClock.hasExpired(at: now) else { return }
+        var budget = Budget.unlimited
+        guard leaseClock.hasExpired(at: now, &budget) else { return }
         for lease in leaseClock.takeExpired(at: now) { propose(.leaseRevoke(LeaseRevokeRequest(id: lease))) }
     }
 

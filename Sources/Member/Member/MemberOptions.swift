@@ -11,9 +11,10 @@
 
 package import Bytes
 import Leases
-package import MVCC
+import MVCC
 package import Raft
 package import Watch
+package import Work
 
 extension Member {
     package struct Options: Sendable {

@@ -26,6 +26,7 @@ import Raft
 import RaftMessages
 import StateMachine
 import Trace
+import Work
 
 /// The snapshots that this member saves, and which log entries they allow it to remove from memory.
 struct MemberSnapshots {

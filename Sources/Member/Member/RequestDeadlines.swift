@@ -28,6 +28,7 @@ import Membership
 import Raft
 import StateMachine
 import Trace
+import Work
 
 extension ServingHalf {
     /// When the next request times out.

@@ -6,7 +6,7 @@
 // next has something to do, and the earliest of these times is when the shell begins a turn without an input.
 //
 // A turn should take a few milliseconds at most, because Raft sends no heartbeat meanwhile. It has a budget of work
-// (MVCC/Budget.swift). When that is spent, it applies no further entry, and each other step does at most one slice.
+// (Work.swift). When that is spent, it applies no further entry, and each other step does at most one slice.
 //
 // IN ETCD    most of these steps are goroutines, which `Start` and `run` in server/etcdserver/server.go begin.
 // READ NEXT  Job.swift
@@ -16,6 +16,7 @@ import Containers
 import Identifiers
 import MVCC
 import StateMachine
+import Work
 
 private enum TurnStep: CaseIterable {
     // First the data, so that all other steps see the newest.

@@ -28,6 +28,7 @@ import Protobuf
 import StateMachine
 import Trace
 import Watch
+import Work
 
 extension ServingHalf {
     mutating func openWatch(_ stream: WatchStreamID) { hub.open(stream, nowMilliseconds: now) }

@@ -33,7 +33,7 @@ internal import Files
 internal import GRPC
 internal import HTTP
 internal import Identifiers
-package import MVCC
+import MVCC
 internal import Member
 internal import MemberStorage
 internal import Membership
@@ -46,6 +46,7 @@ internal import StorageThreads
 internal import TLS
 internal import Trace
 internal import Watch
+package import Work
 
 /// Why a server does not start.
 package struct StartFailure: Error, CustomStringConvertible {

@@ -76,7 +76,7 @@ package final class MemoryShell {
         output.removeAll()
     }
 
-    /// Finishes work from the backlog, and tells the member. One sync covers all of its writes to the log.
+    /// Finishes work from the backlog, and reports it to the member. One sync covers all of its writes to the log.
     package func finish(_ works: [DiskWork]) throws {
         var synced: Raft.Ticket?
         for work in works {
@@ -107,7 +107,7 @@ package final class MemoryShell {
         member.takeBack(job, into: &output)
     }
 
-    /// Returns the database for a follower that needs a snapshot, and tells the member that it was delivered.
+    /// Returns the database for a follower that needs a snapshot, and reports it as delivered.
     package func database(for offer: Member.Output.Offer) -> ByteSlice {
         var copy = CopyStream(offer.version)
         var file = ByteBuffer(capacity: copy.byteCount)

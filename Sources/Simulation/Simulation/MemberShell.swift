@@ -32,6 +32,7 @@ import RaftMessages
 import RandomGenerator
 import StateMachine
 import Trace
+import Work
 
 /// One whole member of a simulated cluster, running or not.
 package final class SimulatedMember {

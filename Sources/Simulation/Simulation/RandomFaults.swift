@@ -33,6 +33,7 @@ import Membership
 package import Raft
 import RaftMessages
 import RandomGenerator
+import Work
 
 /// One random run: a cluster, its clients, its operators, and the faults.
 package final class Chaos {

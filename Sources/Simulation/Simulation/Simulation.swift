@@ -36,6 +36,7 @@ import RaftMessages
 import RandomGenerator
 package import Trace
 import Watch
+import Work
 
 /// Simulated members, the network between them, and their clients.
 package final class Cluster {

@@ -20,6 +20,7 @@ package import Bytes
 import EtcdAPI
 package import Identifiers
 import Protobuf
+package import Work
 
 /// What an operation has done. `at` is the revision of the store after it.
 package enum OperationResult {

@@ -30,6 +30,7 @@ package import Bytes
 import EtcdAPI
 package import Identifiers
 import Trace
+package import Work
 
 /// The progress of the current compaction.
 struct Compaction {

@@ -1,7 +1,7 @@
 // Costs.swift: estimates the work of a write before it is executed.
 //
 // A request of twenty bytes can delete a million keys. A write cannot pause, so the member asks first what it will
-// cost, and gives an expensive one to another thread (Budget.swift). The estimate counts the keys in all ranges, and
+// cost, and gives an expensive one to another thread (Work.swift). The estimate counts the keys in all ranges, and
 // both branches of each transaction. It stops when the budget is spent, so it is cheap itself.
 //
 // An estimate only decides where a write is executed, never what it does.
@@ -11,6 +11,7 @@
 import Bytes
 package import EtcdAPI
 import Protobuf
+package import Work
 
 extension Store {
     /// Writing one change takes about as long as visiting ten keys.

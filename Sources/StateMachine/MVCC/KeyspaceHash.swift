@@ -28,6 +28,7 @@ import Bytes
 package import EtcdAPI
 package import Identifiers
 import Trace
+package import Work
 
 /// A hash of all keys. Two of them can be compared only if they have the same `revision` and the same `compacted`.
 package struct KeyspaceHash: Hashable, Sendable {

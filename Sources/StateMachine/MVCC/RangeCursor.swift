@@ -22,6 +22,7 @@ package import Backend
 import Bytes
 package import EtcdAPI
 package import Identifiers
+package import Work
 
 /// What a get has to read, and how far it has come.
 package final class RangeCursor {

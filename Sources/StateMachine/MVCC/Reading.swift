@@ -15,7 +15,7 @@
 // the whole range.
 //
 // IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
-// READ NEXT  Budget.swift: long work in slices.
+// READ NEXT  RangeCursor.swift: a get in slices.
 
 package import Backend
 import BoltFile
@@ -24,6 +24,7 @@ package import EtcdAPI
 package import Identifiers
 import Protobuf
 import Trace
+package import Work
 
 /// The state of a get between two slices.
 struct RangeProgress {

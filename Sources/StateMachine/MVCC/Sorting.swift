@@ -26,6 +26,7 @@ import Backend
 import Bytes
 import EtcdAPI
 import Identifiers
+import Work
 
 /// The sort key of a pair. Depending on the sort target, only one of the two fields is used.
 private struct SortWord {

@@ -17,8 +17,9 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Leases
-package import MVCC
+import MVCC
 import Protobuf
+package import Work
 
 extension StateMachine {
     /// Spends about as much of `budget` as applying the command would. Stops counting when it is spent.

@@ -11,6 +11,7 @@ package import EtcdAPI
 package import Identifiers
 package import MVCC
 import Protobuf
+package import Work
 
 extension StateMachine {
     /// Appends the response to a get, or returns a cursor if the budget is not enough.

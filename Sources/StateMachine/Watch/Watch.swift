@@ -41,6 +41,7 @@ package import Containers
 package import Identifiers
 package import MVCC
 package import Trace
+package import Work
 
 /// Identifies a client's watch stream. The server chooses the number, and never uses it again.
 package struct WatchStreamID: RawRepresentable, Hashable, Sendable {

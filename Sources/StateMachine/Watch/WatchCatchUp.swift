@@ -18,7 +18,7 @@
 // eventually begins a slice.
 //
 // SIZE OF A SLICE. A slice ends at the end of a revision, because the events of one revision must be sent together. If
-// its first revision alone is expensive, the member calls `catchUp` again on another thread (MVCC/Budget.swift).
+// its first revision alone is expensive, the member calls `catchUp` again on another thread (Work.swift).
 //
 // COST     About half a millisecond per slice: a scan of the leaves, and a lookup for each change.
 // IN ETCD    server/storage/mvcc/watchable_store.go: syncWatchers.
@@ -30,6 +30,7 @@ import Containers
 import Identifiers
 package import MVCC
 import Trace
+package import Work
 
 /// A watcher that takes part in the current slice.
 struct WatchReader {

@@ -13,7 +13,7 @@
 // could delete events that have not been sent yet.
 //
 // A revision is sent in one piece. If it has too many changes or watchers, `notify` says so before it sends any of it,
-// and the member calls it again on another thread (MVCC/Budget.swift).
+// and the member calls it again on another thread (Work.swift).
 //
 // COST     One comparison if there are no watchers. Otherwise a scan of the new changes, a lookup for each of them
 //          (WatchRanges.swift), and for each response a few dozen bytes and a copy of its events.
@@ -25,6 +25,7 @@ import Bytes
 import Containers
 import Identifiers
 package import MVCC
+package import Work
 
 extension WatchHub {
     /// Sends the events of the revisions after `notified` to the synced watchers. A single revision may cost up to

@@ -24,6 +24,7 @@ import EtcdAPI
 import Identifiers
 package import MVCC
 import Trace
+package import Work
 
 /// Where the sending of notifications continues.
 struct ProgressPosition {

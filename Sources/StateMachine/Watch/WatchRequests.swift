@@ -26,6 +26,7 @@ import Identifiers
 package import MVCC
 package import Protobuf
 import Trace
+package import Work
 
 extension WatchHub {
     /// Handles one request. A watcher is not created if there is an `error`, because the user may not read its keys.

@@ -28,6 +28,7 @@ package import Bytes
 import Containers
 package import Identifiers
 package import RaftMessages
+package import Work
 
 /// The database of one member.
 package struct Backend: ~Copyable {
@@ -196,12 +197,14 @@ package struct Backend: ~Copyable {
         durableApplied = inFlight.removeFirst()
     }
 
-    /// Continues to make the file smaller by one step. Call it between entries. If it needs a commit, `commit` makes
+    /// Continues to make the file smaller by one slice. Call it between entries. If it needs a commit, `commit` makes
     /// one even if nothing else has changed.
-    package mutating func defragment(_ work: inout Defragmentation) throws(BoltError) -> Defragmentation.Progress {
-        let progress = try file.defragment(&work)
-        if progress == .needsCommit { changes += 1 }
-        return progress
+    package mutating func defragment(_ work: inout Defragmentation, _ budget: inout Budget) throws(BoltError)
+        -> Completion
+    {
+        let completion = try file.defragment(&work, &budget)
+        if work.pause == .forCommit { changes += 1 }
+        return completion
     }
 
     /// When to call `commitIfDue` if nothing else happens; nil if it has not seen a change in the open batch yet.

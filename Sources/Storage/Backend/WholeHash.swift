@@ -16,8 +16,9 @@
 package import BoltFile
 import Bytes
 package import Identifiers
+package import Work
 
-/// Hashes all buckets of a version, in steps. The version must stay pinned until the end.
+/// Hashes all buckets of a version, in slices. The version must stay pinned until the end.
 package struct WholeHash {
     package enum Kind: Hashable, Sendable {
         /// The hash that `Maintenance.Hash` returns.
@@ -31,7 +32,7 @@ package struct WholeHash {
     private var elements: Cursor
     private var isInBucket = false
     private var isMeta = false
-    /// The hash of everything read so far. Final once `step` has returned false.
+    /// The hash of everything read so far. Final once `step` has finished.
     package private(set) var hash: UInt32 = 0
     /// The number of keys read so far, in all buckets.
     package private(set) var keyCount = 0
@@ -53,28 +54,28 @@ package struct WholeHash {
         revision = Revision(rawValue: revisionKey.map { $0.count >= 8 ? $0.bigEndian(at: 0) : 0 } ?? 0)
     }
 
-    /// Reads up to `limit` keys. Returns false when everything has been read.
-    package mutating func step(limit: Int = 10_000) throws(BoltError) -> Bool {
-        var left = limit
-        while left > 0 {
+    /// Reads the next keys.
+    package mutating func step(_ budget: inout Budget) throws(BoltError) -> Completion {
+        while !budget.isSpent {
             if isInBucket, elements.isValid {
                 add(elements)
+                budget.spend(bytes: elements.isBucket ? 0 : elements.value.count)
                 try elements.next()
-                left -= 1
             } else if isInBucket {
                 isInBucket = false
                 try buckets.next()
             } else {
-                guard buckets.isValid else { return false }
+                guard buckets.isValid else { return .finished }
                 try enterBucket()
             }
         }
-        return true
+        return .unfinished
     }
 
     /// Reads everything that is left, in one call.
     package mutating func finish() throws(BoltError) {
-        while try step() {}
+        var budget = Budget.unlimited
+        _ = try step(&budget)
     }
 
     private mutating func enterBucket() throws(BoltError) {

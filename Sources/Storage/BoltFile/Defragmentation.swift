@@ -10,7 +10,7 @@
 //
 // etcd copies all keys to a second file instead. That needs space for a second database, and writes have to wait until
 // the end. Here, each move is an ordinary change: the leaf is copied to another page, and so is the path above it
-// (CopyOnWrite.swift). Readers and writers continue between two steps, and a crash at any time leaves a valid file.
+// (CopyOnWrite.swift). Readers and writers continue between two slices, and a crash at any time leaves a valid file.
 //
 // DISK SPACE. Packing needs new pages before the old ones are free, so a commit follows after 1/16 of the file, or
 // 2,048 pages, have been copied. A backup or another reader can keep old pages in use (Versions.swift). While more than
@@ -18,24 +18,25 @@
 //
 // NOT MOVED: buckets inside other buckets. etcd does not use them.
 //
-// COST     A step examines and copies at most a few hundred pages: less than a millisecond. Together, all steps read
+// COST     A slice examines and copies at most a few hundred pages: less than a millisecond. Together, all slices read
 //          every leaf about twice and write at most as much as there is data, plus the branches in each commit.
 // READ NEXT  Reachability.swift: finding the free pages when a file is opened.
 
 import Bytes
+package import Work
 
 /// The progress of one defragmentation.
 package struct Defragmentation: Sendable {
-    /// What the caller has to do next.
-    package enum Progress: Hashable, Sendable {
-        /// Call `defragment` again, now or later.
-        case unfinished
-        /// Commit, and call `defragment` again when the batch is durable.
-        case needsCommit
-        /// A pinned version keeps too many pages. Try again after it has been released.
-        case isBlocked
-        case finished
+    /// What has to happen before the next slice.
+    package enum Pause: Sendable {
+        /// The caller commits, and waits until the batch is durable.
+        case forCommit
+        /// A pinned version keeps too many pages, and has to be released.
+        case forReaders
     }
+
+    /// Nil if the next slice may follow at once.
+    package private(set) var pause: Pause?
 
     private enum Phase {
         case walking
@@ -45,7 +46,8 @@ package struct Defragmentation: Sendable {
 
     /// When this many pages have changed since the last commit, the next one is due.
     private static let pagesPerCommit = 2048
-    fileprivate static let pagesPerStep = 256
+    /// Copying a page, in the units of a `Budget`.
+    fileprivate static let costOfPage = 4
     private static let maximumWalks = 6
 
     private var phase = Phase.walking
@@ -63,18 +65,19 @@ package struct Defragmentation: Sendable {
 
     package init() {}
 
-    fileprivate mutating func step(in file: inout BoltFile) throws(BoltError) -> Progress {
+    fileprivate mutating func step(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Completion {
+        pause = nil
         switch phase {
         case .walking:
             let limit = max(64, Int(file.highWater) / 16)
-            if !file.pins.isEmpty, file.freePages.pendingCount > limit { return .isBlocked }
+            if !file.pins.isEmpty, file.freePages.pendingCount > limit { return wait(.forReaders) }
             guard changed < min(limit, Self.pagesPerCommit) else {
                 changed = 0
-                return .needsCommit
+                return wait(.forCommit)
             }
-            if try walk(in: &file) { return .unfinished }
+            if try walk(in: &file, &budget) { return .unfinished }
             phase = .settling(0)
-            return .needsCommit
+            return wait(.forCommit)
         case .settling(let commits):
             // The first commit has freed the old pages. The second one lowers the high-water mark, and the third one
             // shortens the file.
@@ -84,11 +87,16 @@ package struct Defragmentation: Sendable {
                 return .unfinished
             }
             guard commits < 2 else { return .finished }
-            if commits == 1, file.pins.contains(where: { $0.highWater > file.highWater }) { return .isBlocked }
+            if commits == 1, file.pins.contains(where: { $0.highWater > file.highWater }) { return wait(.forReaders) }
             phase = .settling(commits + 1)
             file.isShortening = true
-            return .needsCommit
+            return wait(.forCommit)
         }
+    }
+
+    private mutating func wait(_ reason: Pause) -> Completion {
+        pause = reason
+        return .unfinished
     }
 
     /// Whether another walk would probably make the file smaller.
@@ -112,7 +120,7 @@ package struct Defragmentation: Sendable {
     /// After a leaf is copied, its old page becomes free with the next commit. Usually a second walk moves the leaves
     /// for which there was no free page, and also those that the first walk has packed. Then the file is shortened
     /// (Commit.swift).
-    private mutating func walk(in file: inout BoltFile) throws(BoltError) -> Bool {
+    private mutating func walk(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Bool {
         if bucket < 0 {
             try file.openAllBuckets()
             bucket = 0
@@ -123,8 +131,7 @@ package struct Defragmentation: Sendable {
         }
         file.freePages.restartSearch()
         let pending = file.freePages.pendingCount
-        var budget = Self.pagesPerStep
-        while budget > 0, bucket < file.buckets.count {
+        while !budget.isSpent, bucket < file.buckets.count {
             if let key = try file.tidy(bucket, from: next.view, end: end, budget: &budget) {
                 next = key
             } else {
@@ -138,11 +145,13 @@ package struct Defragmentation: Sendable {
 }
 
 extension BoltFile {
-    /// Continues a defragmentation by one step. Other changes and commits are possible between two steps.
-    package mutating func defragment(_ work: inout Defragmentation) throws(BoltError) -> Defragmentation.Progress {
+    /// Continues a defragmentation by one slice. Other changes and commits are possible between two slices.
+    package mutating func defragment(_ work: inout Defragmentation, _ budget: inout Budget) throws(BoltError)
+        -> Completion
+    {
         if let failure { throw failure }
         path.forget()
-        do throws(BoltError) { return try work.step(in: &self) } catch { throw noteFailure(error) }
+        do throws(BoltError) { return try work.step(in: &self, &budget) } catch { throw noteFailure(error) }
     }
 
     /// Opens the buckets in the root bucket, so that each has a `BucketState`.
@@ -158,11 +167,11 @@ extension BoltFile {
     }
 
     /// Packs or moves the leaves below one branch, beginning with the leaf for `key`. Returns the key at which to
-    /// continue, or nil at the end of the bucket. Subtracts its approximate cost from `budget`, in copied pages.
+    /// continue, or nil at the end of the bucket.
     fileprivate mutating func tidy(
-        _ bucket: Int, from key: ByteView, end: UInt64, budget: inout Int
+        _ bucket: Int, from key: ByteView, end: UInt64, budget: inout Budget
     ) throws(BoltError) -> ByteSlice? {
-        budget -= 1
+        defer { budget.spend(Defragmentation.costOfPage) }
         guard buckets[bucket].root != 0 else { return nil }
         let root = try source.node(buckets[bucket].root)
         guard !root.isLeaf else {
@@ -175,13 +184,13 @@ extension BoltFile {
         let branch = found.branch
         let isLoose = try canSavePages(below: branch)
         // In a file with large pages, a branch can have thousands of leaves. Something must be left to move them.
-        budget -= min(branch.count / 4, Defragmentation.pagesPerStep / 4)
+        budget.spend(min(branch.count, budget.left / 4))
         let isBeyond = found.isBeyond || (0..<branch.count).contains { branch.child($0) >= end }
         guard isLoose || isBeyond && freePages.find(1) ?? .max < end else { return found.next }
 
         let writable = try touchBranch(for: key, in: bucket)
         guard isLoose else { return try lowerLeaves(of: writable, from: key, end: end, &budget) ?? found.next }
-        budget -= writable.count
+        budget.spend(writable.count * Defragmentation.costOfPage)
         try pack(writable)
         try shrinkBranch(path.depth, in: bucket)
         path.forget()
@@ -236,10 +245,10 @@ extension BoltFile {
     /// Moves the leaves of a branch that are beyond the end. Returns the key at which to continue if the budget was not
     /// sufficient.
     private mutating func lowerLeaves(
-        of branch: DirtyNode, from key: ByteView, end: UInt64, _ budget: inout Int
+        of branch: DirtyNode, from key: ByteView, end: UInt64, _ budget: inout Budget
     ) throws(BoltError) -> ByteSlice? {
         for index in (try branch.node.childIndex(for: key))..<branch.count {
-            if budget <= 0 { return ByteSlice(copying: try branch.node.key(index)) }
+            if budget.isSpent { return ByteSlice(copying: try branch.node.key(index)) }
             branch.setChild(index, try lower(branch.node.child(index), end: end, budget: &budget))
         }
         return nil
@@ -247,11 +256,11 @@ extension BoltFile {
 
     /// Moves a leaf that is beyond the end to free pages closer to the start of the file, if there are any. Returns its
     /// page.
-    private mutating func lower(_ page: UInt64, end: UInt64, budget: inout Int) throws(BoltError) -> UInt64 {
+    private mutating func lower(_ page: UInt64, end: UInt64, budget: inout Budget) throws(BoltError) -> UInt64 {
         guard page >= end, memory.writable(page) == nil else { return page }
         let count = source.pages(of: try source.node(page))
         // Finding several free pages in a row takes longer than finding one.
-        budget -= count == 1 ? 1 : count + 16
+        budget.spend((count == 1 ? 1 : count + 16) * Defragmentation.costOfPage)
         guard let free = freePages.find(count), free + UInt64(count) <= page else { return page }
         return try touch(page).page
     }

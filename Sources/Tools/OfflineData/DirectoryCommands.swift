@@ -23,6 +23,7 @@ internal import MVCC
 internal import MemberStorage
 internal import Membership
 internal import RaftMessages
+internal import Work
 internal import WriteAheadLog
 
 /// The data directory of a member that is not running.
@@ -93,11 +94,9 @@ extension StoppedMember {
             let before = backend.byteCount
             var work = Defragmentation()
             while true {
-                switch try backend.defragment(&work) {
-                case .unfinished: break
-                case .needsCommit, .isBlocked: try database.commit(&backend)
-                case .finished: return (before, backend.byteCount)
-                }
+                var slice = Budget(WorkLimits().slice)
+                if try backend.defragment(&work, &slice) == .finished { return (before, backend.byteCount) }
+                if work.pause != nil { try database.commit(&backend) }
             }
         }
     }

@@ -19,6 +19,7 @@ import Identifiers
 import MVCC
 import Protobuf
 import Testing
+import Work
 
 private let full = ProcessInfo.processInfo.environment["ETCD_BENCH"] == "1"
 

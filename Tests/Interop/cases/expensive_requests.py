@@ -19,6 +19,8 @@ import argparse
 import base64
 import http.client
 import json
+import os
+import tempfile
 import threading
 import time
 
@@ -276,10 +278,14 @@ ROWS = [ranges_and_put, ranges, small_json, large_json, deletion, revocation, la
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--full", action="store_true")
+    parser.add_argument("--traced", action="store_true", default="ETCD_TEST_SANITIZE" in os.environ)
     parser.add_argument("--kind", default="ours")
     parser.add_argument("rows", nargs="*")
     options = parser.parse_args()
     flags = ["--quota-backend-bytes=8000000000", "--snapshot-count=10000", "--max-txn-ops=200"] + ([SLOW] if options.kind == "ours" else [])
+    # With a thread sanitizer, this shows that a job shares nothing with the event loop, not even the trace.
+    traces = tempfile.TemporaryDirectory()
+    flags += [f"--trace-dir={traces.name}"] if options.traced else []
     cluster = Cluster([options.kind] * 3, flags=flags).start()
     try:
         for row in ROWS:

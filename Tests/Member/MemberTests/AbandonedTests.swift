@@ -13,6 +13,7 @@ import Protobuf
 import Raft
 import RaftMessages
 import Testing
+import Work
 
 @Suite("Rejected proposals, cancelled calls and full queues")
 struct AbandonedTests {

@@ -10,6 +10,7 @@ import MVCC
 import Member
 import Protobuf
 import Testing
+import Work
 
 @Suite("Cancelling a million waiting requests")
 struct CancellingTests {

@@ -31,6 +31,7 @@ import RandomGenerator
 import StateMachine
 import Testing
 import Watch
+import Work
 
 /// A list of numbers from which a request is built. It grows as needed.
 private struct Choices: CustomStringConvertible {

@@ -13,6 +13,7 @@ import StateMachine
 import Testing
 import Trace
 import Watch
+import Work
 
 @Suite("Expensive work on another thread")
 struct JobTests {

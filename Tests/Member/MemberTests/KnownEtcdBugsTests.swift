@@ -24,6 +24,7 @@ import Protobuf
 import StateMachine
 import Testing
 import Watch
+import Work
 
 @Suite("Bugs that etcd had")
 struct KnownEtcdBugsTests {

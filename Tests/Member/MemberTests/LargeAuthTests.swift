@@ -8,6 +8,7 @@ import Member
 import Protobuf
 import StateMachine
 import Testing
+import Work
 
 @Suite("Many users and roles")
 struct LargeAuthTests {

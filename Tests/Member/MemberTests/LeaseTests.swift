@@ -9,6 +9,7 @@ import MemoryShell
 import RaftMessages
 import StateMachine
 import Testing
+import Work
 
 @Suite("Leases of a member")
 struct LeaseTests {

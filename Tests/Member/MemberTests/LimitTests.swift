@@ -15,6 +15,7 @@ import RaftMessages
 import StateMachine
 import Testing
 import Watch
+import Work
 
 @Suite("Backpressure")
 struct LimitTests {

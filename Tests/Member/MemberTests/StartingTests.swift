@@ -13,6 +13,7 @@ import Protobuf
 import Raft
 import RaftMessages
 import Testing
+import Work
 
 @Suite("Starting a member")
 struct StartingTests {

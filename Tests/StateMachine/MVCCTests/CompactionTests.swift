@@ -8,6 +8,7 @@ import MVCC
 import Protobuf
 import RandomGenerator
 import Testing
+import Work
 
 @Suite("Compaction")
 struct CompactionTests {

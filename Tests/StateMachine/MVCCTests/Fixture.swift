@@ -9,6 +9,7 @@ import Identifiers
 import MVCC
 import Protobuf
 import Testing
+import Work
 
 /// A file in memory.
 final class MemoryFile {

@@ -12,6 +12,7 @@ import MVCC
 import Protobuf
 import RandomGenerator
 import Testing
+import Work
 
 /// A store and the model that it is compared with.
 private final class Trial {

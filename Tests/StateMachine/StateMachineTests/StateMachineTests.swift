@@ -13,6 +13,7 @@ import RaftMessages
 import StateMachine
 import Testing
 import Trace
+import Work
 
 @Suite("State machine")
 struct StateMachineTests {

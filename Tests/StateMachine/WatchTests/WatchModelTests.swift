@@ -21,6 +21,7 @@ import Protobuf
 import RandomGenerator
 import Testing
 import Watch
+import Work
 
 /// A watcher from the client's point of view.
 private struct ModelWatcher {

@@ -14,6 +14,7 @@ import MVCC
 import Protobuf
 import Testing
 import Watch
+import Work
 
 /// A change that a test makes.
 enum WatchOp: CustomStringConvertible {

@@ -9,6 +9,7 @@ import MVCC
 import Protobuf
 import Testing
 import Watch
+import Work
 
 @Suite("Watches")
 struct WatchTests {

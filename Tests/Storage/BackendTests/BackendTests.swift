@@ -8,6 +8,7 @@ import Identifiers
 import JSON
 import RaftMessages
 import Testing
+import Work
 
 /// A file in memory.
 final class MemoryFile {
@@ -60,7 +61,8 @@ struct GoldenBackendTests {
         #expect(frozen.byteCount == expect["status"]?["totalSize"]?.integer())
         // The result does not depend on the number of steps.
         var slow = try WholeHash(of: frozen, .server)
-        while try slow.step(limit: 3) {}
+        var slice = Budget(3)
+        while try slow.step(&slice) != .finished { slice = Budget(3) }
         #expect(slow.hash == expect["maintenanceHash"]?.integer())
     }
 

@@ -9,6 +9,7 @@ import JSON
 import RandomGenerator
 import RawClient
 import Testing
+import Work
 
 enum RealSoftware {
     static let checkout = URL(fileURLWithPath: #filePath)
@@ -153,8 +154,10 @@ struct RealSoftwareTests {
         let file = MemoryFile(ByteSlice([UInt8](try Data(contentsOf: database))))
         var backend = try file.open()
         var work = Defragmentation()
-        while case let progress = try backend.defragment(&work), progress != .finished {
-            if progress == .needsCommit { try backend.commit(to: file) }
+        var slice = Budget(1000)
+        while try backend.defragment(&work, &slice) != .finished {
+            slice = Budget(1000)
+            if work.pause == .forCommit { try backend.commit(to: file) }
         }
         let keysBefore = try liveKeys(backend)
         #expect(backend.applied.index == 100)

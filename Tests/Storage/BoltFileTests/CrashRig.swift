@@ -19,6 +19,7 @@ import Disk
 import MemberStorage
 import RandomGenerator
 import Simulation
+import Work
 
 /// Bugs that the crash tests must detect.
 enum PlantedBug: CaseIterable {
@@ -153,14 +154,13 @@ final class CrashRig {
     private func defragment() throws {
         if needsCommit, !waiting.isEmpty { return }
         needsCommit = false
-        switch try tree.defragment(&defragmentation!) {
-        case .unfinished, .isBlocked: break
-        case .needsCommit:
-            needsCommit = true
-            try commit()
-        case .finished:
+        var slice = Budget(1000)
+        if try tree.defragment(&defragmentation!, &slice) == .finished {
             defragmentation = nil
             counts.defragmentations += 1
+        } else if defragmentation?.pause == .forCommit {
+            needsCommit = true
+            try commit()
         }
     }
 

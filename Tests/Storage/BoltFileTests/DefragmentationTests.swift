@@ -6,6 +6,7 @@ import BoltFile
 import Bytes
 import Simulation
 import Testing
+import Work
 
 @Suite("Defragmentation")
 struct DefragmentationTests {
@@ -36,18 +37,21 @@ struct DefragmentationTests {
         return bucket
     }
 
-    /// Runs a defragmentation. `meanwhile` is called after each step.
+    /// Does one slice, and the commit that it needs. Returns whether the work is finished.
+    private func slice(of work: inout Defragmentation, _ file: inout BoltFile, on disk: MemoryFile) throws -> Bool {
+        var budget = Budget(WorkLimits().slice)
+        let completion = try file.defragment(&work, &budget)
+        if work.pause == .forCommit { try file.commit(to: disk) }
+        return completion == .finished
+    }
+
+    /// Runs a defragmentation. `meanwhile` is called after each slice.
     private func defragment(
         _ file: inout BoltFile, on disk: MemoryFile, meanwhile: (inout BoltFile) throws -> Void = { _ in }
     ) throws {
         var work = Defragmentation()
-        while true {
-            switch try file.defragment(&work) {
-            case .unfinished: break
-            case .needsCommit: try file.commit(to: disk)
-            case .isBlocked: throw Finding(description: "the defragmentation is blocked")
-            case .finished: return
-            }
+        while try !slice(of: &work, &file, on: disk) {
+            if work.pause == .forReaders { throw Finding(description: "the defragmentation is blocked") }
             try meanwhile(&file)
         }
     }
@@ -151,18 +155,11 @@ struct DefragmentationTests {
         let version = file.pin()
         let before = version.byteCount
         var work = Defragmentation()
-        var progress = try file.defragment(&work)
-        while progress != .isBlocked {
-            if progress == .needsCommit { try file.commit(to: disk) }
-            progress = try file.defragment(&work)
-        }
+        while work.pause != .forReaders { _ = try slice(of: &work, &file, on: disk) }
         #expect(disk.length >= before && version.check() == [])
         #expect(try version.root.bucket(name.view)?.count() == 2000)
         file.unpin(version)
-        while progress != .finished {
-            if progress == .needsCommit { try file.commit(to: disk) }
-            progress = try file.defragment(&work)
-        }
+        while try !slice(of: &work, &file, on: disk) {}
         #expect(disk.length < before / 4)
         #expect(try file.tree(of: bucket).count() == 2000)
         withExtendedLifetime(disk) {}

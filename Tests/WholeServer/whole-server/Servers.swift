@@ -25,6 +25,7 @@ import ServerSettings
 import SimulatedKernel
 import Simulation
 import StateMachine
+import Work
 
 /// One member of the cluster, through all its restarts.
 final class Server {

@@ -1,4 +1,4 @@
-// Budget.swift: how long work shares one thread with everything else.
+// Work.swift: how long work shares one thread with everything else. START HERE.
 //
 // One thread serves a member's clients and runs its Raft. A function that takes a second would delay all heartbeats by
 // that second, so long work is done in one of two ways:
@@ -9,7 +9,7 @@
 //     an EXPENSIVE write or comparison, and       as a JOB: in one piece, on another     other requests for data
 //       the events of one large revision            thread
 //
-// Work in slices always has the same shape. A cursor remembers the position, and the caller continues it until it is
+// Work in slices always has the same shape. A cursor stores the position, and the caller continues it until it is
 // finished:
 //
 //     var budget = Budget(limits.slice)
@@ -19,7 +19,7 @@
 // simulation. ONE UNIT is what it takes to visit a key or to copy a kilobyte: between 0.1 and 1 us.
 //
 // IN ETCD    each request has a goroutine, and Go's scheduler interrupts it. Only a compaction counts its work.
-// READ NEXT  RangeCursor.swift: a get in slices.
+// READ NEXT  MVCC/RangeCursor.swift for work in slices, and Member/Job.swift for a job.
 
 /// All limits for work, in the units of `Budget`. Simulations choose tiny ones, so that small runs take every path.
 package struct WorkLimits: Hashable, Sendable {
@@ -29,6 +29,8 @@ package struct WorkLimits: Hashable, Sendable {
     package var slice = 1_000
     /// One slice of the history for lagging watchers. It is larger, so that a response can have 1,000 revisions.
     package var history = 4_096
+    /// How many reads a turn answers that have waited for a ReadIndex.
+    package var reads = 500
     /// Work that cannot be split and costs more than this moves to another thread (Member/Job.swift).
     package var expensive = 10_000
 
@@ -41,22 +43,24 @@ package struct WorkLimits: Hashable, Sendable {
 
 /// The work that a function may do, and the work that it has done.
 @frozen
-package struct Budget: Sendable {
-    package let limit: Int
-    package private(set) var spent = 0
+public struct Budget: Sendable {
+    public let limit: Int
+    @usableFromInline var units = 0
 
-    package init(_ limit: Int) { self.limit = limit }
-    package static var unlimited: Budget { Budget(.max) }
+    @inlinable public init(_ limit: Int) { self.limit = limit }
+    @inlinable public static var unlimited: Budget { Budget(.max) }
 
-    package var isSpent: Bool { spent >= limit }
-    package var left: Int { max(0, limit - spent) }
+    @inlinable public var spent: Int { units }
+    @inlinable public var isSpent: Bool { units >= limit }
+    @inlinable public var left: Int { max(0, limit - units) }
 
     /// Counts work that was done. It may exceed the limit, because a step that has begun is completed.
-    package mutating func spend(_ units: Int = 1, bytes: Int = 0) { spent += units + bytes >> 10 }
+    @inlinable public mutating func spend(_ count: Int = 1, bytes: Int = 0) { units += count + bytes >> 10 }
 }
 
 /// How far a call has come with its work.
-package enum Completion: Sendable {
+@frozen
+public enum Completion: Sendable {
     case finished
     /// The budget is spent. The next call continues.
     case unfinished
