@@ -11,6 +11,7 @@ import MVCC
 import RaftMessages
 import StateMachine
 import Testing
+import Work
 
 @Suite("Rules for entries")
 struct RuleTests {
