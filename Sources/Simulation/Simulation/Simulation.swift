@@ -410,13 +410,15 @@ package final class Cluster {
         }
     }
 
-    /// Requests the hashes of the other members, as the server does over HTTP.
+    /// Requests the hashes of the other members, as the server does over HTTP. A member in a job does not reply.
     private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
         plan(after: random.roll(1...50), of: member) { [unowned self] member in
             var hashes: [MemberID: KeyspaceHash] = [:]
             for id in member.member?.membership.peers.map(\.id) ?? [] where id != member.id {
                 guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
-                turn(self.member(id)) { (it, _) in hashes[id] = try? it.keyspaceHash(at: own.revision) }
+                turn(self.member(id)) { (it, _) in
+                    if !it.isAway { hashes[id] = try? it.keyspaceHash(at: own.revision) }
+                }
             }
             counts[.comparisons] += hashes.count
             turn(member) { $0.hashesReported(hashes, comparedWith: own, into: &$1) }
