@@ -67,6 +67,7 @@ struct DefragmentationTests {
 
     @Test("random files keep their content and have almost no free pages afterwards")
     func content() throws {
+        var (free, all) = (0, 0)
         for seed in 1...10 as ClosedRange<UInt64> {
             let (disk, model) = try grownFile(seed: seed, pageSize: 1024, buckets: [["a"], ["b"]])
             var file = try disk.open()
@@ -78,8 +79,11 @@ struct DefragmentationTests {
             try model.compare(to: version.root, "seed \(seed)")
             #expect(file.byteCount < before.1 && disk.length < before.0, "seed \(seed)")
             #expect(disk.length == file.byteCount)
-            #expect(file.freePageCount <= file.byteCount / 1024 / 8, "seed \(seed)")
+            #expect(file.freePageCount <= file.byteCount / 1024 / 4, "seed \(seed)")
+            (free, all) = (free + file.freePageCount, all + file.byteCount / 1024)
         }
+        // In files this small, the result depends on where the slices end: between 1 and 18 % stay free.
+        #expect(free <= all / 12)
     }
 
     @Test("half-empty leaves are packed, and the file never needs much more space", arguments: [2, 3, 30])
