@@ -272,8 +272,7 @@ class Run:
         self.coverage.calls[call.name] += 1
         if call.request is not None:
             self.coverage.request(call.request)
-        futures = [side.begin(call) for side in self.sides]
-        a, b = (Side.finish(future) for future in futures)
+        a, b = self.replies(call)
         if isinstance(a, str):
             self.coverage.errors[a] += 1
         if isinstance(a, str) and isinstance(b, str):
@@ -289,6 +288,19 @@ class Run:
         reply = call.method.response.FromString(a)
         self.work.learn(call, reply)
         return reply
+
+    def replies(self, call):
+        """A hash at the compacted revision changes when the compaction ends, so it is requested until both have ended."""
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            futures = [side.begin(call) for side in self.sides]
+            a, b = (Side.finish(future) for future in futures)
+            if call.name != "HashKV" or call.request is None or str in (type(a), type(b)) or time.monotonic() > deadline:
+                return a, b
+            compacting = [pb.HashKVResponse.FromString(raw).compact_revision == call.request.revision for raw in (a, b)]
+            if compacting[0] == compacting[1]:
+                return a, b
+            time.sleep(0.01)
 
     def compare(self, call, a, b):
         one, other = (call.method.response.FromString(raw) for raw in (a, b))
