@@ -136,6 +136,7 @@ package struct Store: ~Copyable {
     var compaction: Compaction
     /// The revisions at which long reads are in progress, with the number of reads. They delay compactions (MVCC-G1).
     var readers: [Int64: Int] = [:]
+    var pageCounts = PageCounts()
     /// The hashes computed by the last compactions, newest last.
     package internal(set) var compactionHashes: [KeyspaceHash] = []
     /// Reused memory for encoding the pair that is about to be stored.

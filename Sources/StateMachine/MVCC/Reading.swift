@@ -11,11 +11,11 @@
 // LONG RANGES. `read` visits keys until its budget is spent, and the next call continues at the next key. Every call
 // reads at the revision of the plan, so the writes in between do not change the result.
 //
-// COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so every get examines
-// the whole range.
+// COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so a get examines
+// the whole range, unless it continues a list in pages.
 //
 // IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
-// READ NEXT  RangeCursor.swift: a get in slices.
+// READ NEXT  PageCounts.swift: a list in pages.
 
 package import Backend
 import BoltFile
@@ -32,6 +32,11 @@ struct RangeProgress {
     var resumeAt: ByteSlice?
     /// The number of keys found in the range.
     var count = 0
+    /// An earlier page of the same list, while the keys since then are subtracted from its count (PageCounts.swift).
+    var earlierPage: PageCount?
+    /// The number of all keys in the range, if it is known without visiting them.
+    var knownCount: Int?
+    var hasBegun = false
     /// The number of pairs written so far.
     var taken = 0
     /// Whether the range contains more pairs than the limit allows.
@@ -66,10 +71,18 @@ extension Store {
     }
 
     /// Appends the next pairs of a get. After the last one, appends the count.
-    func read(
+    mutating func read(
         _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
     ) throws(StoreError) -> Completion {
+        if !exchange(&progress.hasBegun, with: true) { progress.earlierPage = pageCounts.take(before: plan) }
+        if var page = progress.earlierPage.take() {
+            guard advance(&page, to: plan, &budget) == .finished else {
+                progress.earlierPage = page
+                return .unfinished
+            }
+            progress.knownCount = page.count
+        }
         if !progress.isGathered {
             try visitKeys(plan, &progress, from: backend, &budget, into: &buffer)
             if plan.sortTarget != nil { try endRun(&progress, plan, from: backend, &budget) }
@@ -80,6 +93,8 @@ extension Store {
             return .unfinished
         }
         if plan.purpose == .get {
+            progress.count = progress.knownCount ?? progress.count
+            if progress.hasMore { pageCounts.remember(progress.count, of: plan) }
             buffer.append(hasMore: progress.hasMore, count: progress.count)
             if trace.isOn { report(progress, plan) }
         }
@@ -103,7 +118,7 @@ extension Store {
                 try take(found, &progress, plan, from: backend, into: &buffer)
             }
             budget.spend(bytes: buffer.count - before)
-            return true
+            return !progress.hasMore || progress.knownCount == nil
         }
         withExtendedLifetime(first) {}
         progress.isGathered = progress.resumeAt == nil

@@ -1,0 +1,72 @@
+// PageCountTests.swift: a list in pages has exact counts, and its work grows linearly.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Protobuf
+import RandomGenerator
+import Testing
+import Work
+
+@Suite("Lists in pages")
+struct PageCountTests {
+    private func key(_ number: Int) -> String { "k\(100_000 + number)" }
+
+    private func filled(_ count: Int) throws -> Fixture {
+        let fixture = try Fixture()
+        for number in 0..<count { try fixture.put(key(2 * number), "v") }
+        return fixture
+    }
+
+    /// Returns the response, and adds up the work for it.
+    private func page(_ request: RangeRequest, of fixture: Fixture, work: inout Int) throws -> RangeResponse {
+        let bytes = request.encoded()
+        defer { withExtendedLifetime(bytes) {} }
+        var buffer = ByteBuffer()
+        var budget = Budget.unlimited
+        _ = try fixture.store.range(
+            RangeRequest.View(decoding: bytes.view), fixture.header, from: fixture.backend, &budget, into: &buffer)
+        work += budget.spent
+        return try RangeResponse(decoding: buffer.slice())
+    }
+
+    @Test("each key is visited a few times, also if members take turns and others write", arguments: [1, 3])
+    func linear(members: Int) throws {
+        let (keys, stores) = (1_000, try (0..<members).map { _ in try filled(1_000) })
+        var request = RangeRequest(key: "k", rangeEnd: "l", limit: 10, revision: stores[0].store.revision)
+        var work = 0
+        for number in 0..<keys / 10 {
+            let response = try page(request, of: stores[number % members], work: &work)
+            #expect(response.count == keys - 10 * number && response.more == (response.count > 10))
+            #expect(response.kvs.map(\.key.lossyText) == (0..<10).map { key(20 * number + 2 * $0) })
+            request.key = ByteSlice((response.kvs.last?.key.array ?? []) + [0])
+            for store in stores {
+                try store.put(key(2 * (number * 37 % keys) + 1), "new")
+                try store.delete(key(2 * (number * 53 % keys)))
+            }
+        }
+        // Counting the rest for each page would be over 50,000.
+        #expect(work < 4 * members * keys)
+    }
+
+    @Test("the count of any page is that of its whole range, whatever pages came before")
+    func exact() throws {
+        let fixture = try filled(60)
+        var random = RandomGenerator(seed: 1)
+        for _ in 0..<1_500 {
+            if random.roll(20) == 0 { try fixture.put(key(random.roll(120)), "v") }
+            if random.roll(20) == 0 { try fixture.delete(key(random.roll(120))) }
+            var request = RangeRequest(
+                key: ByteSlice(utf8: key(random.roll(130))),
+                rangeEnd: random.pick(["l", [0], ByteSlice(utf8: key(90))]), limit: Int64(1 + random.roll(4)),
+                revision: Revision(rawValue: fixture.store.revision.rawValue - Int64(random.roll(3))),
+                minModRevision: Revision(rawValue: random.roll(4) == 0 ? 30 : 0))
+            let page = try fixture.range(request, budget: 1 + random.roll(30))
+            let limit = Int(exchange(&request.limit, with: 0))
+            let whole = try fixture.range(request)
+            #expect(page.count == whole.count && page.more == (whole.kvs.count > limit))
+            #expect(page.kvs == Array(whole.kvs.prefix(limit)))
+        }
+    }
+}
