@@ -9,7 +9,7 @@
 // old revisions are removed from the file (`physical`). It gets its response when the page batch with the last removal
 // is on disk.
 //
-// A stream whose client reads slowly can delay a compaction for a few seconds (LongReads.swift).
+// A client that reads its response slowly can delay a compaction for a while (PacedReads.swift).
 //
 // READ NEXT  Watching.swift
 
@@ -64,7 +64,7 @@ extension ServingHalf {
     var nextCompaction: Int64? {
         guard state.store.isCompacting else { return nil }
         guard compacting.pace.isDue(at: now) else { return compacting.pace.next }
-        let waitsForClient = longReads.hasPausedStreams && state.store.isCompactionWaiting
+        let waitsForClient = !pausedReads.isEmpty && state.store.isCompactionWaiting
         return state.backend.mayCompact && !waitsForClient ? .atOnce : nil
     }
 
@@ -82,7 +82,7 @@ extension ServingHalf {
 
     /// Deletes the next old revisions if they are due.
     mutating func stepCompaction(into output: inout Output) {
-        endSlowStreams(into: &output)
+        endSlowReads(into: &output)
         if turn.hasApplied { compacting.pace.noteWrites(at: now) }
         if state.store.isCompacting, state.backend.mayCompact, !hasFailed, compacting.pace.isDue(at: now) {
             compacting.pace.countSlice(at: now)

@@ -17,11 +17,11 @@
 // THE RESULT OF A WRITE may contain ranges, too (MVCC/Answers.swift). They are read in the same way, after the entry is
 // applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
 //
-// STREAMS. RangeStream, a call of etcd 3.7, is a range whose response consists of several messages, so that the member
-// need not keep all of it. After each message, the member waits until the client has read enough (`continueStream`).
+// MEMORY. A cursor keeps at most 128 KB of pairs, and the keys that it sorts. If all cursors together exceed their limit,
+// the one that has just grown gets `too many requests`.
 //
 // IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
-// READ NEXT  Compacting.swift
+// READ NEXT  PacedReads.swift
 
 import Auth
 import Backend
@@ -60,12 +60,16 @@ struct LongRead {
     let cause: EventSequence
     /// The connection of its client. Connections take turns with their slices.
     fileprivate let connection: UInt64
-    /// Since when a stream has waited for its client. Nil while it can continue.
-    fileprivate var pausedSince: Int64?
 
-    /// Whether this is a stream of the keys at an earlier revision.
-    fileprivate func isStream(before revision: Revision) -> Bool {
-        if case .stream(let cursor, _) = operation { cursor.at < revision } else { false }
+    /// The memory that it holds now.
+    fileprivate var heldBytes: Int {
+        switch operation {
+        case .response(let cursor): cursor.heldBytes
+        case .stream(let cursor, _): cursor.pairs.capacity
+        case .leases(let list): list.reply.byteCount
+        case .leaseKeys(let keys): keys.reply.byteCount
+        case .keys, .file, .renewal: 0
+        }
     }
 }
 
@@ -94,21 +98,14 @@ extension ReplyParts {
 struct LongReads {
     /// The reads that can continue. Some may have been cancelled.
     fileprivate var queue = FairQueue<UInt64, RequestID>()
-    /// Streams that wait for their clients.
-    fileprivate var paused: Set<RequestID> = []
-    /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges,
-    /// and the users of a replaced database. Each turn frees one.
+    /// The memory that all reads hold.
+    fileprivate(set) var heldBytes = 0
+    /// The users of a replaced database. Freeing all of them would delay a turn, so each turn frees one part.
     var discarded: [Any] = []
-    /// Since when a compaction has waited for the paused streams.
-    fileprivate var delaysSince: Int64?
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
     fileprivate var comparison: HashCursor?
 
-    /// The approximate size of the messages of a stream.
-    fileprivate static let streamedBytes = 256 << 10
-
     var hasWork: Bool { !queue.isEmpty || comparison != nil || !discarded.isEmpty }
-    var hasPausedStreams: Bool { !paused.isEmpty }
     var isComparing: Bool { comparison != nil }
 
     mutating func beginComparison(_ cursor: HashCursor) { comparison = cursor }
@@ -231,8 +228,11 @@ extension ServingHalf {
     ) {
         let read = LongRead(operation: operation, cause: cause, connection: connection)
         waiting.add(id, name, at: now, .slices(read))
-        longReads.queue.append(id, of: connection)
+        longReads.heldBytes += read.heldBytes
+        schedule(read, id)
     }
+
+    mutating func schedule(_ read: LongRead, _ id: RequestID) { longReads.queue.append(id, of: read.connection) }
 
     /// Rejects an invalid read. If the file could not be read, stops the member.
     mutating func readFailed(
@@ -268,39 +268,60 @@ extension ServingHalf {
     private mutating func step(
         _ read: LongRead, _ request: WaitingRequests.Request, _ slice: inout Budget, into output: inout Output
     ) {
-        do throws(StoreError) {
-            if try step(read.operation, &slice) == .finished { return finish(read, request, into: &output) }
-            if case .stream(let cursor, _) = read.operation, cursor.pairs.byteCount >= LongReads.streamedBytes {
-                return sendPiece(of: cursor, read, request.id, into: &output)
-            }
-            longReads.queue.append(request.id, of: read.connection)
-        } catch {
-            waiting.take(request.id)
-            release(read.operation)
-            readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
+        let (before, start) = (read.heldBytes, output.bytes.count)
+        let result = Result { () throws(StoreError) in try step(read.operation, request.id, &slice, into: &output) }
+        longReads.heldBytes += read.heldBytes - before
+        switch result {
+        case .success(.finished): finish(read, request, into: &output)
+        case .success where isPaused(request.id): break
+        case .success where read.heldBytes <= before || longReads.heldBytes <= options.readBytes:
+            schedule(read, request.id)
+        case .success:
+            end(read, request.id)
+            // `too many requests` would tell the client that its write was not executed.
+            let isWrite = if case .response(let cursor) = read.operation { cursor.isWrite } else { false }
+            reject(request.id, isWrite ? .timeout : .tooManyRequests, name: request.name, into: &output)
+        case .failure(let error):
+            end(read, request.id)
+            readFailed(error, request.id, since: start, name: request.name, into: &output)
         }
     }
 
-    private mutating func step(_ operation: LongRead.Operation, _ slice: inout Budget) throws(StoreError) -> Completion
-    {
+    private mutating func step(
+        _ operation: LongRead.Operation, _ id: RequestID, _ slice: inout Budget, into output: inout Output
+    ) throws(StoreError) -> Completion {
         switch operation {
-        case .response(let cursor): try state.step(cursor, &slice)
-        case .stream(let cursor, _): try state.step(cursor, &slice)
-        case .keys(let cursor): try state.step(cursor, &slice)
-        case .file(let file): try file.step(&slice)
-        case .leases(let list): try step(list, &slice)
-        case .leaseKeys(let keys): try step(keys, &slice)
-        case .renewal(let renewal): try step(&renewal.check, &slice)
+        case .response(let cursor) where cursor.byteCount != nil:
+            return try sendPiece(of: cursor, to: id, &slice, into: &output)
+        case .response(let cursor):
+            guard try state.step(cursor, &slice) == .finished else { return .unfinished }
+            guard cursor.isLong else { return .finished }
+            announce(cursor, to: id, into: &output)
+            return .unfinished
+        case .stream(let cursor, _):
+            let progress = try state.step(cursor, &slice)
+            if progress != .finished { sendMessage(of: cursor, to: id, into: &output) }
+            return progress
+        case .keys(let cursor): return try state.step(cursor, &slice)
+        case .file(let file): return try file.step(&slice)
+        case .leases(let list): return try step(list, &slice)
+        case .leaseKeys(let keys): return try step(keys, &slice)
+        case .renewal(let renewal): return try step(&renewal.check, &slice)
         }
     }
 
     /// Sends the response of a read that is finished.
     private mutating func finish(_ read: LongRead, _ request: WaitingRequests.Request, into output: inout Output) {
-        waiting.take(request.id)
-        release(read.operation)
+        end(read, request.id)
         var response = ReplyParts()
         switch read.operation {
-        case .response(let cursor): response = cursor.takeResponse()
+        case .response(let cursor):
+            guard let size = cursor.byteCount else {
+                cursor.writeResponse(into: &response.bytes)
+                break
+            }
+            // The last piece was its reply.
+            return reportCompletion(of: request.name, byteCount: size, because: read.cause)
         case .stream(let cursor, let header): cursor.takePiece(header: header, into: &response.bytes)
         case .keys(let cursor): cursor.response(header).encode(into: &response.bytes)
         case .file(let file): HashResponse(header: responseHeader, hash: file.hash.hash).encode(into: &response.bytes)
@@ -327,66 +348,18 @@ extension ServingHalf {
         } catch { fail("the database cannot be read: \(error)", into: &output) }
     }
 
-    // MARK: Streams
-
-    /// Sends the pairs that a stream has read so far, and waits for its client.
-    private mutating func sendPiece(
-        of cursor: RangeCursor, _ read: LongRead, _ id: RequestID, into output: inout Output
-    ) {
-        let start = output.bytes.count
-        cursor.takePiece(header: nil, into: &output.bytes)
-        output.effects.append(.replyPart(id, from: start, count: output.bytes.count - start))
-        var read = read
-        read.pausedSince = now
-        waiting.update(id, .slices(read))
-        longReads.paused.insert(id)
-    }
-
-    mutating func continueStream(_ id: RequestID) {
-        guard longReads.paused.remove(id) != nil, case .slices(var read)? = waiting[id]?.work else { return }
-        read.pausedSince = nil
-        waiting.update(id, .slices(read))
-        longReads.queue.append(id, of: read.connection)
-    }
-
-    /// Ends the streams for which a compaction waits, if it has waited for a long time, or if their clients have read
-    /// nothing for as long.
-    ///
-    /// While a stream waits, no compaction can remove what its client will read next. The client therefore gets an
-    /// error after a few seconds, even if it reads. etcd does not wait for clients at all.
-    mutating func endSlowStreams(into output: inout Output) {
-        guard state.store.isCompacting, state.store.isCompactionWaiting else {
-            longReads.delaysSince = nil
-            return
-        }
-        guard !longReads.paused.isEmpty else { return }
-        let limit = now - options.requestMilliseconds
-        let begin = longReads.delaysSince ?? now
-        longReads.delaysSince = begin
-        for id in longReads.paused {
-            guard let request = waiting[id], case .slices(let read) = request.work, let since = read.pausedSince,
-                read.isStream(before: state.store.compacted), min(since, begin) < limit
-            else { continue }
-            waiting.take(id)
-            abandon(read, id)
-            reject(id, .compacted, name: request.name, into: &output)
-        }
-    }
-
     // MARK: Ending
 
-    /// Ends a read that has left the table, because it was cancelled or delays a compaction.
-    mutating func abandon(_ read: LongRead, _ id: RequestID) {
-        longReads.paused.remove(id)
-        release(read.operation)
-        if case .response(let cursor) = read.operation, cursor.count > options.work.expensive {
-            longReads.discarded.append(cursor)
-        }
+    private mutating func end(_ read: LongRead, _ id: RequestID) {
+        waiting.take(id)
+        abandon(read, id)
     }
 
-    /// Releases the revisions or pages that were kept for a read.
-    private mutating func release(_ operation: LongRead.Operation) {
-        switch operation {
+    /// Releases the memory, revisions and pages of a read that has left the table of waiting requests.
+    mutating func abandon(_ read: LongRead, _ id: RequestID) {
+        pausedReads.remove(id)
+        longReads.heldBytes -= read.heldBytes
+        switch read.operation {
         case .stream(let cursor, _): state.store.abandon(cursor)
         case .response(let cursor): state.store.abandon(cursor)
         case .keys(let cursor): state.store.abandon(cursor)
@@ -397,11 +370,11 @@ extension ServingHalf {
 
     /// Ends all long reads, because the database is replaced.
     mutating func endLongReads(into output: inout Output) {
-        var ids = Array(longReads.paused)
+        var ids = pausedReads.requests
         while let (_, id) = longReads.queue.popFirst() { ids.append(id) }
         for id in ids {
             guard let request = waiting.take(id), case .slices(let read) = request.work else { continue }
-            release(read.operation)
+            abandon(read, id)
             reject(id, .leaderChanged, name: request.name, into: &output)
         }
         if let cursor = longReads.comparison { state.store.abandon(cursor) }

@@ -33,6 +33,8 @@ extension Member {
         package var backlogEntries = 5_000
         /// How many requests of one kind may wait, for example without a leader, before more of them are rejected.
         package var waitingRequests = 100_000
+        /// How much memory all reads in slices may hold together (LongReads.swift).
+        package var readBytes = 256 << 20
         /// How much work a turn and a slice may do, and what is expensive.
         package var work = WorkLimits()
         /// The size that the database file should not exceed: 2 GiB (Quota.swift).

@@ -55,8 +55,13 @@ extension Member {
             /// Respond to a call with this part of `bytes`, which is one whole message.
             case reply(RequestID, from: Int, count: Int)
             /// Send this part of `bytes`, which is one whole message, to a call whose response has further messages.
-            /// Call `continueStream` when the client has read most of it.
+            /// Call `continueStream` when the client has read it.
             case replyPart(RequestID, from: Int, count: Int)
+            /// The response to a call is one message of this size, which follows in pieces of up to about `pieceBytes`.
+            /// Call `continueStream` when there is memory for one (PacedReads.swift).
+            case measured(RequestID, byteCount: Int, pieceBytes: Int)
+            /// This part of `bytes` is the next piece. Unless it is the last, call `continueStream` when it was sent.
+            case piece(RequestID, from: Int, count: Int, isLast: Bool)
             /// Respond to a call with one message, whose parts are in `longReplies[_]`.
             case replyLong(RequestID, Int)
             /// Reject a call with this error.

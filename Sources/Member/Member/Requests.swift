@@ -138,11 +138,15 @@ extension ServingHalf {
         _ id: RequestID, since start: Int, name: EventSequence, because cause: EventSequence = .none,
         into output: inout Output
     ) {
-        trace.emit(
-            RequestCompleted(
-                request: name, revision: state.store.revision, code: 0, sizeBytes: output.bytes.count - start),
-            because: cause)
+        reportCompletion(of: name, byteCount: output.bytes.count - start, because: cause)
         output.reply(id, since: start)
+    }
+
+    @inline(__always)
+    func reportCompletion(of name: EventSequence, byteCount: Int, because cause: EventSequence) {
+        trace.emit(
+            RequestCompleted(request: name, revision: state.store.revision, code: 0, sizeBytes: byteCount),
+            because: cause)
     }
 
     /// Completes a call with a long response, which stays in the buffers in which it was written.
@@ -150,9 +154,7 @@ extension ServingHalf {
         _ id: RequestID, with parts: ReplyParts, name: EventSequence, because cause: EventSequence,
         into output: inout Output
     ) {
-        trace.emit(
-            RequestCompleted(request: name, revision: state.store.revision, code: 0, sizeBytes: parts.byteCount),
-            because: cause)
+        reportCompletion(of: name, byteCount: parts.byteCount, because: cause)
         output.effects.append(.replyLong(id, output.longReplies.count))
         output.longReplies.append(parts)
     }

@@ -73,6 +73,7 @@ struct ServingHalf: ~Copyable {
     var proposals = Proposals()
     var reads = LinearizableReads()
     var longReads = LongReads()
+    var pausedReads = PausedReads()
     var leaderCalls = LeaderCalls()
     var early = EarlyRequests()
     var passwords = Passwords()

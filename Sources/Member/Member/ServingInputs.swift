@@ -59,7 +59,7 @@ extension Member {
     /// Cancels a call. Its entry is dropped if it was not proposed yet; otherwise it may still be applied.
     package mutating func cancel(_ id: RequestID) { pass { $0.cancel(id) } }
 
-    /// Continues a response in several messages, because its client has read most of the last one.
+    /// Continues a response in several messages or pieces, because its client is ready for the next one.
     package mutating func continueStream(_ id: RequestID) { pass { $0.continueStream(id) } }
 
     /// Checks a client of a page that only root may use. The users cannot be looked up during a job.

@@ -64,6 +64,9 @@ extension Member {
     /// and a learner has to recognize the health checks of its own server.
     package var needsCredentials: Bool { isBusy || serving.checksUsers || serving.isLearner }
 
+    /// The memory that reads in slices hold. Nil while the serving half is away, when it does not change.
+    package var bytesOfReads: Int? { isAway ? nil : serving.longReads.heldBytes }
+
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.
     package var isClosed: Bool { !isAway && serving.isClosed }
 

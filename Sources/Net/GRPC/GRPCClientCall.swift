@@ -27,6 +27,8 @@ package protocol GRPCClientHandler: AnyObject {
     func call(_ call: GRPCClientCall, receivedHead metadata: HeaderList)
     /// `message` is valid until the method returns.
     func call(_ call: GRPCClientCall, received message: ByteView)
+    /// A message of this size has begun to arrive. Called again for each further part of it.
+    func call(_ call: GRPCClientCall, expects byteCount: Int)
     /// All waiting messages were sent.
     func callDrained(_ call: GRPCClientCall)
     /// The call ended (GRPC-G4). `trailers` is nil if the server did not send any.
@@ -36,6 +38,8 @@ package protocol GRPCClientHandler: AnyObject {
 extension GRPCClientHandler {
     /// Only needed to read the metadata.
     package func call(_ call: GRPCClientCall, receivedHead metadata: HeaderList) {}
+    /// Only needed to limit the memory for messages.
+    package func call(_ call: GRPCClientCall, expects byteCount: Int) {}
     /// Only needed to send many messages.
     package func callDrained(_ call: GRPCClientCall) {}
 }
@@ -236,6 +240,7 @@ extension GRPCClientCall: HTTP2StreamHandler {
             return end(error, trailers: nil, reset: .cancel)
         }
         swap(&working, &deframer)
+        if let byteCount = deframer.expectedBytes { handler?.call(self, expects: byteCount) }
     }
 
     package func stream(_ stream: HTTP2Stream, receivedEnd trailers: HeaderList?) {

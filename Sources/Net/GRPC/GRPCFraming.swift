@@ -57,6 +57,9 @@ package struct GRPCDeframer: ~Copyable {
     /// The size of the incomplete message that is stored.
     package var heldBytes: Int { gathered.count }
 
+    /// The size that this message will have. Nil until its prefix is complete.
+    var expectedBytes: Int? { gathered.count >= 5 ? needed - 5 : nil }
+
     /// Whether the received bytes end in the middle of a message.
     package var isMidMessage: Bool { !gathered.isEmpty }
 

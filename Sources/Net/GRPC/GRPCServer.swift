@@ -82,8 +82,6 @@ package final class GRPCServer: HTTPService {
         package var maxReceiveBytes = 4 * 1024 * 1024
         /// The maximum size of a sent message before compression.
         package var maxSendBytes = Int(Int32.max)
-        /// The maximum size of all incomplete messages together that a server stores.
-        package var maxHeldBytes = 256 * 1024 * 1024
         package init() {}
     }
 
@@ -98,8 +96,6 @@ package final class GRPCServer: HTTPService {
     package private(set) var clientVersions = ["unknown"]
     static let clientVersionLimit = 8
     let options: Options
-    /// The size of all incomplete messages that the calls of this server store.
-    var heldBytes = 0
     /// The methods by path. Each key is a view of `GRPCMethod.path`, which exists as long as the method and never
     /// changes.
     private var methods: [ByteView: GRPCMethod] = [:]
@@ -149,6 +145,11 @@ package final class GRPCServer: HTTPService {
                 versionPlace: known.versionPlace)
         }
         read(exchange)
+    }
+
+    package func refuse(_ exchange: HTTPExchange) {
+        let isGRPC = exchange.version == .http2 && exchange.head["content-type"].map(Self.isGRPC) == true
+        if isGRPC { reject(exchange, .tooManyRequests) } else { exchange.refuse() }
     }
 
     /// Parses the head of a request.
@@ -248,6 +249,11 @@ package final class GRPCServer: HTTPService {
         if status.code == .unimplemented { headers.append("grpc-accept-encoding", literal: "gzip,identity") }
         exchange.start(headers, isEnd: true)
     }
+}
+
+extension GRPCStatus {
+    /// There is no memory for the call. etcd's clients know this text.
+    package static let tooManyRequests = GRPCStatus(.resourceExhausted, "etcdserver: too many requests")
 }
 
 /// The parsed head of a call. It is stored with the head (`HeaderList.reading`), because clients send the same head

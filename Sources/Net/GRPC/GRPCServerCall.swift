@@ -52,12 +52,17 @@ package final class GRPCServerCall {
     /// The size of the latest message of the response.
     package private(set) var responseBytes = 0
 
+    /// How much of the message that is sent in parts is still to come.
+    package private(set) var missingBytes = 0
+
     private let server: GRPCServer
     /// The handler of this call, until it ends. Nil if the method has a shared handler.
     private var handler: (any GRPCCallHandler)?
     private var deframer: GRPCDeframer
     private let encoding: GRPCEncoding
     private var messages = 0
+    /// The memory that is held for the request, or for the incomplete message of a stream.
+    private var requestBytes = 0
     /// On the event loop's clock.
     private let startedAt: UInt64
     private var alarm: Deadline?
@@ -71,6 +76,7 @@ package final class GRPCServerCall {
         self.encoding = encoding
         startedAt = exchange.connection.loop.now
         deframer = GRPCDeframer(limit: server.options.maxReceiveBytes, encoding: encoding)
+        if !method.takesOneMessage { exchange.outputUse = .events }
     }
 
     func begin(timeout: UInt64?) {
@@ -149,7 +155,7 @@ package final class GRPCServerCall {
             if length > limit { throw Self.tooLarge(length, limit) }
             let prefix = try GRPCFramer.prefixLength(length)
             method.sent += 1
-            responseBytes = length
+            (responseBytes, missingBytes) = (length, length)
             exchange.send {
                 $0.append(0)
                 $0.append(bigEndian: prefix)
@@ -164,6 +170,7 @@ package final class GRPCServerCall {
     /// Sends the next part of a message that was started with `beginMessage`.
     package func sendPart(_ bytes: ByteView) {
         guard !isEnded else { return }
+        missingBytes -= bytes.count
         exchange.send(bytes)
     }
 
@@ -190,6 +197,14 @@ package final class GRPCServerCall {
         if encoding == .gzip { headers.append("grpc-encoding", literal: "gzip") }
         for field in leadingMetadata ?? HeaderList() { headers.append(name: field.name, value: field.value) }
         exchange.start(headers)
+    }
+
+    /// Ends the call with `status`, so that the client may repeat it. In the middle of a message, this closes the
+    /// connection: gRPC's Go client would ignore the status and report a malformed response, which is never repeated.
+    package func abort(_ status: GRPCStatus) {
+        guard missingBytes > 0, !isEnded, !exchange.isLocal else { return finish(status) }
+        end(status)
+        exchange.connection.account.closeConnection()
     }
 
     /// Ends the call with `status`.
@@ -228,10 +243,8 @@ package final class GRPCServerCall {
     private func end(_ status: GRPCStatus) {
         guard !isEnded else { return }
         isEnded = true
-        if deframer.isMidMessage {
-            server.heldBytes -= deframer.heldBytes
-            deframer = GRPCDeframer(limit: 0, encoding: .identity)
-        }
+        if deframer.isMidMessage { deframer = GRPCDeframer(limit: 0, encoding: .identity) }
+        if requestBytes > 0 { holdRequest(0) }
         if let alarm { exchange.connection.loop.deadlines?.cancel(alarm) }
         alarm = nil
         // `method.shared?` and not `if let`, which would retain the handler. The same applies in `receive`.
@@ -257,19 +270,22 @@ extension GRPCServerCall: HTTPReceiver {
     private func take(_ bytes: ByteView) {
         guard !isEnded else { return }
         if let message = deframer.single(in: bytes) { return receive(message) }
-        let before = deframer.heldBytes
         // The deframer moves to a local variable while it runs, because it calls the handler, which may end the call,
         // which resets the deframer.
         var working = GRPCDeframer(limit: 0, encoding: .identity)
         swap(&working, &deframer)
-        server.heldBytes -= before
         receiveMessages(in: bytes, with: &working)
         guard !isEnded else { return }
         swap(&working, &deframer)
-        server.heldBytes += deframer.heldBytes
-        if server.heldBytes > server.options.maxHeldBytes, deframer.heldBytes > 0 {
-            finish(GRPCStatus(.resourceExhausted, "the server stores too many incomplete messages; try again later"))
-        }
+        if deframer.isMidMessage || !method.takesOneMessage { holdRequest(deframer.heldBytes) }
+        // Only an incomplete message is certain not to have been executed.
+        let mayRefuse = deframer.isMidMessage && (messages == 0 || !method.takesOneMessage)
+        if mayRefuse, exchange.isRefusedMemory() { finish(.tooManyRequests) }
+    }
+
+    private func holdRequest(_ bytes: Int) {
+        requestBytes = bytes
+        exchange.hold(bytes, for: .requests)
     }
 
     /// A few bytes can complete a large message, or decompress to several, so the loop counts their whole size.
@@ -299,6 +315,8 @@ extension GRPCServerCall: HTTPReceiver {
         if method.takesOneMessage, messages > 1 {
             return finish(GRPCStatus(.internal, "a second message for a call that takes one"))
         }
+        // The handler keeps a copy until it responds. A short one is included in the cost of the stream.
+        if method.takesOneMessage, message.count > 512 { holdRequest(message.count) }
         method.shared?.call(self, received: message)
         handler?.call(self, received: message)
     }

@@ -20,6 +20,6 @@
 // collected during the turn and written at its end.
 //
 // A slow or malicious client must not harm the others, so everything that a client can make the server store or do has
-// a limit. HTTPLimits.swift lists them.
+// a limit. HTTPLimits.swift lists them, and ClientMemory.swift shares the memory among all clients.
 //
 // READ NEXT  HTTPService.swift

@@ -39,6 +39,8 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     private var output = ByteBuffer()
     /// The data of the next chunk. It follows everything in `output`.
     private var chunk = ByteBuffer()
+    /// For these three buffers.
+    private var charge: MemoryCharge
     private var finder = HTTP1HeadFinder()
     private var head = HTTP1Head()
     private var exchange: HTTPExchange?
@@ -72,6 +74,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         self.owner = owner
         self.limits = limits
         self.info = info
+        charge = MemoryCharge(on: info.account)
         progressAt = info.loop.now
         headBeganAt = progressAt
     }
@@ -99,7 +102,13 @@ final class HTTP1ServerConnection: ExchangeCarrier {
             reject(error)
         }
         if input.isEmpty { input.shrink(to: 0) }
+        countBuffers()
         if clientEnded, exchange == nil, !isEnded { end() }
+    }
+
+    private func countBuffers() {
+        charge[.requests] = input.capacity
+        charge[.responses] = output.capacity + chunk.capacity
     }
 
     private func step() throws(HTTP1Error) -> Bool {
@@ -130,7 +139,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         }
         let exchange = HTTPExchange(carrier: self, head: fields, version: head.version, connection: info)
         self.exchange = exchange
-        owner.service.serve(exchange)
+        if exchange.isRefusedMemory() { owner.service.refuse(exchange) } else { owner.service.serve(exchange) }
         if head.expectsContinue, !exchange.hasStarted, !exchange.isEnded, !bodyIsRead {
             output.append(literal: "HTTP/1.1 100 Continue\r\n\r\n")
             owner.wantsFlush()
@@ -284,6 +293,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
                 replyLeft = left - allowed
             }
         }
+        countBuffers()
         owner.wantsFlush()
     }
 
@@ -350,6 +360,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     // MARK: Sending and closing
 
     func produce(into buffer: inout ByteBuffer, limit: Int) -> Bool {
+        defer { countBuffers() }
         let part = output.view.prefix(min(output.count, limit))
         buffer.append(part)
         output.consume(part.count)

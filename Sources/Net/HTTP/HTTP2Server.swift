@@ -154,9 +154,11 @@ final class HTTP2ServerConnection {
         if let since = headerBlockSince, now - since > limits.headTime {
             return end(.headTime, "did not finish a header block in time", "slow_headers")
         }
-        if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < 1 << 20 {
+        // A client may leave a few streams unread, as long as others do not need the memory.
+        let tolerated = info.account.isInTheWay ? 1 : 1 << 20
+        if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < tolerated {
             bodyProgress = (session.sentBodyBytes, now)
-        } else if now - bodyProgress.at > limits.writeTime {
+        } else if now - bodyProgress.at > info.account.patience(limits.writeTime) {
             return end(.writeTime, "read none of \(session.outgoingBytes) waiting bytes", "slow_reader")
         }
         if session.openStreams == 0 { session.trim() }
@@ -204,16 +206,9 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         counters.requests += 1
         // With HPACK, one byte can repeat a long field.
         loop.count(input: head.listBytes / 8)
-        if session.outgoingBytes > limits.outgoingBytes {
-            owner.reached(
-                .outgoingBytes,
-                "sent a request although \(session.outgoingBytes) bytes wait to be read; stream rejected")
-            stream.reset(.enhanceYourCalm)
-            return
-        }
         let exchange = HTTPExchange(stream: stream, head: head, connection: info)
         stream.handler = exchange
-        service.serve(exchange)
+        if exchange.isRefusedMemory() { service.refuse(exchange) } else { service.serve(exchange) }
     }
 
     func session(_ session: HTTP2Session, exceededHeaderLimit stream: HTTP2Stream) {

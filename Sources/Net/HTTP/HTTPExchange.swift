@@ -8,6 +8,9 @@
 //          HTTP-X2  After `finish`, after `reset` and after the end of the exchange, sending has no effect.
 //          HTTP-X3  The receiver's `exchangeEnded` is called exactly once, as its last call.
 //
+// MEMORY. An exchange counts its head and its send buffer on the account of its connection (ClientMemory.swift). A
+// service reports what else it keeps with `hold`, or asks first with `reserve`. All of it is released with the exchange.
+//
 // READ NEXT  WholeBody.swift
 
 package import Bytes
@@ -33,12 +36,20 @@ package final class HTTPExchange {
     private weak var carrier: (any ExchangeCarrier)?
     /// The value of `holdsBody` if there is no stream.
     private var isHoldingBody = false
+    /// The use that the send buffer counts for.
+    package var outputUse = MemoryUse.responses
+    private var charge: MemoryCharge
+    /// What the service has reported with `hold`.
+    private var held = HeldBytes()
+    private var waitingWork: (bytes: Int, use: MemoryUse, begin: () -> Void)?
 
     init(stream: HTTP2Stream, head: HeaderList, connection: ConnectionInfo) {
         self.stream = stream
         self.head = head
         self.connection = connection
         version = .http2
+        charge = MemoryCharge(on: connection.account)
+        charge[.requests] = ownBytes
     }
 
     /// An exchange without an HTTP/2 stream. Does not retain its carrier.
@@ -48,6 +59,7 @@ package final class HTTPExchange {
         self.head = head
         self.version = version
         self.connection = connection
+        charge = MemoryCharge(on: connection.account)
     }
 
     // MARK: The request
@@ -77,9 +89,6 @@ package final class HTTPExchange {
     /// The size of the part of the response that waits to be sent.
     package var outgoingBytes: Int { stream?.outgoingBytes ?? carrier?.outgoingBytes(self) ?? 0 }
 
-    /// The same for all responses of an HTTP/2 connection. 0 for HTTP/1.1.
-    var outgoingBytesOfSession: Int { stream?.outgoingBytesOfSession ?? 0 }
-
     /// Set by a receiver that limits how fast the body arrives. It must then call `consume`.
     package var holdsBody: Bool {
         get { stream?.holdsWindow ?? isHoldingBody }
@@ -89,6 +98,57 @@ package final class HTTPExchange {
     /// Allows `count` more bytes of the body to arrive.
     package func consume(_ count: Int) {
         if let stream { stream.consume(count) } else { carrier?.consume(self, count) }
+    }
+
+    // MARK: Memory
+
+    /// The head, and the objects of a stream. Other exchanges are few.
+    private var ownBytes: Int { stream == nil ? 0 : 1024 + head.listBytes }
+
+    /// Whether the response goes to a caller in this process, which needs each message whole.
+    package var isLocal: Bool { stream == nil && version == .http2 }
+
+    /// Reports how many bytes the service keeps for this use now. What it holds for the output includes the send buffer.
+    package func hold(_ bytes: Int, for use: MemoryUse) {
+        held[use] = bytes
+        recount(use)
+    }
+
+    private func recount(_ use: MemoryUse) {
+        let buffer = use == outputUse ? stream?.bufferBytes ?? 0 : 0
+        charge[use] = max(held[use], buffer) + (use == .requests ? ownBytes : 0)
+    }
+
+    /// Holds `bytes` and calls `begin`, now or when the memory is free, unless the exchange ends first. Returns false if
+    /// so much is never free. Only one reservation of an exchange may wait.
+    @discardableResult
+    package func reserve(_ bytes: Int, for use: MemoryUse, then begin: @escaping () -> Void) -> Bool {
+        let account = connection.account
+        guard bytes <= account.memory.reservable else {
+            account.memory.count(.refused, account)
+            return false
+        }
+        guard !isEnded else { return true }
+        waitingWork = (bytes, use, begin)
+        if account.admits(bytes) { _ = beginWaitingWork() } else { account.wait(self) }
+        return true
+    }
+
+    /// Whether `reserve` would begin at once.
+    package func mayReserve(_ bytes: Int) -> Bool { connection.account.admits(bytes) }
+
+    /// Whether the connection holds so much that its client must get `too many requests`.
+    package func isRefusedMemory() -> Bool { connection.account.refuses() }
+
+    /// Nil if nothing waits for memory.
+    var wantedBytes: Int? { waitingWork?.bytes }
+
+    /// Returns false if the exchange has ended while it waited.
+    func beginWaitingWork() -> Bool {
+        guard let work = waitingWork.take() else { return false }
+        hold(work.bytes, for: work.use)
+        work.begin()
+        return true
     }
 
     // MARK: The response
@@ -111,9 +171,10 @@ package final class HTTPExchange {
 
     /// Sends a part of the body. `write` appends it directly to the send buffer, and must not use the exchange.
     package func send(_ write: (inout ByteBuffer) -> Void) {
-        guard hasStarted, !isEnded else { return }
+        guard hasStarted, !isEnded, !connection.account.isClosed || isLocal else { return }
         if stream == nil { return carrier?.send(self, write) ?? () }
         stream?.send(write)
+        if stream?.bufferBytes != 0 { recount(outputUse) }
     }
 
     package func send(_ bytes: ByteView) { send { $0.append(bytes) } }
@@ -171,7 +232,10 @@ package final class HTTPExchange {
     }
 
     /// Call this when all waiting bytes of the response were sent.
-    package func deliverDrained() { receiver?.exchangeDrained(self) }
+    package func deliverDrained() {
+        recount(outputUse)
+        receiver?.exchangeDrained(self)
+    }
 
     /// Call this when the client has closed its sending side, but may still wait for the response.
     func deliverClientClosed() { receiver?.exchangeClientClosed(self) }
@@ -180,6 +244,8 @@ package final class HTTPExchange {
     package func end(because code: HTTP2ErrorCode) {
         guard !isEnded else { return }
         isEnded = true
+        // The next work of the connection may fit.
+        if waitingWork.take() != nil { connection.account.memory.wakeSoon() }
         let receiver = self.receiver
         self.receiver = nil
         receiver?.exchangeEnded(self, because: code)

@@ -13,7 +13,6 @@
 //     writeTime              clients that do not read their responses    closed
 //     bodyTime               HTTP/1.1 bodies that do not arrive          408
 //     headerListBytes        huge header lists                           431
-//     outgoingBytes          unread responses that fill the memory       new streams: ENHANCE_YOUR_CALM
 //     connections            too many connections                        new ones are closed
 //     the token buckets      floods of frames (see HTTP2Server.swift)    GOAWAY with ENHANCE_YOUR_CALM
 //     pings                  gRPC clients that ping too often            GOAWAY with "too_many_pings"
@@ -22,7 +21,7 @@
 // client that exits cancels all its streams at once.
 //
 // SHOWN BY  HTTP2LimitTests, HTTP1ServerTests, Tests/Interop/cases/network/attacks.py
-// READ NEXT  CertificateWarnings.swift
+// READ NEXT  ClientMemory.swift, which limits the memory of all clients together.
 
 package import EventLoop
 
@@ -83,8 +82,6 @@ package struct HTTPLimits: Sendable {
     package var handshakeTime: UInt64 = 10_000_000_000
     /// The size of a header list, as defined by `HeaderList.listBytes`.
     package var headerListBytes = 64 * 1024
-    /// Unsent bytes of responses on one connection. Above this limit, new streams are rejected.
-    package var outgoingBytes = 64 * 1024 * 1024
     /// Open connections of a server, on all its listeners together.
     package var connections = 60_000
     /// Open streams per connection. etcd has no limit by default, but nghttp2 does some things for all streams at once,
@@ -126,8 +123,6 @@ package enum HTTPLimit: String, CaseIterable, Sendable {
     case handshakeTime = "handshake_time"
     /// The header fields were too large.
     case headerList = "header_list"
-    /// The client sent more requests although it had not read the responses to earlier ones.
-    case outgoingBytes = "outgoing_bytes"
     /// There were too many connections.
     case connections = "connections"
     /// Too many RST_STREAM frames.

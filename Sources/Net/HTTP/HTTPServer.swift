@@ -22,6 +22,7 @@ package final class HTTPServer {
     package let service: any HTTPService
     package let limits: HTTPLimits
     package let counters = HTTPCounters()
+    package let clientMemory: ClientMemory
     /// Receives events that operators should see in the log.
     package var report: ((HTTPEvent) -> Void)?
 
@@ -50,8 +51,12 @@ package final class HTTPServer {
     private var whenEnded: (() -> Void)?
     private let grace = Deadline()
 
-    package init(on loop: EventLoop, limits: HTTPLimits = HTTPLimits(), service: any HTTPService) {
+    /// Without `memory`, the server has a budget of its own.
+    package init(
+        on loop: EventLoop, limits: HTTPLimits = HTTPLimits(), memory: ClientMemory? = nil, service: any HTTPService
+    ) {
         self.loop = loop
+        clientMemory = memory ?? ClientMemory(on: loop)
         self.limits = limits
         self.service = service
         let shortest = [

@@ -28,6 +28,17 @@ package import HTTP2Session
 package protocol HTTPService: AnyObject {
     /// Called when the head of a request has arrived. The service must respond to every exchange, now or later.
     func serve(_ exchange: HTTPExchange)
+    /// Called instead of `serve` if the connection holds too much memory (ClientMemory.swift).
+    func refuse(_ exchange: HTTPExchange)
+}
+
+extension HTTPService {
+    package func refuse(_ exchange: HTTPExchange) { exchange.refuse() }
+}
+
+extension HTTPExchange {
+    /// Responds that there is no memory for this request.
+    package func refuse() { respond(429, text: "too many requests\n") }
 }
 
 /// Receives what follows the head of a request.
@@ -68,9 +79,11 @@ package final class ConnectionInfo {
     package let clientCommonName: ByteSlice?
     /// The loop that owns the connection.
     package let loop: EventLoop
+    package let account: MemoryAccount
     private let socket: Socket
 
-    init(_ transport: Transport) {
+    init(_ transport: Transport, _ account: MemoryAccount) {
+        self.account = account
         socket = transport.socket
         peer = socket.peer
         isTLS = transport.isTLS

@@ -8,6 +8,8 @@
 //     admitted     head, body, end ------------------------------> service
 //     otherwise    head, body, end --> WaitingRequest ... later --> service
 //
+// A request also waits while its client leaves many responses unread (ClientMemory.swift).
+//
 // To the connection, a waiting request is one whose response takes a little longer. Its time limits, and the order of
 // pipelined responses, therefore need no special case.
 //
@@ -20,17 +22,13 @@ internal import HTTP2Session
 
 package final class PacedService: HTTPService {
     private let service: any HTTPService
-    private let outgoingLimit: Int
 
     /// `service` reports requests that are expensive with `EventLoop.count`.
-    package init(_ service: any HTTPService, limits: HTTPLimits) {
-        self.service = service
-        outgoingLimit = limits.outgoingBytes
-    }
+    package init(_ service: any HTTPService) { self.service = service }
 
     package func serve(_ exchange: HTTPExchange) {
         let loop = exchange.connection.loop
-        if loop.admitsWork {
+        if loop.admitsWork, exchange.mayReserve(0) {
             loop.count(work: 1)
             return service.serve(exchange)
         }
@@ -38,10 +36,8 @@ package final class PacedService: HTTPService {
         exchange.receiver = request
         exchange.holdsBody = true
         loop.admit(for: exchange.connection) { [self] in
-            guard !exchange.isEnded else { return }
-            // The connection has checked this when the request arrived, before the earlier ones had their responses.
-            guard exchange.outgoingBytesOfSession <= outgoingLimit else { return exchange.reset(.enhanceYourCalm) }
-            request.pass(exchange, to: service)
+            // The size of a page is not known in advance, so it waits only for the earlier ones to be read.
+            exchange.reserve(0, for: .responses) { [self] in request.pass(exchange, to: service) }
         }
     }
 }
@@ -69,7 +65,10 @@ private final class WaitingRequest: HTTPReceiver {
         if hasClientClosed { exchange.deliverClientClosed() }
     }
 
-    func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) { body.append(bytes) }
+    func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
+        body.append(bytes)
+        exchange.hold(body.capacity, for: .requests)
+    }
 
     func exchangeReceivedEnd(_ exchange: HTTPExchange, trailers: HeaderList?) { self.trailers = trailers }
 

@@ -29,6 +29,9 @@ final class ServerConnection {
     private var http1: HTTP1ServerConnection?
     private var http2: HTTP2ServerConnection?
     private var info: ConnectionInfo!
+    private let account: MemoryAccount
+    /// For the bytes that the kernel has not accepted yet.
+    private var charge: MemoryCharge
     private let acceptedAt: UInt64
     private let watchdog = Deadline()
     private var isClosed = false
@@ -40,6 +43,9 @@ final class ServerConnection {
         self.server = server
         service = server.service
         acceptedAt = socket.loop.now
+        account = server.clientMemory.open(socket)
+        charge = MemoryCharge(on: account)
+        socket.reportUnsent = { [weak self] in self?.charge[.responses] = $0 }
         transport = Transport(accepted: socket, session: session, scratch: server.scratch, handler: self)
         watchdog.action = { [unowned self] in check() }
         rearm()
@@ -73,10 +79,9 @@ final class ServerConnection {
         let now = transport.loop.now
         let waiting = transport.socket.queuedBytes
         if waiting == 0 || waiting != queued.bytes { queued = (waiting, now) }
-        if waiting > 0, now - queued.since > server.limits.writeTime {
-            reached(
-                .writeTime, "read none of \(waiting) waiting bytes in \(server.limits.writeTime / 1_000_000) ms; closed"
-            )
+        let patience = account.patience(server.limits.writeTime)
+        if waiting > 0, now - queued.since > patience {
+            reached(.writeTime, "read none of \(waiting) waiting bytes in \(patience / 1_000_000) ms; closed")
             return close()
         }
         // Until the TLS handshake is complete, `info` is nil and the transport has its own time limit.
@@ -125,7 +130,7 @@ final class ServerConnection {
 
 extension ServerConnection: TransportHandler {
     func transportReady(_ transport: Transport) {
-        info = ConnectionInfo(transport)
+        info = ConnectionInfo(transport, account)
     }
 
     func transport(_ transport: Transport, received bytes: ByteView) {
@@ -154,6 +159,7 @@ extension ServerConnection: TransportHandler {
     func transportClosed(_ transport: Transport, error: String?) {
         guard !isClosed else { return }
         isClosed = true
+        account.closeConnection()
         transport.loop.deadlines?.cancel(watchdog)
         http1?.closed()
         http1 = nil

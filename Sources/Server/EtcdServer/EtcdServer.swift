@@ -30,6 +30,7 @@ internal import EtcdAPI
 package import EventLoop
 internal import Faults
 internal import GRPC
+package import HTTP
 internal import Identifiers
 package import Member
 internal import Membership
@@ -70,7 +71,7 @@ package final class EtcdServer {
     /// Calls that are waiting for a reply from the member.
     var calls = Calls()
     /// The same for requests that the server makes itself (V2/OwnCalls.swift).
-    var ownCalls: [RequestID: (Result<OwnReply, GRPCStatus>) -> Void] = [:]
+    var ownCalls: [RequestID: OwnCall] = [:]
     /// The objects that serve streams, backups and large replies.
     let handlers: Handlers
     /// Nil without the flag `--enable-v2`.
@@ -81,6 +82,7 @@ package final class EtcdServer {
     private(set) var logIns: LogIns!
     /// All traffic with other members: messages, snapshots and the pages of the peer port.
     private(set) var peerMessages: PeerMessages!
+    private(set) var pacedReplies: PacedReplies!
     private(set) var timers: Timers!
     private(set) var jobs: Jobs!
     private(set) var slowRequests: SlowRequests!
@@ -103,6 +105,7 @@ package final class EtcdServer {
 
         logIns = LogIns(tokens, of: self)
         peerMessages = PeerMessages(of: self)
+        pacedReplies = PacedReplies(of: self)
         timers = Timers(of: self)
         jobs = Jobs(of: self)
         slowRequests = SlowRequests(of: self)
@@ -115,6 +118,9 @@ package final class EtcdServer {
         loop.run()
         return ending.finish()
     }
+
+    /// The budget of all clients.
+    package var clientMemory: ClientMemory { listeners.memory }
 
     /// Milliseconds of the loop's monotonic clock.
     var now: Int64 { Int64(loop.now / 1_000_000) }

@@ -35,6 +35,8 @@ struct Listeners {
     let peerPort: HTTPServer
     let peers: Peers
     let grpc: GRPCServer
+    /// The budget of all clients. The peer port has one of its own, so that clients never stop other members.
+    let memory: ClientMemory
     /// The open files that clients leave for the data and for other members. Without them, the member would stop when
     /// it begins the next file of its log. The number is etcd's.
     private static let reservedFiles = 150
@@ -52,12 +54,13 @@ struct Listeners {
         var clientLimits = settings.clientLimits
         clientLimits.connections = min(
             clientLimits.connections, max(1, ThisProcess.raiseFileLimit() - Self.reservedFiles))
-        let pages = PacedService(clientPages, limits: clientLimits)
+        memory = ClientMemory(limit: settings.clientMemoryBytes, on: loop)
+        log.reportShortages(of: memory)
+        let pages = PacedService(clientPages)
         if settings.listenHTTP.isEmpty { grpc.fallback = pages }
-        clients = HTTPServer(on: loop, limits: clientLimits, service: grpc)
-        pagesOnly = HTTPServer(on: loop, limits: clientLimits, service: pages)
-        monitoring = HTTPServer(
-            on: loop, limits: clientLimits, service: PacedService(monitoringPages, limits: clientLimits))
+        clients = HTTPServer(on: loop, limits: clientLimits, memory: memory, service: grpc)
+        pagesOnly = HTTPServer(on: loop, limits: clientLimits, memory: memory, service: pages)
+        monitoring = HTTPServer(on: loop, limits: clientLimits, memory: memory, service: PacedService(monitoringPages))
         // The member's ID and its cluster are in the data directory, which is not open yet.
         let identity = PeerIdentity(
             member: .none, cluster: ClusterID(rawValue: 0), version: ServerVersion.text,
@@ -221,9 +224,6 @@ extension Settings {
         pings.serverInterval = keepaliveInterval > 0 ? UInt64(keepaliveInterval) : nil
         if keepaliveTimeout > 0 { pings.serverTimeout = UInt64(keepaliveTimeout) }
         limits.pings = pings
-        // An API server that starts requests hundreds of lists at once on one connection. Replies of up to 1 MiB wait
-        // completely in memory (LongReply.swift).
-        limits.outgoingBytes = 512 << 20
         return limits
     }
 }

@@ -13,7 +13,7 @@
 //
 // TO ADD A METRIC, add a row to `Metric.all`. If etcd has no such metric, GatewayTests must know its name.
 //
-// READ NEXT  ServerLog.swift
+// READ NEXT  MemoryReport.swift
 // SHOWN BY  GatewayTests, which compare the page with that of etcd
 
 internal import Bytes
@@ -575,6 +575,6 @@ extension Metrics {
                 text += "\(metric.name)\(sample.suffix)\(labels.isEmpty ? "" : "{\(labels)}") \(sample.text)\n"
             }
         }
-        return text
+        return text + MemoryReport.metrics(of: server.clientMemory, prefix: "etcd_server_")
     }
 }

@@ -26,6 +26,8 @@ internal import EtcdAPI
 internal import EventLoop
 internal import Files
 internal import GRPC
+internal import HTTP
+internal import HTTP2Session
 internal import Identifiers
 internal import MVCC
 internal import Member
@@ -61,6 +63,7 @@ extension EtcdServer: TurnParticipant {
         loop.count(work: 1 + member.lastTurnWork / 10)
         // The work also counts as input, so that a busy member reads fewer new requests in this turn.
         loop.count(input: member.lastTurnWork * 16)
+        if let bytes = member.bytesOfReads { clientMemory.sharedBytes = bytes }
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
         slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
@@ -76,7 +79,11 @@ extension EtcdServer: TurnParticipant {
         switch effect {
         case .reply(let id, let from, let count): reply(id, inFlight.bytes.view[from..<(from + count)])
         case .replyLong(let id, let place): reply(id, inFlight.longReplies[place])
-        case .replyPart(let id, let from, let count): stream(inFlight.bytes.view[from..<(from + count)], to: id)
+        case .replyPart(let id, let from, let count): calls[id]?.send(inFlight.bytes.view[from..<(from + count)])
+        case .measured(let id, let byteCount, let pieceBytes):
+            pacedReplies.begin(id, byteCount: byteCount, pieceBytes: pieceBytes)
+        case .piece(let id, let from, let count, let isLast):
+            pacedReplies.receive(inFlight.bytes.view[from..<(from + count)], of: id, isLast: isLast)
         case .persist(let place): disks.logWrites.add(inFlight.raft.writes[place])
         case .reject(let id, let error): fail(id, error.status)
         case .watch(let stream, let from, let count):
@@ -153,7 +160,8 @@ extension EtcdServer: TurnParticipant {
             peerMessages.forwardLease(id, isRenewal, ByteSlice(copying: inFlight.bytes.view[from..<(from + count)]))
         case .warn(let place): log.warn(inFlight.warnings[place])
         case .removed: ending.exitAfterRemoval()
-        case .reply, .replyLong, .replyPart, .persist, .reject, .watch, .watchLong, .pages, .send: break
+        case .reply, .replyLong, .replyPart, .measured, .piece, .persist, .reject, .watch, .watchLong, .pages, .send:
+            break
         }
     }
 
@@ -162,6 +170,11 @@ extension EtcdServer: TurnParticipant {
     private func reply(_ id: RequestID, _ message: ByteView) {
         countReply(message.count)
         guard let call = calls.take(id) else { return finishOwnCall(id, .success(.whole(ByteSlice(copying: message)))) }
+        // A read has changed nothing, so it can still be refused.
+        if message.count > 4096, call.method.path.view.equals("/etcdserverpb.KV/Range"), call.exchange.isRefusedMemory()
+        {
+            return call.finish(.tooManyRequests)
+        }
         call.send { $0.append(message) }
         if call.method.takesOneMessage {
             call.finish(.ok)
@@ -170,32 +183,27 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
-    private func reply(_ id: RequestID, _ parts: ReplyParts) {
+    func reply(_ id: RequestID, _ parts: ReplyParts) {
         countReply(parts.byteCount)
         guard let call = calls.take(id) else { return finishOwnCall(id, .success(.parts(Handover(parts)))) }
         LongReply(parts, to: call, of: self).begin()
     }
 
-    /// Sends one of several messages. If the client reads fast enough, the next one can follow at once.
-    private func stream(_ message: ByteView, to id: RequestID) {
-        guard let call = calls[id] else { return }
-        call.send { $0.append(message) }
-        if call.outgoingBytes < LongMessage.waitingBytes { continueStream(id) }
-    }
-
+    /// Asks the member for the next message or piece of a response.
     func continueStream(_ id: RequestID) {
         enter()
         member.continueStream(id)
     }
 
     /// Rejects a call. The trace counts rejections as replies, because they are sent together.
-    private func fail(_ id: RequestID, _ status: GRPCStatus) {
+    func fail(_ id: RequestID, _ status: GRPCStatus) {
         countReply(status.message.utf8.count)
         if status.code == .unavailable { metrics.failedProposals += 1 }
-        if let call = calls.take(id) { call.finish(status) } else { finishOwnCall(id, .failure(status)) }
+        pacedReplies.forget(id)
+        if let call = calls.take(id) { call.abort(status) } else { finishOwnCall(id, .failure(status)) }
     }
 
-    private func countReply(_ bytes: Int) {
+    func countReply(_ bytes: Int) {
         replied.count += 1
         replied.bytes += bytes
     }

@@ -182,6 +182,9 @@ enum FlagTable {
             "max-request-bytes", .unsigned(\.maxRequestBytes), "1572864",
             "The maximum size of a client request in bytes."),
         Flag(
+            "max-client-memory-bytes", .unsigned(\.maxClientMemoryBytes), "1073741824",
+            "The memory for the requests, responses and events of all clients together."),
+        Flag(
             "max-concurrent-streams", .unsigned(\.maxConcurrentStreams), "4294967295",
             "The maximum number of concurrent calls on a client connection."),
         Flag(

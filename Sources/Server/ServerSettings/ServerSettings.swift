@@ -106,6 +106,11 @@ package struct Settings: Sendable {
     package var maxTxnOperations: UInt64 = 128
     /// The maximum size of a request.
     package var maxRequestBytes: UInt64 = 1_572_864
+    package var maxClientMemoryBytes: UInt64 = 1 << 30
+    /// The same, but enough for a few of the largest requests and their responses.
+    package var clientMemoryBytes: Int {
+        Int(max(min(maxClientMemoryBytes, 1 << 50), 8 * min(maxRequestBytes, 1 << 40), 4 << 20))
+    }
     /// The maximum number of open calls on a connection.
     package var maxConcurrentStreams: UInt64 = 4_294_967_295
     /// Nanoseconds between two commits of the database; 0 means 100 ms.

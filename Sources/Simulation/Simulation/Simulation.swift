@@ -123,6 +123,8 @@ package final class Cluster {
     var eventQueue = EventQueue<QueuedEvent>()
     /// An empty output. It is reused in each turn, which saves allocations.
     private var spare = Member.Output()
+    /// What has arrived of the long responses.
+    private var pieces: [RequestID: [UInt8]] = [:]
 
     // State of the checks (ClusterChecks.swift).
     var raftChecker = Raft.ClusterChecker()
@@ -281,6 +283,11 @@ package final class Cluster {
             var whole = ByteBuffer()
             output.longReplies[place].takeAll(into: &whole)
             receive(whole.view, for: id.number)
+        case .measured(let id, _, _): continueResponse(id, with: ByteView(), at: member)
+        case .piece(let id, let from, let count, let isLast):
+            let piece = output.bytes.view[from..<(from + count)]
+            guard isLast else { return continueResponse(id, with: piece, at: member) }
+            receive(ByteSlice((pieces.removeValue(forKey: id) ?? []) + piece.array).view, for: id.number)
         case .reject(let id, let error): reject(id.number, "\(error.text)")
         case .malformed(let id, _), .unimplemented(let id): reject(id.number, "the request cannot be served")
         case .watch(let stream, let from, let count):
@@ -318,6 +325,12 @@ package final class Cluster {
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }
+    }
+
+    /// Keeps a piece of a long response, and soon asks for the next one.
+    private func continueResponse(_ id: RequestID, with piece: ByteView, at member: SimulatedMember) {
+        pieces[id] = piece.isEmpty ? [] : pieces[id, default: []] + piece.array
+        plan(after: 1, of: member) { [unowned self] in turn($0) { member, _ in member.continueStream(id) } }
     }
 
     /// Most jobs are short. Some outlast an election, or the arrival of a snapshot.

@@ -13,7 +13,7 @@
 // with the other fields. Later entries do not wait for that.
 //
 // IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges at once, while it applies the entry.
-// READ NEXT  Encoding.swift: the bytes of a response.
+// READ NEXT  LongResponses.swift: a response that is too long to be kept.
 
 package import Backend
 package import Bytes
@@ -38,50 +38,106 @@ package enum OperationResult {
         }
     }
 
-    /// The response, once all of its ranges are read. The operations in a transaction have no `header` of their own:
-    /// they report only their revision, and a nested transaction not even that.
-    fileprivate func response(_ header: HeaderFields?) -> ReplyParts {
-        let (response, fields) = (ReplyParts(), header ?? HeaderFields())
+    fileprivate var isWrite: Bool {
         switch self {
-        case .range(let revision, let cursor):
-            response.bytes.append(header: fields, revision: revision)
-            response.append(cursor.pairs)
-        case .put(let revision, let previous):
-            response.bytes.append(header: fields, revision: revision)
-            if let previous { response.append(previous.pairs) }
-        case .deleteRange(let revision, let deleted, let previous):
-            response.bytes.append(header: fields, revision: revision)
-            response.bytes.append(deleted: deleted)
-            if let previous { response.append(previous.pairs) }
-        case .txn(let revision, let succeeded, let results):
-            response.bytes.append(header: fields, revision: header == nil ? .zero : revision)
-            response.bytes.append(succeeded: succeeded)
-            for result in results { response.append(result.response(nil), to: result) }
+        case .range: false
+        case .put, .deleteRange: true
+        case .txn(_, _, let results): results.contains(where: \.isWrite)
         }
-        return response
+    }
+
+    /// The size of the response, once all of its ranges are read or measured.
+    func size(_ header: HeaderFields?) -> Int {
+        let start = FieldSize.of(header: header ?? HeaderFields(), revision: revision(header))
+        return switch self {
+        case .range(_, let range): start + range.progress.byteCount
+        case .put(_, let previous): start + (previous?.progress.byteCount ?? 0)
+        case .deleteRange(_, let deleted, let previous):
+            start + FieldSize.of(number: deleted) + (previous?.progress.byteCount ?? 0)
+        case .txn(_, let succeeded, let results):
+            results.reduce(start + FieldSize.of(number: succeeded ? 1 : 0)) {
+                $0 + FieldSize.of(response: $1.size(nil))
+            }
+        }
+    }
+
+    /// Appends the fields of the response, and calls `pairs` where those of a range belong.
+    func write(_ header: HeaderFields?, into buffer: inout ByteBuffer, pairs: (RangeCursor, inout ByteBuffer) -> Void) {
+        buffer.append(header: header ?? HeaderFields(), revision: revision(header))
+        switch self {
+        case .range(_, let range): pairs(range, &buffer)
+        case .put(_, let previous): if let previous { pairs(previous, &buffer) }
+        case .deleteRange(_, let deleted, let previous):
+            buffer.append(deleted: deleted)
+            if let previous { pairs(previous, &buffer) }
+        case .txn(_, let succeeded, let results):
+            buffer.append(succeeded: succeeded)
+            for result in results {
+                buffer.beginResponse(to: result, length: result.size(nil))
+                result.write(nil, into: &buffer, pairs: pairs)
+            }
+        }
+    }
+
+    /// The operations in a transaction have no `header` of their own: they report only their revision, and a nested
+    /// transaction not even that.
+    private func revision(_ header: HeaderFields?) -> Revision {
+        switch self {
+        case .range(let revision, _), .put(let revision, _), .deleteRange(let revision, _, _): revision
+        case .txn(let revision, _, _): header == nil ? .zero : revision
+        }
     }
 }
 
-/// A response whose ranges are not all read yet. Continue it until it is finished, or end it with `abandon` (MVCC-C2).
+/// A response that is not complete yet. Continue it until it is finished, or end it with `abandon` (MVCC-C2).
 package final class ResponseCursor {
-    private let result: OperationResult
-    private let header: HeaderFields
-    fileprivate var unread: ArraySlice<RangeCursor>
+    /// A response with more bytes of pairs is always long.
+    package static let shortBytes = 128 << 10
 
-    init(_ result: OperationResult, _ header: HeaderFields) {
-        (self.result, self.header, unread) = (result, header, result.ranges[...])
+    let result: OperationResult
+    let header: HeaderFields
+    let ranges: [RangeCursor]
+    var unread: ArraySlice<RangeCursor>
+    /// How many bytes of pairs may still be kept.
+    fileprivate var room: Int
+    /// The memory of the ranges that are read.
+    var keptBytes = 0
+    /// In a long response: the fields after the last range.
+    var lastFields = ByteSlice()
+    /// The size of a long response. Nil until `beginSending`.
+    package internal(set) var byteCount: Int?
+
+    init(_ result: OperationResult, _ header: HeaderFields, room: Int) {
+        (self.result, self.header, self.room, ranges) = (result, header, room, result.ranges)
+        unread = ranges[...]
     }
 
-    /// The number of keys that the current range has found.
-    package var count: Int { unread.first?.progress.count ?? 0 }
+    /// Thousands of requests can arrive in one turn, so each of them copies only what its budget allows.
+    @inline(__always)
+    static func room(within budget: Budget) -> Int { min(shortBytes >> 10, max(8, budget.left)) << 10 }
 
-    /// The whole response. Call this once, after the last slice.
-    package func takeResponse() -> ReplyParts { result.response(header) }
+    /// Whether some pairs were only measured.
+    package var isLong: Bool { room < 0 }
+    package var heldBytes: Int { keptBytes + (unread.first?.heldBytes ?? 0) }
+    /// Whether the operation may have changed keys.
+    package var isWrite: Bool { result.isWrite }
+
+    func endRange() {
+        let range = unread.removeFirst()
+        room -= range.progress.byteCount
+        keptBytes += range.heldBytes
+    }
+
+    /// Appends a response that is not long, after the last slice.
+    package func writeResponse(into buffer: inout ByteBuffer) {
+        precondition(!isLong && unread.isEmpty, "the cursor does not have all its pairs")
+        result.write(header, into: &buffer) { range, buffer in buffer.append(range.pairs.view) }
+    }
 }
 
 extension Store {
-    /// Appends the response to the operation that was executed last. If the budget is not enough for its ranges,
-    /// appends nothing and returns a cursor.
+    /// Appends the response to the operation that was executed last. If the budget is not enough for its ranges or the
+    /// response is long, appends nothing and returns a cursor.
     package mutating func respond(
         with result: OperationResult, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
@@ -91,29 +147,31 @@ extension Store {
             buffer.append(header: header, revision: revision)
             return nil
         }
-        let cursor = ResponseCursor(result, header)
-        guard try step(cursor, from: backend, &budget) == .finished else {
-            for range in cursor.unread { keepHistory(for: range) }
+        let cursor = ResponseCursor(result, header, room: ResponseCursor.room(within: budget))
+        guard try step(cursor, from: backend, &budget) == .finished, !cursor.isLong else {
+            for range in cursor.ranges { keepHistory(for: range) }
             return cursor
         }
-        cursor.takeResponse().takeAll(into: &buffer)
+        cursor.writeResponse(into: &buffer)
         return nil
     }
 
-    /// Reads the next slice of a response.
+    /// Reads the next slice of a response. After the last one, call `writeResponse`, or `beginSending` if it is long.
     package mutating func step(
         _ cursor: ResponseCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {
         while let range = cursor.unread.first {
             if budget.isSpent { return .unfinished }
-            if try step(range, from: backend, &budget) == .finished { cursor.unread.removeFirst() }
-            range.pairs.endPart()
+            range.progress.room = cursor.room
+            let progress = try read(range.plan, &range.progress, from: backend, &budget, into: &range.pairs)
+            if progress == .finished { cursor.endRange() }
         }
+        if !cursor.isLong { abandon(cursor) }
         return .finished
     }
 
     /// Ends a response early. Further calls have no effect.
     package mutating func abandon(_ cursor: ResponseCursor) {
-        for range in cursor.unread { abandon(range) }
+        for range in cursor.ranges { abandon(range) }
     }
 }

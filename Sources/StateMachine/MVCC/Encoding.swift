@@ -11,7 +11,7 @@
 // This file encodes only the small fields around the pairs, and the pair that a put stores. It is the only file of the
 // module that knows the numbers of fields.
 //
-// READ NEXT  ReplyParts.swift: long responses.
+// READ NEXT  ReplyParts.swift: other long messages.
 
 package import Bytes
 package import EtcdAPI
@@ -48,6 +48,19 @@ extension ByteBuffer {
     mutating func append(deleted count: Int) { append(field: 2, number: count) }
     mutating func append(succeeded: Bool) { append(field: 2, number: succeeded ? 1 : 0) }
 
+    /// Begins an element of `TxnResponse.responses`: a `ResponseOp` that contains the response to one operation.
+    mutating func beginResponse(to operation: OperationResult, length: Int) {
+        let field: UInt8 =
+            switch operation {
+            case .range: 1
+            case .put: 2
+            case .deleteRange: 3
+            case .txn: 4
+            }
+        append(field: 3, length: FieldSize.of(length: length))
+        append(field: field, length: length)
+    }
+
     /// Begins a field whose bytes follow.
     @inline(__always)
     fileprivate mutating func append(field: UInt8, length: Int) {
@@ -69,21 +82,21 @@ extension RangePlan.Purpose {
     fileprivate var field: UInt8 { self == .deletedPairs ? 3 : 2 }
 }
 
-extension ReplyParts {
-    /// Appends an element of `TxnResponse.responses`: a `ResponseOp` that contains the response to one operation.
-    func append(_ response: ReplyParts, to operation: OperationResult) {
-        let field: UInt8 =
-            switch operation {
-            case .range: 1
-            case .put: 2
-            case .deleteRange: 3
-            case .txn: 4
-            }
-        let length = response.byteCount
-        bytes.append(field: 3, length: 1 + varintSize(UInt64(length)) + length)
-        bytes.append(field: field, length: length)
-        append(response)
+/// The sizes of the fields above, for a response that is measured before it is written.
+enum FieldSize {
+    @inline(__always)
+    static func of(length: Int) -> Int { 1 + varintSize(UInt64(length)) + length }
+    @inline(__always)
+    static func of(number: Int) -> Int { number == 0 ? 0 : 1 + varintSize(UInt64(number)) }
+    @inline(__always)
+    static func of(hasMore: Bool, count: Int) -> Int { of(number: hasMore ? 1 : 0) + of(number: count) }
+
+    static func of(header fields: HeaderFields, revision: Revision) -> Int {
+        ResponseStart(header: fields.response(at: revision)).encodedSize
     }
+
+    /// An element of `TxnResponse.responses`.
+    static func of(response length: Int) -> Int { of(length: of(length: length)) }
 }
 
 extension RangeCursor {
@@ -91,9 +104,10 @@ extension RangeCursor {
     /// one of a stream has a header.
     package func takePiece(header: ResponseHeader?, into buffer: inout ByteBuffer) {
         let start = header.map { ResponseStart(header: $0) }
-        buffer.append(field: 1, length: (start?.encodedSize ?? 0) + pairs.byteCount)
+        buffer.append(field: 1, length: (start?.encodedSize ?? 0) + pairs.count)
         start?.encode(into: &buffer)
-        pairs.takeAll(into: &buffer)
+        buffer.append(pairs.view)
+        pairs = ByteBuffer()
     }
 }
 

@@ -19,7 +19,7 @@
 // READ NEXT  Sorting.swift: results that are not in key order.
 
 package import Backend
-import Bytes
+package import Bytes
 package import EtcdAPI
 package import Identifiers
 package import Work
@@ -27,7 +27,10 @@ package import Work
 /// What a get has to read, and how far it has come.
 package final class RangeCursor {
     /// The encoded pairs so far.
-    package let pairs = ReplyParts()
+    package internal(set) var pairs = ByteBuffer()
+    /// In a long response: the fields between the range before and this one, and the size that was measured.
+    var fieldsBefore = ByteSlice()
+    var measuredBytes = 0
     var plan: RangePlan
     var progress: RangeProgress
     /// The oldest revision that it needs, while the store keeps that revision for it.
@@ -46,6 +49,10 @@ package final class RangeCursor {
 
     /// The revision at which the cursor reads.
     package var at: Revision { Revision(rawValue: plan.at) }
+    /// A read in the middle of a revision also sees pairs that this revision has replaced.
+    var oldest: Int64 { plan.sub == .max ? plan.at : plan.at - 1 }
+    /// The memory for its pairs, and for the keys that it sorts.
+    var heldBytes: Int { pairs.capacity + progress.sortedCount * MemoryLayout<FoundChange>.stride }
 }
 
 extension Store {
@@ -61,17 +68,15 @@ extension Store {
     package mutating func step(
         _ cursor: RangeCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {
-        let progress = try read(cursor.plan, &cursor.progress, from: backend, &budget, into: &cursor.pairs.bytes)
+        let progress = try read(cursor.plan, &cursor.progress, from: backend, &budget, into: &cursor.pairs)
         if progress == .finished { abandon(cursor) }
         return progress
     }
 
     /// Keeps compactions from deleting what the cursor still has to read.
     mutating func keepHistory(for cursor: RangeCursor) {
-        // A read in the middle of a revision also sees pairs that this revision has replaced.
-        let oldest = cursor.plan.sub == .max ? cursor.plan.at : cursor.plan.at - 1
-        cursor.kept = oldest
-        readers[oldest, default: 0] += 1
+        cursor.kept = cursor.oldest
+        readers[cursor.oldest, default: 0] += 1
     }
 
     /// Ends a cursor (MVCC-C2). Further calls have no effect.

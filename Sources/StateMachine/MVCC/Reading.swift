@@ -9,7 +9,8 @@
 // encoding in which they are sent, so reading a pair means copying it.
 //
 // LONG RANGES. `read` visits keys until its budget is spent, and the next call continues at the next key. Every call
-// reads at the revision of the plan, so the writes in between do not change the result.
+// reads at the revision of the plan, so the writes in between do not change the result. Pairs for which there is no room
+// are only measured, and read again when the client is ready for them (LongResponses.swift).
 //
 // COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so a get examines
 // the whole range, unless it continues a list in pages.
@@ -47,11 +48,28 @@ struct RangeProgress {
     var runs: [SortedRun] = []
     /// Whether all keys were found.
     var isGathered = false
+    /// The number of keys in all runs.
+    var sortedCount = 0
+    /// How many bytes may be written. Further pairs are only measured.
+    var room = Int.max
+    /// The size of everything so far, written or not, and that of the largest pair.
+    var byteCount = 0
+    var largestPair = 0
+    /// Whether the range was measured before, and reported to the trace then.
+    var isRepeated = false
+
+    /// Counts some bytes of the response, and returns whether to write them.
+    @inline(__always)
+    mutating func hasRoom(for bytes: Int) -> Bool {
+        byteCount += bytes
+        largestPair = max(largestPair, bytes)
+        return byteCount <= room
+    }
 }
 
 extension Store {
-    /// Executes a get and appends the complete `RangeResponse`. If the budget is not enough, appends nothing and
-    /// returns a cursor that continues from there.
+    /// Executes a get and appends the complete `RangeResponse`. If the budget is not enough or the response is long,
+    /// appends nothing and returns a cursor that continues from there.
     package mutating func range(
         _ request: RangeRequest.View, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
@@ -62,12 +80,16 @@ extension Store {
         buffer.append(header: header, revision: revision)
         let firstPair = buffer.count
         var progress = RangeProgress()
-        if try read(plan, &progress, from: backend, &budget, into: &buffer) == .finished { return nil }
+        progress.room = ResponseCursor.room(within: budget)
+        let isFinished = try read(plan, &progress, from: backend, &budget, into: &buffer) == .finished
+        if isFinished, progress.byteCount <= progress.room { return nil }
         let cursor = RangeCursor(plan, progress)
-        cursor.pairs.bytes.append(buffer.view.dropFirst(firstPair))
+        cursor.pairs.append(buffer.view.dropFirst(firstPair))
         buffer.truncate(to: start)
         keepHistory(for: cursor)
-        return ResponseCursor(.range(at: revision, cursor), header)
+        let response = ResponseCursor(.range(at: revision, cursor), header, room: progress.room)
+        if isFinished { response.endRange() }
+        return response
     }
 
     /// Appends the next pairs of a get. After the last one, appends the count.
@@ -92,13 +114,19 @@ extension Store {
         {
             return .unfinished
         }
-        if plan.purpose == .get {
-            progress.count = progress.knownCount ?? progress.count
-            if progress.hasMore { pageCounts.remember(progress.count, of: plan) }
-            buffer.append(hasMore: progress.hasMore, count: progress.count)
-            if trace.isOn { report(progress, plan) }
-        }
+        if plan.purpose == .get { finishGet(plan, &progress, into: &buffer) }
         return .finished
+    }
+
+    @inline(__always)
+    private mutating func finishGet(_ plan: RangePlan, _ progress: inout RangeProgress, into buffer: inout ByteBuffer) {
+        progress.count = progress.knownCount ?? progress.count
+        if progress.hasRoom(for: FieldSize.of(hasMore: progress.hasMore, count: progress.count)) {
+            buffer.append(hasMore: progress.hasMore, count: progress.count)
+        }
+        guard !progress.isRepeated else { return }
+        if progress.hasMore { pageCounts.remember(progress.count, of: plan) }
+        if trace.isOn { report(progress, plan) }
     }
 
     /// Visits the next keys of a range, at least one.
@@ -138,14 +166,14 @@ extension Store {
         if case .point = plan.end {
             // A single pair needs no sorting.
             progress.taken += 1
-            try write(found, plan, from: backend, into: &buffer)
+            try write(found, &progress, plan, from: backend, into: &buffer)
         } else if plan.sortTarget != nil {
             progress.gathered.append(found)
         } else if progress.taken == plan.limit {
             progress.hasMore = true
         } else {
             progress.taken += 1
-            try write(found, plan, from: backend, into: &buffer)
+            try write(found, &progress, plan, from: backend, into: &buffer)
         }
     }
 
@@ -181,13 +209,16 @@ extension Store {
 
     // MARK: Pairs
 
-    /// Appends a pair to the list of a response.
+    /// Appends a pair to the list of a response, or only measures it.
     @inline(__always)
     func write(
-        _ found: FoundChange, _ plan: RangePlan, from backend: borrowing Backend, into buffer: inout ByteBuffer
+        _ found: FoundChange, _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend,
+        into buffer: inout ByteBuffer
     ) throws(StoreError) {
         guard plan.keysOnly else {
-            return buffer.append(pair: try storedPair(found.revision, from: backend), for: plan.purpose)
+            let pair = try storedPair(found.revision, from: backend)
+            if progress.hasRoom(for: FieldSize.of(length: pair.count)) { buffer.append(pair: pair, for: plan.purpose) }
+            return
         }
         var fields = PairFields(
             key: index.key(found.row), created: found.created, modified: found.main, version: found.version)
@@ -197,7 +228,9 @@ extension Store {
             fields.version = pair.version
             fields.lease = pair.lease.rawValue
         }
-        buffer.append(pair: fields, for: plan.purpose)
+        if progress.hasRoom(for: FieldSize.of(length: fields.encodedSize)) {
+            buffer.append(pair: fields, for: plan.purpose)
+        }
     }
 
     /// The encoded pair of a put, as a view of the page.

@@ -1,11 +1,8 @@
-// ReplyParts.swift: a response that may have hundreds of megabytes.
+// ReplyParts.swift: a long message that has to be in memory as a whole.
 //
-// A long response is written in slices, between other requests. In one buffer, all of it would be copied whenever the
-// buffer grows, and each copy would delay other requests. Instead, it is a list of parts of about 256 KB. The sender
-// takes them one by one, as fast as the client reads.
-//
-// In Protobuf, the length of a nested message comes before its content. A nested response is therefore completed first,
-// and then appended to the outer one, which takes over its parts without copying them.
+// Ranges can be read again, but a list of all leases cannot, and JSON needs its whole message. In one buffer, all of it
+// would be copied whenever the buffer grows, and each copy would delay other requests. Instead, it is a list of parts of
+// about 256 KB. The sender takes them one by one, as fast as the client reads.
 //
 // READ NEXT  Costs.swift: what a write will cost.
 
@@ -22,8 +19,6 @@ package final class ReplyPart {
 package final class ReplyParts {
     /// The approximate size of one part.
     private static let partBytes = 256 << 10
-    /// A shorter response is copied into an outer one.
-    private static let copiedBytes = 1 << 10
 
     /// The last part. The response is appended to it.
     package var bytes = ByteBuffer()
@@ -54,13 +49,6 @@ package final class ReplyParts {
         closePart()
         // The next part will probably be about as large.
         bytes.reserve(min(size + size / 4, 8 * Self.partBytes))
-    }
-
-    /// Moves another response to the end of this one.
-    func append(_ other: ReplyParts) {
-        guard other.byteCount > Self.copiedBytes else { return other.takeAll(into: &bytes) }
-        closePart()
-        while let part = other.takePart() { add(part) }
     }
 
     private func closePart() {

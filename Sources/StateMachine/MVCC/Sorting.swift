@@ -67,6 +67,7 @@ extension Store {
         swap(&keys, &progress.gathered)
         // One more than the limit shows that there are more. Later keys of a run can never be in the response.
         let kept = min(plan.limit, keys.count) + 1
+        progress.sortedCount += min(kept, keys.count)
         if target == .key {
             // Keys are found in ascending order, so this is a descending sort.
             progress.runs.append(SortedRun(keys: keys.suffix(kept).reversed()))
@@ -103,7 +104,7 @@ extension Store {
             let before = buffer.count
             progress.taken += 1
             progress.runs[run].next += 1
-            try write(found, plan, from: backend, into: &buffer)
+            try write(found, &progress, plan, from: backend, into: &buffer)
             slice.spend(plan.costOfSortedPair, bytes: buffer.count - before)
             if let next = progress.runs[run].first {
                 merge.replaceFirst(with: try word(of: next, plan.sortTarget, from: backend))
@@ -111,6 +112,7 @@ extension Store {
                 merge.removeFirst()
             }
         }
+        (progress.runs, progress.sortedCount) = ([], 0)
         return .finished
     }
 

@@ -38,6 +38,12 @@ extension StateMachine {
         try store.step(cursor, from: backend, &budget)
     }
 
+    package mutating func send(
+        _ cursor: ResponseCursor, _ budget: inout Budget, into bytes: inout ByteBuffer
+    ) throws(StoreError) -> Completion {
+        try store.send(cursor, from: backend, &budget, into: &bytes)
+    }
+
     package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }

@@ -71,6 +71,8 @@ package final class Socket: HandleOwner {
 
     /// Set to nil when the socket is closed, which releases the handler.
     package var handler: (any SocketHandler)?
+    /// Receives the size of the copy that is kept when the kernel does not accept all bytes, and 0 when it is written.
+    package var reportUnsent: ((Int) -> Void)?
     /// The loop that this socket belongs to.
     package let loop: EventLoop
     /// The address of the peer.
@@ -372,6 +374,8 @@ package final class Socket: HandleOwner {
         }
         if taken > 0 { lastWriteProgress = loop.now }
         unsent.append(bytes.dropFirst(max(taken, 0)))
+        reportUnsent?(unsent.count)
+        guard !isClosing else { return false }
         writeUnsent()
         return false
     }
@@ -407,6 +411,7 @@ package final class Socket: HandleOwner {
         // SAFETY: the callback has already freed the request, so only clear the pointer.
         unsafe writing = nil
         unsent = ByteBuffer()
+        reportUnsent?(0)
         guard !isClosing else { return }
         if status != 0 {
             close(because: SystemError(call: "write", subject: "\(peer)", code: status))

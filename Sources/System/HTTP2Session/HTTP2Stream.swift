@@ -101,11 +101,8 @@ package final class HTTP2Stream {
     /// Bytes that wait to be sent.
     package var outgoingBytes: Int { outgoing.count }
 
-    /// The same for all streams of the session. 0 if this one is closed.
-    package var outgoingBytesOfSession: Int {
-        // SAFETY: the stream is not closed, so the session exists.
-        isClosed ? 0 : unsafe session.takeUnretainedValue().outgoingBytes
-    }
+    /// The memory of the send buffer, which stays until all of its bytes are sent. 0 if it is only the usual small one.
+    package var bufferBytes: Int { outgoing.capacity > 4096 ? outgoing.capacity : 0 }
 
     /// Server only: sends the head of a response. Unless `isEnd`, the body follows with `send` and `finish`.
     package func respond(_ headers: HeaderList, isEnd: Bool) {

@@ -24,6 +24,7 @@ internal import EtcdAPI
 internal import EtcdClient
 internal import EventLoop
 internal import GRPC
+internal import HTTP
 internal import HTTP2Session
 internal import Protobuf
 
@@ -38,16 +39,17 @@ final class GRPCProxy {
     var cache: ReadCache
     let watches: SharedWatches
     let renewals: RenewalRounds
-    /// For each connection that has relayed calls.
-    var shares: [ObjectIdentifier: ClientShare] = [:]
+    let memory: ClientMemory
 
     var loop: EventLoop { client.loop }
 
-    init(_ client: EtcdClient, namespace: Namespace, directory: ProxyDirectory, cache: ReadCache) {
+    init(_ client: EtcdClient, namespace: Namespace, directory: ProxyDirectory, cache: ReadCache, memory: ClientMemory)
+    {
         self.client = client
         self.namespace = namespace
         self.directory = directory
         self.cache = cache
+        self.memory = memory
         watches = SharedWatches(client)
         renewals = RenewalRounds(client)
     }

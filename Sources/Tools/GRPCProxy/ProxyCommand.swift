@@ -61,6 +61,7 @@ package enum ProxyCommand {
         Flag("self-signed-cert-validity", .integer, initial: "1", "for how many years it is valid"),
         Flag("data-dir", .text, initial: "default.proxy", "where it is stored"),
         Flag("max-concurrent-streams", .integer, initial: "4294967295", "the limit of open calls on one connection"),
+        Flag("max-client-memory-bytes", .integer, initial: "1073741824", "the memory for all clients together"),
         Flag("grpc-keepalive-min-time", .duration, initial: "5s", "how long a client must wait between two pings"),
         Flag(
             "grpc-keepalive-interval", .duration, initial: "2h", "ping a client that is silent for so long (0: never)"),
@@ -94,7 +95,10 @@ private struct ProxyStart {
         let directory = ProxyDirectory(client, address: flags["advertise-client-url"], prefix: prefix, log)
         let cache = ReadCache(
             lifetime: flags.duration("cache-ttl"), keepsOrder: flags.isOn("experimental-serializable-ordering"))
-        let servers = try listen(for: GRPCProxy(client, namespace: namespace, directory: directory, cache: cache))
+        let memory = ClientMemory(limit: max(Int(flags.integer("max-client-memory-bytes")), 16 << 20), on: loop)
+        log.reportShortages(of: memory)
+        let servers = try listen(
+            for: GRPCProxy(client, namespace: namespace, directory: directory, cache: cache, memory: memory))
         client.channel.connect()
         directory.register(seconds: flags.integer("resolver-ttl"))
         let interval = flags.duration("endpoints-auto-sync-interval")
@@ -172,29 +176,29 @@ private struct ProxyStart {
         var options = GRPCServer.Options()
         options.maxReceiveBytes = max(options.maxReceiveBytes, limit("max-send-bytes"))
         let (grpc, pages, tls) = (GRPCServer(options), try ProxyPages(proxy), try listenerTLS())
-        grpc.fallback = pages
+        grpc.fallback = PacedService(pages)
         proxy.register(with: grpc)
-        var servers = [try serve(grpc, at: flags["listen-addr"], tls, on: proxy.loop)]
+        var servers = [try serve(grpc, at: flags["listen-addr"], tls, for: proxy)]
         log.info("listening for gRPC proxy client requests") { $0.text("address", flags["listen-addr"]) }
         if !flags["metrics-addr"].isEmpty {
             let (scheme, place) = ClientSettings.split(flags["metrics-addr"])
             guard scheme != "https" || tls != nil else {
                 throw CommandFailure("--metrics-addr with https needs --cert-file")
             }
-            servers.append(try serve(pages, at: place, scheme == "https" ? tls : nil, on: proxy.loop))
+            servers.append(try serve(PacedService(pages), at: place, scheme == "https" ? tls : nil, for: proxy))
         }
         return servers
     }
 
     private func serve(
-        _ service: any HTTPService, at place: String, _ tls: TLSContext?, on loop: EventLoop
+        _ service: any HTTPService, at place: String, _ tls: TLSContext?, for proxy: GRPCProxy
     ) throws -> HTTPServer {
         let addresses = try Endpoint(place)?.resolve() ?? []
         // Like the server, prefer IPv4 if a name has both kinds of addresses.
         guard let address = addresses.first(where: { $0.host?.contains(":") != true }) ?? addresses.first else {
             throw CommandFailure("cannot listen at \(place): this is not a host and a port, as in 127.0.0.1:23790")
         }
-        let server = HTTPServer(on: loop, limits: limits, service: service)
+        let server = HTTPServer(on: proxy.loop, limits: limits, memory: proxy.memory, service: service)
         server.report = { [log] event in log.write(.debug, "rejected connection") { $0.text("error", "\(event)") } }
         try server.listen(at: address, tls: tls)
         return server

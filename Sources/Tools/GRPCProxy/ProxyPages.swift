@@ -9,6 +9,7 @@
 internal import Bytes
 internal import EtcdAPI
 internal import EtcdClient
+internal import EtcdServer
 internal import EventLoop
 internal import Files
 internal import GRPC
@@ -72,7 +73,7 @@ final class ProxyPages: HTTPService {
     private func finishScrapes(adding others: String) {
         let (waiting, text) = (scrapes, ownMetrics + others)
         scrapes = []
-        for exchange in waiting { respond(exchange, metrics: text) }
+        for exchange in waiting { exchange.reserve(0, for: .responses) { self.respond(exchange, metrics: text) } }
     }
 
     private func respond(_ exchange: HTTPExchange, metrics: String) {
@@ -92,6 +93,7 @@ final class ProxyPages: HTTPService {
                 proxy.watches.savedWatches
             ),
         ].map { Self.metric("etcd_grpc_proxy_" + $0, $1, $2, "\($3)") }.joined()
+            + MemoryReport.metrics(of: proxy.memory, prefix: "etcd_grpc_proxy_")
     }
 
     private var processMetrics: String {

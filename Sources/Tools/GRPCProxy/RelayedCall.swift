@@ -9,7 +9,11 @@
 //
 // A snapshot has many replies. If its client reads slowly, the proxy stops reading this stream from the member.
 //
-// READ NEXT  ClientShare.swift
+// MEMORY. The proxy receives a whole reply before it passes it on, and learns its size only from its first bytes. If a
+// read has a long reply for which there is no memory now, the proxy cancels it, waits, and asks the member again
+// (HTTP/ClientMemory.swift). Reading it slowly instead would make the member hold back the replies of all other clients.
+//
+// READ NEXT  ReadCache.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -30,12 +34,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private let schema: CallSchema
     private let proxy: GRPCProxy
     private var request = ByteSlice()
-    private var share: ClientShare?
-    /// What this call has added to `ClientShare.requestBytes`.
-    private var cost = 0
-    private var hasTurn = false
-    /// Whether the call only waits for the client to read its reply.
-    private var isAnswered = false
+    /// The memory that is held for the reply.
+    private var reservedBytes = 0
+    private var waitsForMemory = false
     /// The entry of the cache that waits for the reply, if this is a serializable read.
     private var entry: ReadCache.Entry?
     /// `ReadCache.newest` when the request arrived.
@@ -59,46 +60,59 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
             request = try proxy.namespace.request(ByteSlice(copying: message), of: schema.path)
         } catch { return call.finish(GRPCStatus(malformed: error)) }
         if let problem = proxy.problem(withRequestOf: request.count) { return call.finish(problem) }
-        let share = proxy.shares[connection] ?? ClientShare()
-        guard share.requestBytes < ClientShare.maxRequestBytes else {
-            return call.finish(GRPCStatus(.resourceExhausted, "too many requests wait in the proxy; try again later"))
-        }
-        (self.share, proxy.shares[connection], cost) = (share, share, request.count + 1024)
-        share.requestBytes += cost
-        if ClientShare.isList(request, of: schema.path) { share.waitForTurn(self) } else { begin() }
-    }
-
-    private var connection: ObjectIdentifier { ObjectIdentifier(call.exchange.connection) }
-
-    func takeTurn() {
-        hasTurn = !call.isEnded
-        if hasTurn { begin() } else { share?.endTurn() }
+        begin()
     }
 
     private func begin() {
         newest = proxy.cache.newest
         if schema.path == RangeRequest.path, let range = try? RangeRequest(decoding: request), range.serializable {
             let found = proxy.cache.entry(for: range, of: Caller(call), at: proxy.loop.now)
-            if let reply = found.reply { return answer(reply) }
+            if let reply = found.reply { return hasMemory(for: reply.count) ? answer(reply) : () }
             entry = found
         }
         send()
     }
 
     private func answer(_ reply: ByteSlice) {
-        (self.reply, isAnswered) = (nil, true)
-        call.send { $0.append(reply) }
-        if !hasTurn || call.outgoingBytes < 64 << 10 { call.finish(.ok) }
+        self.reply = nil
+        call.reply { $0.append(reply) }
+        // From now on, the send buffer counts.
+        if reservedBytes > 0 { call.exchange.hold(0, for: .responses) }
     }
 
-    func callDrained(_ call: GRPCServerCall) { if isAnswered { call.finish(.ok) } else { attempt?.releaseMessages() } }
+    /// Holds the memory for a reply. If it returns false, the call has ended, or begins again when the memory is free.
+    private func hasMemory(for replyBytes: Int) -> Bool {
+        // The reply is copied from one buffer to the next.
+        let (bytes, exchange) = (2 * replyBytes, call.exchange)
+        guard bytes > max(reservedBytes, 32 << 10) else { return true }
+        let hasWaited = reservedBytes > 0
+        reservedBytes = bytes
+        if hasWaited || exchange.mayReserve(bytes) || !isRead {
+            exchange.hold(bytes, for: .responses)
+            return true
+        }
+        waitsForMemory = true
+        attempt?.cancel()
+        let fits = exchange.reserve(bytes, for: .responses) { [self] in
+            (waitsForMemory, entry) = (false, nil)
+            begin()
+        }
+        if !fits { call.finish(.tooManyRequests) }
+        return false
+    }
+
+    private var isRead: Bool {
+        guard schema.path == TxnRequest.path, let txn = try? TxnRequest(decoding: request) else {
+            return schema.path == RangeRequest.path
+        }
+        return txn.operations.allSatisfy { if case .requestRange = $0.request { true } else { false } }
+    }
+
+    func callDrained(_ call: GRPCServerCall) { attempt?.releaseMessages() }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
-        share?.requestBytes -= cost
-        if share?.requestBytes == 0 { proxy.shares[connection] = nil }
-        if hasTurn { share?.endTurn() }
-        // A call that waits for its turn stays in the queue, but needs no request there.
-        if attempt == nil { request = ByteSlice() }
+        // No part of a long reply is needed any more, and a member does not take this for an attack.
+        if reservedBytes > 0 { attempt?.cancel() }
         // The member has to learn that the client is gone, or it would keep its place in the queue of a lock.
         guard let attempt else { return }
         let age = proxy.loop.now - attemptedAt
@@ -121,6 +135,10 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         attempt.finishSending()
     }
 
+    func call(_ attempt: GRPCClientCall, expects byteCount: Int) {
+        if schema.kind == .unary, !call.isEnded { _ = hasMemory(for: byteCount) }
+    }
+
     func call(_ attempt: GRPCClientCall, received message: ByteView) {
         do throws(WireError) {
             let reply = try proxy.namespace.reply(ByteSlice(copying: message), of: schema.path)
@@ -132,6 +150,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
 
     func callEnded(_ attempt: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {
         self.attempt = nil
+        if waitsForMemory { return }
         // A write that has failed may have been executed, too.
         if attempt.reachedServer { proxy.cache.remove(changedBy: request, schema) }
         if status.code == .ok, let reply { return succeeded(reply) }
@@ -149,12 +168,12 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         guard schema.path.hasPrefix("/etcdserverpb.KV/") else { return answer(reply) }
         // Each reply begins with the same header, and this message has nothing else.
         let revision = (try? CompactionResponse(decoding: reply))?.header?.revision ?? .zero
-        let isRead = schema.path == RangeRequest.path
-        if proxy.cache.keepsOrder, isRead, revision < newest, repeatAsLinearizable() { return }
+        let isRange = schema.path == RangeRequest.path
+        if proxy.cache.keepsOrder, isRange, revision < newest, repeatAsLinearizable() { return }
         // A linearizable read cannot be older than an earlier reply, unless the cluster was restored from a snapshot.
-        if isRead, entry == nil, revision < newest { proxy.cache.restart(at: revision) }
+        if isRange, entry == nil, revision < newest { proxy.cache.restart(at: revision) }
         if let entry { proxy.cache.fill(entry, with: reply, of: revision) }
-        if !isRead || proxy.cache.keepsOrder { proxy.cache.passed(revision) }
+        if !isRange || proxy.cache.keepsOrder { proxy.cache.passed(revision) }
         answer(reply)
     }
 
@@ -165,5 +184,12 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         (request, reply, entry) = (range.encoded(), nil, nil)
         send()
         return true
+    }
+}
+
+extension TxnRequest {
+    /// The reads and writes of both branches, also those of nested transactions.
+    var operations: [RequestOp] {
+        (success + failure).flatMap { if case .requestTxn(let inner) = $0.request { inner.operations } else { [$0] } }
     }
 }

@@ -188,7 +188,13 @@ struct StoreBenchmarks {
                     progress = try work.store.step(cursor, from: work.backend, &slice)
                     longest = max(longest, cpuNanoseconds() - before)
                 }
-                cursor.takeResponse().takeAll(into: &work.buffer)
+                if cursor.isLong {
+                    slice = Budget(.max)
+                    _ = cursor.beginSending()
+                    _ = try work.store.send(cursor, from: work.backend, &slice, into: &work.buffer)
+                } else {
+                    cursor.writeResponse(into: &work.buffer)
+                }
             }
             let total = cpuNanoseconds() - start
             #expect(try RangeResponse(decoding: work.buffer.slice()).count == count)

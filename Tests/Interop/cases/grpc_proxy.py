@@ -338,19 +338,16 @@ def late_replies():
 
 @scenario
 def unread_lists():
-    """a client that reads none of its 60 long lists delays no other, and only 8 of them are in the proxy"""
-    member = cluster.members[0]
-    proxy = start(members=[member])
+    """a client that reads none of its 60 long lists delays no other, and most of them wait for memory"""
+    proxy = start("--max-client-memory-bytes=200000000", members=cluster.members[:1])
     client, slow = Client(proxy), Client(proxy, options=[("grpc.http2.bdp_probe", 0)])
     for number in range(2):
         client.put(b"list/%d" % number, b"x" * 500_000)
-    before = metric(member, "etcd_mvcc_range_total")
     request = pb.RangeRequest(key=b"list/", range_end=b"list0").SerializeToString()
     calls = [slow.channel.unary_stream(METHODS["Range"].path)(request, timeout=PATIENCE) for _ in range(60)]
-    # This call is sent after the lists, on the same connection.
-    assert len(slow.values(b"list/0")) == 1 and len(client.values(b"list/", range_end=b"list0")) == 2
-    wait_for(lambda: metric(member, "etcd_mvcc_range_total") - before >= 8 + 2, "the first lists")
-    assert metric(member, "etcd_mvcc_range_total") - before == 8 + 2
+    wait_for(lambda: re.search(r'"waited"} [456]\d\b', page(proxy, "/proxy/metrics")[1]), "that the lists wait")
+    # A short call on the same connection does not wait.
+    assert slow.values(b"list/2") == [] and len(client.values(b"list/", range_end=b"list0")) == 2
     with ThreadPoolExecutor(len(calls)) as pool:
         assert list(pool.map(lambda call: [len(pb.RangeResponse.FromString(reply).kvs) for reply in call], calls)) == [[2]] * 60
 

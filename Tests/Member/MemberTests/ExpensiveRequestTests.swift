@@ -367,8 +367,9 @@ private final class Searched {
                 shell.disks.write(shell.output.batches[place])
                 pages.append(shell.output.batches[place].transaction)
             case .watch(let stream, _, _), .watchLong(let stream, _): shell.member.watchDrained(stream)
-            case .reply, .replyLong, .reject, .malformed: isWaiting = false
-            case .replyPart(let id, _, _): shell.member.continueStream(id)
+            case .reply, .replyLong, .piece(_, _, _, isLast: true), .reject, .malformed: isWaiting = false
+            case .replyPart(let id, _, _), .measured(let id, _, _), .piece(let id, _, _, _):
+                shell.member.continueStream(id)
             default: break
             }
         }

@@ -68,6 +68,9 @@ final class TestShell {
     var pinned: [(RequestID, FrozenVersion)] = []
     /// The messages of streamed responses, except the last ones.
     var parts: [(request: RequestID, message: ByteSlice)] = []
+    /// What has arrived of the long responses, and whether their clients ask for the rest at once.
+    var pieces: [RequestID: [UInt8]] = [:]
+    var readsPieces = true
     var stopped: String?
     /// Whether the member wants to know the versions of the others.
     var wantsVersions = false
@@ -142,6 +145,10 @@ final class TestShell {
             collected.append(words(id, whole.view))
         case .replyPart(let id, let from, let count):
             parts.append((id, ByteSlice(copying: output.bytes.view[from..<from + count])))
+        case .measured(let id, _, _): receive(ByteView(), of: id)
+        case .piece(let id, let from, let count, let isLast):
+            receive(output.bytes.view[from..<from + count], of: id)
+            if isLast { collected.append(words(id, ByteSlice(pieces.removeValue(forKey: id) ?? []).view)) }
         case .reject(let id, let error):
             errors[id] = error
             collected.append("#\(id.rawValue) rejected: \(error.text)")
@@ -176,6 +183,11 @@ final class TestShell {
             stopped = output.stopReason
             collected.append("stop: \(output.stopReason)")
         }
+    }
+
+    private func receive(_ piece: ByteView, of id: RequestID) {
+        pieces[id, default: []] += piece.array
+        if readsPieces { member.continueStream(id) }
     }
 
     private static func kind(of effect: Member.Output.Effect) -> String {

@@ -63,14 +63,14 @@ final class TestServer {
 
     init(
         _ change: (inout GRPCServer.Options) -> Void = { _ in }, limits: (inout HTTPLimits) -> Void = { _ in },
-        client: (inout GRPCChannelOptions) -> Void = { _ in }
+        client: (inout GRPCChannelOptions) -> Void = { _ in }, memory: Int = 1 << 30
     ) throws {
         var options = GRPCServer.Options()
         change(&options)
         var bounds = HTTPLimits()
         limits(&bounds)
         grpc = GRPCServer(options)
-        server = HTTPServer(on: loop, limits: bounds, service: grpc)
+        server = HTTPServer(on: loop, limits: bounds, memory: ClientMemory(limit: memory, on: loop), service: grpc)
         address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
         var clientOptions = GRPCChannelOptions()
         clientOptions.backoff = Backoff(base: 20_000_000, limit: 100_000_000)
@@ -310,7 +310,7 @@ final class SilentServer: SocketHandler {
 
     @Test("bytes of a message are no longer counted when its client gives up in the middle")
     func halfMessages() throws {
-        let test = try TestServer({ $0.maxHeldBytes = 100_000 }, limits: { $0.streamWindowBytes = 65_536 })
+        let test = try TestServer(limits: { $0.streamWindowBytes = 65_536 }, memory: 300_000)
         let recorder = test.recorder
         test.grpc.stream("/t.T/Held") { call in
             call.holdsMessages = true
@@ -326,12 +326,11 @@ final class SilentServer: SocketHandler {
             #expect(test.loop.run { recorder.ended != nil })
             #expect(recorder.ended?.code == .cancelled)
         }
-        let (one, _) = test.begin("/t.T/Held")
-        let (two, _) = test.begin("/t.T/Held")
+        let calls = (0..<3).map { _ in test.begin("/t.T/Held").0 }
         recorder.ended = nil
-        for call in [one, two] { call.send { $0.append(zeros: 90_000) } }
+        for call in calls { call.send { $0.append(zeros: 90_000) } }
         #expect(test.loop.run { recorder.ended != nil })
-        #expect(recorder.ended?.code == .resourceExhausted)
+        #expect(recorder.ended == .tooManyRequests)
     }
 
     @Test("a call with two messages or none fails if its method takes one")

@@ -60,10 +60,13 @@ final class TestServer {
     let address: SocketAddress
     var events: [HTTPEvent] = []
 
-    init(tls: TLSContext? = nil, acceptsPlain: Bool = false, _ change: (inout HTTPLimits) -> Void = { _ in }) throws {
+    init(
+        tls: TLSContext? = nil, acceptsPlain: Bool = false, memory: Int = 1 << 30,
+        _ change: (inout HTTPLimits) -> Void = { _ in }
+    ) throws {
         var limits = HTTPLimits()
         change(&limits)
-        server = HTTPServer(on: loop, limits: limits, service: service)
+        server = HTTPServer(on: loop, limits: limits, memory: ClientMemory(limit: memory, on: loop), service: service)
         address = try server.listen(
             at: Endpoint("127.0.0.1:0")!.resolve()[0], tls: tls, acceptsPlain: acceptsPlain)
         server.report = { [unowned self] in events.append($0) }

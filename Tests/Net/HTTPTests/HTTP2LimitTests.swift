@@ -264,18 +264,15 @@ struct ReceivedFrame: CustomStringConvertible {
 
     @Test("if responses are not read, more requests are rejected, and then the connection is closed")
     func unread() throws {
-        let test = try TestServer {
-            $0.outgoingBytes = 3_000_000
-            $0.writeTime = 300_000_000
-        }
+        let test = try TestServer(memory: 16_000_000) { $0.writeTime = 300_000_000 }
         let client = RawClient(to: test.address, on: test.loop)
         client.send(Frame.preface + Frame.settings)
         for stream in stride(from: UInt32(1), to: 200, by: 2) { client.send(Frame.request(stream, path: "/endless")) }
         #expect(test.loop.run { test.service.open.count == 100 })
         for exchange in test.service.open { exchange.send { $0.append(zeros: 100_000) } }
         client.send(Frame.request(201))
-        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.type == 3 && $0.stream == 201 } })
-        #expect(test.server.counters[.outgoingBytes] == 1)
+        #expect(test.loop.run { ReceivedFrame.parse(client.received).contains { $0.type == 1 && $0.stream == 201 } })
+        #expect(test.server.clientMemory.counts == [.refused: 1])
         #expect(test.loop.run { client.hasEnded })
         #expect(test.server.counters[.writeTime] == 1)
         #expect(test.loop.run { test.service.ended.count == 100 })

@@ -30,7 +30,7 @@ private final class PacedServer {
         var limits = HTTPLimits()
         change(&limits)
         server = HTTPServer(
-            on: loop, limits: limits, service: isPaced ? PacedService(service, limits: limits) : service)
+            on: loop, limits: limits, service: isPaced ? PacedService(service) : service)
         address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
     }
 
@@ -120,16 +120,5 @@ private final class PacedServer {
         #expect(test.loop.run(forAtMost: 60) { client.text.contains("HTTP/1.1 101") })
         client.send("again")
         #expect(test.loop.run(forAtMost: 60) { client.text.hasSuffix("again") })
-    }
-
-    @Test("waiting streams are reset if the client does not read the responses before them")
-    func unread() throws {
-        let test = try PacedServer { $0.outgoingBytes = 100 }
-        // With a window of zero bytes, the server cannot send any body.
-        let settings = Frame.frame(4, 0, 0, [0, 4, 0, 0, 0, 0])
-        let client = test.connect(sending: Frame.preface + settings + (0..<60).flatMap { Frame.request(2 * $0 + 1) })
-        let resets = { ReceivedFrame.parse(client.received).count { $0.type == 3 } }
-        #expect(test.loop.run(forAtMost: 60) { test.paths.count + resets() == 60 })
-        #expect(test.paths.count == 26)
     }
 }

@@ -117,7 +117,7 @@ extension Processes {
             }
             let isType = { (line: Substring) in line.hasPrefix("# TYPE") }
             #expect(lines(ours, isType).count > 20)
-            let onlyOurs = ["etcd_server_long_turns_total"]
+            let onlyOurs = ["etcd_server_long_turns_total", "etcd_server_client_memory_"]
             let unknown = lines(ours, isType).subtracting(lines(real, isType)).union(
                 series(ours).subtracting(series(real)))
             #expect(unknown.filter { !onlyOurs.contains(where: $0.contains) } == [])

@@ -145,7 +145,7 @@ struct CompactionTests {
         for _ in 0..<20 { try fixture.compactionStep() }
         #expect(fixture.store.isCompacting && fixture.store.isCompactionWaiting)
         while try !fixture.step(cursor, budget: 1) {}
-        let reply = cursor.wholeReply()
+        let reply = try fixture.wholeReply(of: cursor)
         #expect(try RangeResponse(decoding: reply).kvs == expected)
         #expect(fixture.store.isCompactionWaiting == false)
         while fixture.store.isCompacting { try fixture.compactionStep() }

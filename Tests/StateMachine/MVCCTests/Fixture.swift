@@ -84,7 +84,26 @@ final class Fixture {
             return try RangeResponse(decoding: buffer.slice())
         }
         while try !step(cursor, budget: budget) {}
-        return try RangeResponse(decoding: cursor.wholeReply())
+        return try RangeResponse(decoding: wholeReply(of: cursor, budget: budget))
+    }
+
+    /// The response after its last slice. A long one is read again, in pieces.
+    func wholeReply(of cursor: ResponseCursor, budget: Int = 1000) throws -> ByteSlice {
+        var whole = ByteBuffer()
+        guard cursor.isLong else {
+            cursor.writeResponse(into: &whole)
+            return whole.slice()
+        }
+        let size = cursor.beginSending()
+        var progress = Completion.unfinished
+        while progress != .finished {
+            try whileResponding(self)
+            var slice = Budget(budget)
+            progress = try store.send(cursor, from: backend, &slice, into: &whole)
+        }
+        let sent = whole.count
+        #expect(sent == size)
+        return whole.slice()
     }
 
     /// Returns whether the response is complete.
@@ -147,7 +166,7 @@ final class Fixture {
         let count = buffer.count
         #expect(count == 0)
         repeat { try whileResponding(self) } while try !step(cursor, budget: budget)
-        return cursor.wholeReply()
+        return try wholeReply(of: cursor, budget: budget)
     }
 
     /// Executes a compaction completely.
@@ -179,14 +198,5 @@ func rejection(_ body: () throws -> Void) throws -> APIError? {
     } catch let error as StoreError {
         guard case .rejected(let rejection) = error else { throw error }
         return rejection
-    }
-}
-
-extension ResponseCursor {
-    /// The whole finished response.
-    func wholeReply() -> ByteSlice {
-        var whole = ByteBuffer()
-        takeResponse().takeAll(into: &whole)
-        return whole.slice()
     }
 }

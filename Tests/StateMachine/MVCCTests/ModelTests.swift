@@ -159,7 +159,7 @@ private final class Trial {
             guard try fixture.step(range.cursor, budget: 1 + random.roll(4)) else {
                 return true
             }
-            let reply = range.cursor.wholeReply()
+            let reply = try fixture.wholeReply(of: range.cursor)
             #expect(try RangeResponse(decoding: reply) == range.expected, "\(label)")
             return false
         }

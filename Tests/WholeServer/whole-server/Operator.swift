@@ -46,6 +46,7 @@ final class Operator {
         }
         for _ in 0..<2 { add("watcher") { $0.watchAgainAndAgain() } }
         add("raw") { [run] client in client.work { RawClient(run: run, server: pick(run.servers)).visit() } }
+        if run.hasLargeValues { add("greedy") { client in client.work(client.requestTooMuch) } }
         if run.hasV2 { add("v2-") { [run] client in client.work(V2Client(run: run).useNode) } }
     }
 

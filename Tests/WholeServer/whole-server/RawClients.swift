@@ -8,10 +8,11 @@
 //     garbage, also for the peer port           damages some bytes
 //     a flood on many connections
 //
-// READ NEXT  V2Calls.swift
+// READ NEXT  GreedyClients.swift
 
 import Bytes
 import EtcdAPI
+import HTTP
 import Protobuf
 import SimulatedKernel
 
@@ -61,10 +62,12 @@ struct RawClient {
         guard server.isReady, let connection = dial() else { return }
         defer { connection.close() }
         let (count, process, stops) = (roll(1...5), server.process, run.disturbances)
+        let closed = server.memory?.counts[.closed]
         let requests = (1...count).flatMap { page(isLast: $0 == count, isLarge: isLarge && $0 <= 2) }
         guard connection.send(ByteSlice(requests), until: kernel.now + 600 * second) else { return }
         let received = connection.receiveAll()
         guard !connection.isBroken, process?.end == nil, stops == run.disturbances, !run.isDisturbed else { return }
+        guard closed == server.memory?.counts[.closed] else { return }
         let responses = received.occurrences(of: "HTTP/1.1 ")
         require(responses == count, "\(server.name) has sent \(responses) responses to \(count) pipelined requests")
         run.count("pipelined requests")

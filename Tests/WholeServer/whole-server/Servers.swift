@@ -5,6 +5,7 @@
 //     durable means durable   a restart finds every entry that the log thread has reported, and votes,
 //                             commits and acknowledgements wait for a sync (SyncedLogs.swift)
 //     a turn is short         it reads, writes, allocates and computes only so much
+//     memory has a limit      whatever greedy clients request, and however little they read
 //     an idle loop sleeps     it does not run turn after turn without doing anything
 //     a loop never syncs      once the server runs, only other threads wait for the disk
 //     a server keeps running  it exits only after a signal, its removal, or an error that the operator has caused
@@ -16,6 +17,7 @@ import Bytes
 import EtcdServer
 import EventLoop
 import Files
+import HTTP
 import Identifiers
 import MVCC
 import Member
@@ -75,6 +77,9 @@ final class Server {
         return value(running.member)
     }
 
+    /// Nil if the member does not run.
+    var memory: ClientMemory? { isRunning ? running?.clientMemory : nil }
+
     private var flags: [String] {
         [
             "--name=\(name)", "--data-dir=/data", "--listen-client-urls=\(clientURL)",
@@ -84,6 +89,7 @@ final class Server {
             "--snapshot-count=\(pick([20, 50]))", "--snapshot-catchup-entries=10", "--max-snapshots=2",
             "--backend-batch-limit=\(pick([20, 10_000]))", "--max-request-bytes=300000", "--bcrypt-cost=4",
             "--watch-progress-notify-interval=500ms", "--enable-v2=\(run.hasV2)",
+            "--max-client-memory-bytes=\(run.memoryBytes)",
         ]
     }
 
@@ -186,6 +192,8 @@ final class Server {
         let before = exchange(&beforeTurn, with: total)
         let (input, output) = (total.input - before.input, total.output - before.output)
         let allocations = total.allocations - before.allocations
+        // The data, the log and the queues for other members are not part of the budget.
+        require(process.bytesInUse < run.memoryBytes + 40 << 20, "\(name) uses \(process.bytesInUse) bytes of memory")
         if input > 1 << 20 || output > 8 << 20 || allocations > 250_000 {
             fail(
                 .turnsAreShort,

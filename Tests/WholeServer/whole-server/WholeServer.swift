@@ -45,6 +45,8 @@ final class Run {
     lazy var hasV2 = !hasUsers && chance(400)
     /// Large values fill windows and buffers, but they take most of the time of a run.
     let hasLargeValues = chance(50)
+    /// The budget for clients. With the smaller one, two lists of the large values do not fit.
+    lazy var memoryBytes = hasLargeValues ? pick([4 << 20, 12 << 20]) : 4 << 20
     /// Syncs of the log have no effect. The checks must notice that.
     var hasLyingDisks = false
     var servers: [Server] = []

@@ -45,14 +45,14 @@ final class GatewayCall: HTTPReceiver {
     static let longBytes = 64 * 1024
 
     private let schema: CallSchema
-    private unowned let exchange: HTTPExchange
+    unowned let exchange: HTTPExchange
     private let server: EtcdServer
     private let fields: [(String, String)]
     private var body = ByteBuffer()
     /// The response of a unary call.
     private var reply = ByteSlice()
     /// Takes the place of `reply`, if the response is long.
-    private var longReply: Handover<ReplyParts>?
+    private var longReply: (parts: Handover<ReplyParts>, bytes: Int)?
     private var output: GatewayOutput!
     private var call: LocalCall?
     /// Its place in `Handlers.gatewayCalls`.
@@ -70,6 +70,7 @@ final class GatewayCall: HTTPReceiver {
         self.fields =
             [("content-type", "application/json"), ("grpc-metadata-content-type", "application/grpc")] + fields
         output = GatewayOutput(exchange, on: server.loop, sendsParts: !isSocket)
+        if isStream { exchange.outputUse = .events }
     }
 
     // MARK: The request
@@ -77,6 +78,9 @@ final class GatewayCall: HTTPReceiver {
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
         guard !exchange.hasStarted else { return }
         body.append(bytes)
+        // The body is copied once, and then converted.
+        exchange.hold(3 * body.count, for: .requests)
+        if exchange.isRefusedMemory() { return exchange.refuse() }
         // JSON is larger than Protobuf: it contains field names, and Base64 turns three bytes into four. The exact
         // limit is checked later, by gRPC.
         if body.count > 2 * Int(server.settings.maxRequestBytes) + 1 << 20 {
@@ -187,21 +191,22 @@ final class GatewayCall: HTTPReceiver {
         }
         guard isStream else { return reply = message }
         start()
-        output.send(isLong: message.count > Self.longBytes, converting(message))
+        output.send(bytes: message.count, converting(message))
     }
 
     /// Sends a long message without copying it on the event loop.
     func receive(_ parts: ReplyParts) {
-        let parts = Handover(parts)
-        guard isStream else { return longReply = parts }
+        let (parts, bytes) = (Handover(parts), parts.byteCount)
+        guard isStream else { return longReply = (parts, bytes) }
         let type = schema.response
         start()
-        output.send(isLong: true) { Self.line(of: Self.joined(parts), type) }
+        output.send(bytes: bytes) { Self.line(of: Self.joined(parts), type) }
     }
 
     private static func joined(_ parts: Handover<ReplyParts>) -> ByteSlice {
-        var message = ByteBuffer()
-        parts.take()?.takeAll(into: &message)
+        guard let parts = parts.take() else { return ByteSlice() }
+        var message = ByteBuffer(capacity: parts.byteCount)
+        parts.takeAll(into: &message)
         return message.slice()
     }
 
@@ -232,8 +237,8 @@ final class GatewayCall: HTTPReceiver {
     }
 
     private func respond() {
-        let (short, parts, type) = (reply, longReply, schema.response)
-        output.respond(isLong: parts != nil || short.count > Self.longBytes, fields) {
+        let (short, parts, type) = (reply, longReply?.parts, schema.response)
+        output.respond(bytes: longReply?.bytes ?? short.count, fields) {
             let message = parts.map(Self.joined) ?? short
             return Self.json { (text) throws(WireError) in try GatewayJSON.api.write(message, as: type, into: &text) }
         }

@@ -26,7 +26,9 @@ final class GatewayOutput {
     private let loop: EventLoop
     /// The size of one part. On a WebSocket, each part would be a message of its own, so a text is sent at once.
     private let partBytes: Int
-    private var messages = Queue<Conversion>()
+    private var messages = Queue<(bytes: Int, convert: Conversion)>()
+    /// The size of those messages, and of the one that is being converted.
+    private var unconvertedBytes = 0
     private var isConverting = false
     /// The text that is being sent, and how much of it was sent.
     private var text = ByteSlice()
@@ -43,23 +45,27 @@ final class GatewayOutput {
     /// Whether everything was sent.
     var isIdle: Bool { !isConverting && sent == text.count && messages.isEmpty }
 
-    /// Sends a message of a stream.
-    func send(isLong: Bool, _ convert: @escaping Conversion) {
-        if isIdle, !isLong {
+    /// Sends a message of a stream. `bytes` is its size before the conversion.
+    func send(bytes: Int, _ convert: @escaping Conversion) {
+        if isIdle, bytes <= GatewayCall.longBytes {
             let text = convert()
             return exchange.send(text.view)
         }
-        messages.append(convert)
+        messages.append((bytes, convert))
+        unconvertedBytes += bytes
+        countMemory()
         convertNext()
     }
 
     /// Sends the only message of a call, and ends the response.
-    func respond(isLong: Bool, _ fields: [(String, String)], _ convert: @escaping Conversion) {
-        guard isLong else {
+    func respond(bytes: Int, _ fields: [(String, String)], _ convert: @escaping Conversion) {
+        guard bytes > GatewayCall.longBytes else {
             let text = convert()
             return exchange.respond(200, fields, body: text.view)
         }
-        convertElsewhere(convert) { [self] in
+        unconvertedBytes += bytes
+        countMemory()
+        convertElsewhere(bytes, convert) { [self] in
             let headers = HeaderList()
             headers.append(":status", number: 200)
             for (name, value) in fields { headers.append(name, value) }
@@ -95,13 +101,18 @@ final class GatewayOutput {
     private func convertNext() {
         guard !isConverting, sent == text.count else { return }
         (text, sent) = (ByteSlice(), 0)
-        if let convert = messages.popFirst() { return convertElsewhere(convert) {} }
+        countMemory()
+        if let (bytes, convert) = messages.popFirst() { return convertElsewhere(bytes, convert) {} }
         guard let finished else { return }
         self.finished = nil
         finished()
     }
 
-    private func convertElsewhere(_ convert: @escaping Conversion, then begin: @escaping () -> Void) {
+    private func countMemory() {
+        exchange.hold(PacedReplies.conversionFactor * unconvertedBytes + text.count, for: .conversions)
+    }
+
+    private func convertElsewhere(_ bytes: Int, _ convert: @escaping Conversion, then begin: @escaping () -> Void) {
         isConverting = true
         let exchange = self.exchange
         loop.offloadConversion(of: exchange.connection, convert) { [self] text in
@@ -109,6 +120,8 @@ final class GatewayOutput {
             // The client may have disconnected in the meantime.
             guard !exchange.isEnded else { return }
             (self.text, sent) = (text, 0)
+            unconvertedBytes -= bytes
+            countMemory()
             begin()
             sendMore()
         }

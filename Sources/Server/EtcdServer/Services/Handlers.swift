@@ -4,7 +4,7 @@
 // object that records its progress. Each of these objects adds itself to a table here, and removes itself when
 // its call ends, so an effect of the member or an event of the connection can reach it.
 //
-// READ NEXT  LongReply.swift
+// READ NEXT  PacedReplies.swift
 
 internal import Containers
 internal import EtcdAPI

@@ -1,15 +1,15 @@
-// LongReply.swift: sends a large reply without delaying other clients.
+// LongReply.swift: sends a large message that is in memory, without delaying other clients.
 //
-// The member reads a range of a million keys in slices, between other requests (Member, LongReads.swift). Copying the
-// whole reply into the connection at once would block the event loop and delay every other client. The reply is
-// therefore sent in parts:
+// A list of all leases, or the events of a transaction that deletes a million keys, can have many megabytes. Copying all
+// of it into the connection at once would block the event loop and delay every other client. It is therefore sent in
+// parts:
 //
 //     begin       the length of the message, then parts, until 1 MiB is waiting to be sent
 //     drained     everything so far has been sent: add the next parts
 //     last part   followed by the status, which ends the call
 //
-// For a client that reads slowly or not at all, memory holds the reply once, plus at most about 1 MiB in the
-// connection.
+// For a client that reads slowly or not at all, memory holds the message once, which counts on its account
+// (HTTP/ClientMemory.swift).
 //
 // READ NEXT  Credentials.swift
 // SHOWN BY  Tests/Interop/cases/long_requests.py
@@ -41,6 +41,9 @@ final class LongReply {
             call.send(ByteView())
             return call.finish(.ok)
         }
+        // The same for a step of a lock, whose response has about one value.
+        guard !call.exchange.isLocal else { return call.reply { message.parts.takeAll(into: &$0) } }
+        call.exchange.hold(message.parts.byteCount, for: .responses)
         guard message.begin(on: call) else { return }
         server.handlers.longReplies[ObjectIdentifier(call)] = self
         sendMore()

@@ -11,7 +11,7 @@
 //     at the end        one message with the 32 bytes of the hash
 //
 // A client that does not read therefore costs 256 KiB of memory and a pinned state, and a slow disk does not block the
-// event loop.
+// event loop. The file grows while a state is pinned, so such a client gets an error after a minute.
 //
 // READ NEXT  HealthService.swift
 // SHOWN BY  BackupTests, GivingUpTests, DirectoryTests (etcd's etcdctl checks the hash, its etcdutl reads the file)
@@ -66,8 +66,13 @@ final class SnapshotCall: GRPCCallHandler {
     private var remaining = 0
     private var isLoading = false
     private var began: UInt64 = 0
+    /// Runs while the client has not read what was sent.
+    private let patience = Deadline()
 
-    init(of server: EtcdServer) { self.server = server }
+    init(of server: EtcdServer) {
+        self.server = server
+        patience.action = { [weak self] in self?.call?.finish(APIError.timeout.status) }
+    }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
         self.call = call
@@ -97,6 +102,7 @@ final class SnapshotCall: GRPCCallHandler {
     private func load() {
         guard !isLoading, let copy else { return }
         isLoading = true
+        server.loop.deadlines.cancel(patience)
         server.loop.offload {
             var copy = copy
             let bytes = copy.read(upTo: Self.loadBytes)
@@ -126,7 +132,7 @@ final class SnapshotCall: GRPCCallHandler {
             sum?.update(piece.view)
             call.send(SnapshotResponse(remainingBytes: UInt64(remaining), blob: piece))
         }
-        guard remaining == 0 else { return }
+        guard remaining == 0 else { return server.loop.deadlines.arm(patience, after: 60_000_000_000) }
         if let sum { call.send(SnapshotResponse(blob: sum.finish())) }
         sum = nil
         server.log.info("sent database snapshot to client") { $0.number("total-bytes", copy?.byteCount ?? 0) }
@@ -138,6 +144,7 @@ final class SnapshotCall: GRPCCallHandler {
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         server.handlers.snapshots[ObjectIdentifier(call)] = nil
         server.forget(call)
+        server.loop.deadlines?.cancel(patience)
         self.call = nil
         // While a pool thread is copying, the state must stay pinned. `send` unpins it afterwards.
         if !isLoading { unpinVersion() }

@@ -7,7 +7,7 @@
 // CLIENTS THAT REQUIRE A LEADER send the metadata `hasleader: true`. If there is no leader, such a request fails
 // immediately. The metadata is read only in that case, so normal requests do not pay for it.
 //
-// KV/RangeStream is served in the same way, but its response has several messages (Member/LongReads.swift).
+// KV/RangeStream is served in the same way, but its response has several messages (Member/PacedReads.swift).
 //
 // READ NEXT  ../Turn.swift
 
@@ -45,7 +45,9 @@ extension EtcdServer {
     func forget(_ call: GRPCServerCall) {
         guard call.tag != 0 else { return }
         let id = RequestID(rawValue: call.tag)
-        if calls.take(id) != nil { member.cancel(id) }
+        guard calls.take(id) != nil else { return }
+        pacedReplies.forget(id)
+        member.cancel(id)
     }
 }
 
@@ -64,12 +66,17 @@ final class UnaryService: GRPCCallHandler {
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
-        server.receive(method, call, message)
+        guard method == .rangeStream else { return server.receive(method, call, message) }
+        let request = ByteSlice(copying: message)
+        // A message of the response has about a megabyte.
+        call.exchange.reserve(1 << 20, for: .responses) { [server] in
+            if !call.isEnded { withExtendedLifetime(request) { server.receive(.rangeStream, call, request.view) } }
+        }
     }
 
     func callDrained(_ call: GRPCServerCall) {
         if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)]?.sendMore() }
-        if method == .rangeStream, call.tag != 0 { server.continueStream(RequestID(rawValue: call.tag)) }
+        if call.tag != 0 { server.continueStream(RequestID(rawValue: call.tag)) }
     }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {

@@ -42,6 +42,8 @@ final class WatchCall: GRPCCallHandler {
     private let call: GRPCServerCall
     /// If this is not empty, the first message is a long one that is being sent.
     private var waiting: [Waiting] = []
+    /// The size of all messages that were added to `waiting` since it was empty.
+    private var waitingBytes = 0 { didSet { call.exchange.hold(waitingBytes, for: .events) } }
     private let stream: WatchStreamID
     private unowned let server: EtcdServer
 
@@ -77,14 +79,16 @@ final class WatchCall: GRPCCallHandler {
     }
 
     func send(_ message: ByteView) {
-        guard waiting.isEmpty else { return waiting.append(.short(ByteSlice(copying: message))) }
-        call.send { $0.append(message) }
+        guard !waiting.isEmpty else { return call.send { $0.append(message) } }
+        waiting.append(.short(ByteSlice(copying: message)))
+        waitingBytes += message.count
     }
 
     func send(_ parts: ReplyParts) {
         if let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)] { return gateway.receive(parts) }
         let message = LongMessage(parts)
         waiting.append(.long(message))
+        waitingBytes += parts.byteCount
         if waiting.count == 1, message.begin(on: call) { sendWaiting() }
     }
 
@@ -99,6 +103,7 @@ final class WatchCall: GRPCCallHandler {
             }
             if case .long(let next)? = waiting.first, !next.begin(on: call) { return waiting.removeAll() }
         }
+        waitingBytes = 0
     }
 
     /// Ends the stream with an error.

@@ -10,6 +10,7 @@ internal import Bytes
 internal import EtcdAPI
 internal import EventLoop
 internal import GRPC
+internal import HTTP
 internal import MVCC
 internal import Member
 internal import Protobuf
@@ -35,16 +36,22 @@ enum OwnReply: Sendable {
     }
 }
 
+struct OwnCall {
+    /// The request on whose account a long reply is collected.
+    let exchange: HTTPExchange?
+    fileprivate let done: (Result<OwnReply, GRPCStatus>) -> Void
+}
+
 extension EtcdServer {
     /// Calls `done` once, after this function has returned, unless the request is cancelled.
     @discardableResult
     func ask(
         _ method: Member.Method, _ request: some WireMessage, as credentials: Credentials, for owner: AnyObject,
-        then done: @escaping (Result<OwnReply, GRPCStatus>) -> Void
+        charging exchange: HTTPExchange? = nil, then done: @escaping (Result<OwnReply, GRPCStatus>) -> Void
     ) -> RequestID {
         enter()
         let (id, message) = (calls.reserve(), request.encoded())
-        ownCalls[id] = done
+        ownCalls[id] = OwnCall(exchange: exchange, done: done)
         let connection = UInt64(UInt(bitPattern: ObjectIdentifier(owner)))
         withExtendedLifetime(message) {
             member.request(method, message.view, as: id, from: credentials, over: connection, into: &output)
@@ -55,12 +62,13 @@ extension EtcdServer {
     func cancelOwnCall(_ id: RequestID) {
         guard ownCalls.removeValue(forKey: id) != nil else { return }
         _ = calls.take(id)
+        pacedReplies.forget(id)
         member.cancel(id)
     }
 
     /// Does nothing if the number belongs to the call of a client that has disconnected.
     func finishOwnCall(_ id: RequestID, _ result: @autoclosure () -> Result<OwnReply, GRPCStatus>) {
-        ownCalls.removeValue(forKey: id)?(result())
+        ownCalls.removeValue(forKey: id)?.done(result())
     }
 
     /// Does long work on another thread, and short work at once.

@@ -62,6 +62,8 @@ final class V2Call: HTTPReceiver {
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
         guard !exchange.hasStarted else { return }
         body.append(bytes)
+        exchange.hold(body.capacity, for: .requests)
+        if exchange.isRefusedMemory() { return exchange.refuse() }
         // A form can need three bytes for each byte of a value. The member checks the exact limit.
         let limit = resource == "keys" ? 3 * Int(server.settings.maxRequestBytes) + 1 << 16 : 1 << 16
         if body.count > limit {
@@ -161,7 +163,7 @@ final class V2Call: HTTPReceiver {
             return exchange.respond(response.status, all, body: response.body.view)
         }
         output = GatewayOutput(exchange, on: server.loop, sendsParts: true)
-        output?.respond(isLong: true, all) { response.body }
+        output?.respond(bytes: response.body.count, all) { response.body }
     }
 
     func respond(to request: KeyRequest, with response: V2Response) {
@@ -197,7 +199,8 @@ final class V2Call: HTTPReceiver {
         // As in etcd, a read with `quorum` does not wait.
         guard !request.waits || request.needsQuorum else { return service.watchers.add(self, request) }
         let reading = NodeLookup.reading(for: request, isLocal: !request.needsQuorum)
-        read = server.ask(.txn, reading, as: credentials, for: exchange.connection) { [self] result in
+        read = server.ask(.txn, reading, as: credentials, for: exchange.connection, charging: exchange) {
+            [self] result in
             switch result {
             case .failure(let status): fail(status)
             case .success(let reply):

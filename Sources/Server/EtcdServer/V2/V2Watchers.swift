@@ -8,8 +8,8 @@
 //       |                             +----- stream=true ------+
 //       +------------------ no further event ------------------+
 //
-// A client that does not read costs no memory, because its events stay in the history. If the history moves past its
-// position, its response ends, and its next request receives the error 401.
+// A client that does not read costs little memory, because its events stay in the history, and a large one is sent in
+// parts. If the history moves past its position, its response ends, and its next request receives the error 401.
 //
 // READ NEXT  V2Users.swift
 
@@ -28,6 +28,8 @@ final class V2Watchers {
         fileprivate let request: KeyRequest
         /// The index of the first event that it may receive.
         fileprivate var next: Revision
+        /// How much of that event it has received, if it is a large one.
+        fileprivate var sentBytes = 0
         fileprivate var isIdle = false
         fileprivate var isQueued = false
         fileprivate var mayWait = true
@@ -58,6 +60,7 @@ final class V2Watchers {
         let own = [(":status", "200"), ("content-type", "application/json"), ("x-etcd-index", "\(current)")]
         call.exchange.start(HeaderList(own + call.fields + call.raftFields))
         guard call.server.ending.signal == nil, !call.exchange.isEnded else { return call.exchange.finish() }
+        call.exchange.outputUse = .events
         let waiter = Waiter(call.exchange, request, from: next)
         waiter.mayWait = !call.hasClientClosed
         call.waiter = waiter
@@ -124,7 +127,7 @@ final class V2Watchers {
         if !due.isEmpty { timer.start(after: 0) }
     }
 
-    /// Sends the next event, if there is one. Returns its size.
+    /// Sends the next event or a part of it, if there is one. Returns its size.
     private func serve(_ waiter: Waiter) -> Int {
         let (exchange, request) = (waiter.exchange, waiter.request)
         guard !exchange.isEnded, exchange.outgoingBytes < GatewayCall.longBytes else { return 0 }
@@ -136,15 +139,19 @@ final class V2Watchers {
             if waiter.mayWait { waiter.isIdle = true } else { end(waiter) }
             return 0
         }
-        waiter.next = entry.index.next
-        exchange.send(entry.line.view)
-        if request.streams { wake(waiter) } else { end(waiter) }
-        return entry.line.count
+        let rest = entry.line.view.dropFirst(waiter.sentBytes)
+        let part = rest.prefix(min(rest.count, GatewayCall.longBytes))
+        let isComplete = part.count == rest.count
+        (waiter.next, waiter.sentBytes) =
+            isComplete ? (entry.index.next, 0) : (entry.index, waiter.sentBytes + part.count)
+        exchange.send(part)
+        if request.streams || !isComplete { wake(waiter) } else { end(waiter) }
+        return part.count
     }
 
     private func end(_ waiter: Waiter) {
         waiter.isIdle = true
         remove(waiter)
-        waiter.exchange.finish()
+        if waiter.sentBytes > 0 { waiter.exchange.reset(.cancel) } else { waiter.exchange.finish() }
     }
 }

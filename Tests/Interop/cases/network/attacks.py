@@ -430,7 +430,7 @@ def slow_streams():
     return goaway(data), f"peak {peak} KiB"
 
 
-report("1000 streams that are not read", "outgoing_bytes", slow_streams, lambda o: int(o[1].split()[1]) < 250_000 or KEEPS_FREED_MEMORY)
+report("1000 streams that are not read", "refused", slow_streams, lambda o: int(o[1].split()[1]) < 250_000 or KEEPS_FREED_MEMORY)
 
 
 def noise():

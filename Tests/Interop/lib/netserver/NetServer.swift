@@ -51,6 +51,7 @@ final class Pages: HTTPService, HTTPReceiver {
         } else if exchange.path.equals("/counters") {
             let counters = server.counters
             var text = "open \(counters.open)\naccepted \(counters.accepted)\nrequests \(counters.requests)\n"
+            text += "refused \(server.clientMemory.counts[.refused] ?? 0)\n"
             for limit in HTTPLimit.allCases { text += "\(limit.rawValue) \(counters[limit])\n" }
             exchange.respond(200, text: text)
         } else if exchange.path.equals("/big") {
@@ -161,7 +162,8 @@ struct NetServer {
         grpc.fallback = pages
         let store = StubKV()
         store.register(in: grpc)
-        let server = HTTPServer(on: loop, limits: settings.limits, service: grpc)
+        let server = HTTPServer(
+            on: loop, limits: settings.limits, memory: ClientMemory(limit: 128 << 20, on: loop), service: grpc)
         pages.server = server
         server.report = { note("\($0)") }
         server.reportFiles = { note("files: \($0)") }
@@ -239,14 +241,12 @@ struct Settings {
         case "body": limits.bodyTime = time
         case "handshake": limits.handshakeTime = time
         case "header-list": limits.headerListBytes = Int(value)
-        case "outgoing": limits.outgoingBytes = Int(value)
         case "connections": limits.connections = Int(value)
         case "streams": limits.concurrentStreams = UInt32(value)
         case "ping-min": limits.pings?.minimumInterval = time
         case "ping-interval": limits.pings?.serverInterval = time
         case "ping-timeout": limits.pings?.serverTimeout = time
         case "receive": grpc.maxReceiveBytes = Int(value)
-        case "held": grpc.maxHeldBytes = Int(value)
         default: note("unknown limit \(name)")
         }
     }

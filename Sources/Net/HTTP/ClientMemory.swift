@@ -1,0 +1,156 @@
+// ClientMemory.swift: one budget for all the memory that a process holds for its clients.
+//
+// A limit for each request or connection does not protect a server, because a client can open more of them. Here, each
+// connection has an ACCOUNT with everything that is held for it, and the sum of all accounts has a limit. What a
+// connection may add depends on how much is still free, so the largest consumer is always stopped first:
+//
+//     0                                       3/4 of the limit            the limit
+//     |------------------ used ------------------|--------------------------|
+//      large responses, pages and conversions     only short requests        the largest connections are CLOSED
+//      WAIT until they fit in here                and events
+//
+//     M1  WAIT     Work that can begin later reserves its memory first. The unread responses of its connection count 32
+//                  times, so one client that does not read gets 1/33 of the space, and 32 of them get half.
+//     M2  REFUSE   A connection that holds more than is free gets `too many requests`.
+//     M3  CLOSE    Some bytes can neither wait nor be refused, such as the response to a write that was executed. If they
+//                  exceed the limit, the largest connections are closed.
+//     M4           While memory is scarce, a connection that reads nothing is closed after ten seconds.
+//
+// A connection that holds little is never refused, so health checks and short requests go on. Network switches share
+// their buffers among their ports in the same way ("dynamic thresholds", Choudhury and Hahne, 1998).
+//
+// IN ETCD    there is no such limit: a response is built whole, whatever the others need.
+// SHOWN BY   ClientMemoryTests, Tests/Interop/cases/client_memory.py
+// READ NEXT  MemoryAccount.swift
+
+internal import Containers
+package import EventLoop
+
+/// The accounts of all connections. Several servers on one event loop can share it.
+package final class ClientMemory {
+    /// What was done to a connection because of the limit.
+    package enum Measure: String, CaseIterable, Sendable {
+        case waited, refused, closed
+    }
+
+    /// Up to this size, a response is short and a connection holds little.
+    package static let littleBytes = 128 << 10
+
+    package let limit: Int
+    /// The sum of all accounts, and `sharedBytes`.
+    package private(set) var used = 0
+    /// What all accounts hold for each use.
+    package private(set) var held = HeldBytes()
+    /// How often each measure was taken.
+    package private(set) var counts: [Measure: Int] = [:]
+    /// Receives a measure and its connection, at most once in ten seconds for each kind of measure.
+    package var report: ((Measure, MemoryAccount) -> Void)?
+    /// Memory for clients that belongs to no account. Its owner must keep it far below the limit.
+    package var sharedBytes = 0 { didSet { if sharedBytes != oldValue { add(sharedBytes - oldValue) } } }
+
+    private let loop: EventLoop
+    /// The accounts of the open connections, by their numbers.
+    private var accounts: [Int: MemoryAccount] = [:]
+    private var lastNumber = 0
+    /// The part of `used` that belongs to closed connections, and will be free soon.
+    private var leaving = 0
+    /// The accounts with waiting work, in the order in which they are served.
+    private var waiting = Queue<MemoryAccount>()
+    private let alarm = Deadline()
+    private var reportedAt: [Measure: UInt64] = [:]
+
+    package init(limit: Int = 1 << 30, on loop: EventLoop) {
+        self.limit = limit
+        self.loop = loop
+        alarm.action = { [weak self] in
+            if let self { self.loop.admit(for: self) { self.serveWaiting() } }
+        }
+    }
+
+    // MARK: The rules
+
+    /// The most that can be reserved.
+    package var reservable: Int { limit - limit / 4 }
+
+    /// M1.
+    func admits(_ bytes: Int, for account: MemoryAccount) -> Bool {
+        let unread = account.held[.responses] + account.held[.conversions]
+        return unread + bytes <= Self.littleBytes || used + bytes + 32 * unread <= reservable
+    }
+
+    /// M2.
+    func isOverdrawn(_ account: MemoryAccount) -> Bool { account.total > max(Self.littleBytes, limit - used) }
+
+    /// M3. It frees an eighth of the limit, so that the accounts need not be sorted again for the next byte.
+    private func closeLargest() {
+        for account in largest(above: 0) where used - leaving > limit - limit / 8 {
+            count(.closed, account)
+            account.closeConnection()
+        }
+    }
+
+    /// M4.
+    var isScarce: Bool { used > limit / 4 }
+
+    // MARK: Accounts
+
+    /// The accounts of the open connections that hold more than `bytes`, the largest first.
+    package func largest(above bytes: Int) -> [MemoryAccount] {
+        accounts.values.filter { $0.total > bytes }.sorted { ($0.total, $0.number) > ($1.total, $1.number) }
+    }
+
+    func open(_ socket: Socket) -> MemoryAccount {
+        lastNumber += 1
+        let account = MemoryAccount(number: lastNumber, socket, in: self)
+        accounts[lastNumber] = account
+        return account
+    }
+
+    func close(_ account: MemoryAccount) {
+        accounts[account.number] = nil
+        leaving += account.total
+    }
+
+    /// `bytes` is negative for memory that was released.
+    func add(_ bytes: Int, for use: MemoryUse, isLeaving: Bool) {
+        held[use] += bytes
+        if isLeaving { leaving += bytes }
+        add(bytes)
+    }
+
+    private func add(_ bytes: Int) {
+        used += bytes
+        if used - leaving > limit { closeLargest() }
+        if bytes < 0, !waiting.isEmpty { wakeSoon() }
+    }
+
+    func count(_ measure: Measure, _ account: MemoryAccount) {
+        counts[measure, default: 0] += 1
+        if let last = reportedAt[measure], loop.now - last < 10_000_000_000 { return }
+        reportedAt[measure] = loop.now
+        report?(measure, account)
+    }
+
+    // MARK: Waiting
+
+    func wait(_ account: MemoryAccount) { waiting.append(account) }
+
+    /// Memory is released in the middle of other work, so the waiting work begins in a later turn.
+    func wakeSoon() { if !alarm.isArmed { loop.deadlines?.arm(alarm, after: 0) } }
+
+    /// Lets the connections take turns, until none of them can begin anything or the turn has done enough.
+    private func serveWaiting() {
+        var passedOver = 0
+        while passedOver < waiting.count, let account = waiting.popFirst() {
+            let hasBegun = account.beginNext()
+            if account.staysInLine() {
+                waiting.append(account)
+                passedOver += 1
+            }
+            guard hasBegun else { continue }
+            passedOver = 0
+            loop.count(work: 1)
+            if !loop.admitsWork { return wakeSoon() }
+        }
+    }
+}

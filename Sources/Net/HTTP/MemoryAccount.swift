@@ -1,0 +1,134 @@
+// MemoryAccount.swift: what one connection holds, and what waits for more.
+//
+// Code that keeps bytes for a client does not add and subtract them itself, because one forgotten subtraction would
+// shrink the budget forever. It has a `MemoryCharge`, and says how much it holds now. The charge passes the difference to
+// the account, and takes everything back when it is freed together with its owner:
+//
+//     HTTPExchange, the buffers of a connection --> MemoryCharge --> MemoryAccount --> ClientMemory
+//
+// READ NEXT  CertificateWarnings.swift
+
+internal import Containers
+package import EventLoop
+
+/// What memory is held for. The names appear in logs and metrics.
+package enum MemoryUse: Int, CaseIterable, Sendable {
+    /// Heads and bodies of requests.
+    case requests
+    /// Responses and pages that the client has not read, and the space reserved for their next parts.
+    case responses
+    /// The same for streams that last as long as the client wants. One that is not read does not delay responses.
+    case events
+    /// Whole responses that are converted to JSON.
+    case conversions
+}
+
+/// A number of bytes for each use.
+package struct HeldBytes {
+    fileprivate var bytes = SIMD4<Int>.zero
+
+    package subscript(use: MemoryUse) -> Int {
+        get { bytes[use.rawValue] }
+        set { bytes[use.rawValue] = newValue }
+    }
+}
+
+package final class MemoryAccount {
+    package let peer: SocketAddress
+    package private(set) var held = HeldBytes()
+    /// The sum of `held`.
+    package private(set) var total = 0
+    let number: Int
+    let memory: ClientMemory
+    /// Nil when the connection is closed.
+    private var socket: Socket?
+    /// The exchanges that wait for memory: the first one, and the others.
+    private var next: HTTPExchange?
+    private var later = Queue<HTTPExchange>()
+    /// Whether `memory` knows that something waits here.
+    private var isInLine = false
+
+    init(number: Int, _ socket: Socket, in memory: ClientMemory) {
+        (self.number, self.socket, self.memory, peer) = (number, socket, memory, socket.peer)
+    }
+
+    var isClosed: Bool { socket == nil }
+
+    fileprivate func add(_ bytes: Int, for use: MemoryUse) {
+        held[use] += bytes
+        total += bytes
+        memory.add(bytes, for: use, isLeaving: isClosed)
+    }
+
+    /// Whether the connection must be refused further memory (M2). Each `true` is counted as a refusal.
+    func refuses() -> Bool {
+        guard memory.isOverdrawn(self) else { return false }
+        memory.count(.refused, self)
+        return true
+    }
+
+    /// How long the client may read nothing, in nanoseconds (M4).
+    func patience(_ usual: UInt64) -> UInt64 { isInTheWay ? min(usual, 10_000_000_000) : usual }
+
+    var isInTheWay: Bool { memory.isScarce && total > ClientMemory.littleBytes }
+
+    /// Closes the connection at once. It may be closed already.
+    package func closeConnection() {
+        guard let socket = socket.take() else { return }
+        memory.close(self)
+        (next, later) = (nil, Queue())
+        socket.close()
+    }
+
+    // MARK: Waiting
+
+    /// Whether so many bytes can be reserved now. The work of one connection begins in its order.
+    func admits(_ bytes: Int) -> Bool { next == nil && memory.admits(bytes, for: self) }
+
+    func wait(_ exchange: HTTPExchange) {
+        guard !isClosed else { return }
+        if next == nil { next = exchange } else { later.append(exchange) }
+        memory.count(.waited, self)
+        if !isInLine { memory.wait(self) }
+        isInLine = true
+    }
+
+    /// Begins the first waiting work if it fits, and returns whether it has.
+    func beginNext() -> Bool {
+        while let exchange = next {
+            if let bytes = exchange.wantedBytes, !memory.admits(bytes, for: self) { return false }
+            next = later.popFirst()
+            if exchange.beginWaitingWork() { return true }
+        }
+        return false
+    }
+
+    func staysInLine() -> Bool {
+        isInLine = next != nil
+        return isInLine
+    }
+}
+
+/// The bytes that one owner holds on an account.
+struct MemoryCharge: ~Copyable {
+    private let account: MemoryAccount
+    private var held = HeldBytes()
+
+    init(on account: MemoryAccount) { self.account = account }
+
+    subscript(use: MemoryUse) -> Int {
+        get { held[use] }
+        set {
+            let more = newValue - held[use]
+            guard more != 0 else { return }
+            held[use] = newValue
+            account.add(more, for: use)
+        }
+    }
+
+    deinit {
+        for place in 0..<4 where held.bytes[place] != 0 {
+            if let use = MemoryUse(rawValue: place) { account.add(-held[use], for: use) }
+        }
+    }
+}

@@ -1,0 +1,343 @@
+"""client_memory.py: no client makes a server grow beyond its budget, and those that read get their responses.
+
+    python3 client_memory.py [NAME ...]     small versions with a budget of 32 MB: all scenarios, or only these
+    python3 client_memory.py --full ...     lists of 200 MB, with the default budget of 1 GiB
+
+Memory is the peak of the anonymous memory of the process, above what it had before the scenario, for which it is restarted. Without a budget, each
+small scenario would take more than its limit. Sources/Net/HTTP/ClientMemory.swift has the rules.
+"""
+import base64
+import contextlib
+import http.client
+import json
+import re
+import selectors
+import socket
+import sys
+import threading
+import time
+import urllib.request
+
+import grpc
+
+from lib import results
+from lib.api import METHODS, pb
+from lib.http2 import frame
+from lib.members import PATIENCE, STEADY, wait_for
+from lib.results import expect
+from lib.servers import GRPC_OPTIONS, SANITIZE, Proxy, Server
+
+FULL = "--full" in sys.argv
+if FULL:
+    sys.argv.remove("--full")
+MB = 1 << 20
+BUDGET = 1024 * MB if FULL else 32 * MB
+#: The list has this many keys of this size.
+KEYS, VALUE = (200_000, 1_000) if FULL else (400, 20_000)
+LARGE, SHORT = 1_400_000, 7_000
+#: What a scenario may take in which the clients use few connections, or read.
+LITTLE = 300 * MB if FULL else 64 * MB
+LIST = pb.RangeRequest(key=b"k", range_end=b"l")
+GET, GET_SHORT = pb.RangeRequest(key=b"large"), pb.RangeRequest(key=b"short")
+
+
+def call(server, name, request):
+    with server.channel() as channel:
+        return METHODS[name].response.FromString(
+            channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=10 * PATIENCE))
+
+
+def start(*flags):
+    server = Server("ours", flags=[*STEADY, "--enable-v2", *([] if FULL else [f"--max-client-memory-bytes={BUDGET}"]), *flags]).start()
+    batch = min(128, 1_000_000 // VALUE)
+    with server.channel() as channel:
+        for first in range(0, KEYS, batch):
+            puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"k%07d" % number, value=(b"%07d." % number) * (VALUE // 8)))
+                    for number in range(first, min(first + batch, KEYS))]
+            channel.unary_unary(METHODS["Txn"].path)(pb.TxnRequest(success=puts).SerializeToString(), timeout=PATIENCE)
+    call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
+    call(server, "Put", pb.PutRequest(key=b"short", value=bytes(SHORT)))
+    return server
+
+
+def page(server, path):
+    with urllib.request.urlopen(f"http://{server.address}{path}", timeout=PATIENCE) as response:
+        return response.read().decode()
+
+
+def metric(server, name):
+    """The sum of the samples whose names, after `client_memory_`, begin like this."""
+    text = page(server, "/proxy/metrics" if isinstance(server, Proxy) else "/metrics")
+    return sum(int(value) for value in re.findall(rf"(?m)^etcd_\w+_client_memory_{re.escape(name)}\S* (\d+)$", text))
+
+
+def measures(server, kind):
+    return metric(server, f'measures_total{{measure="{kind}"')
+
+
+class Peak(threading.Thread):
+    """Samples the anonymous memory of a server while a scenario runs, and then judges it."""
+
+    def __init__(self, server, limit):
+        super().__init__(daemon=True)
+        self.server, self.limit, self.over = server, limit, threading.Event()
+        self.before = self.most = self.sample()
+
+    def sample(self):
+        with open(f"/proc/{self.server.pid}/status") as file:
+            return int(next(line for line in file if line.startswith("RssAnon")).split()[1]) << 10
+
+    def run(self):
+        while not self.over.wait(0.01):
+            self.most = max(self.most, self.sample())
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, error, *_):
+        self.over.set()
+        self.join()
+        self.most = max(self.most, self.sample())
+        expect(error or SANITIZE or self.most - self.before < self.limit, f"{self}, and the limit is {self.limit // MB} MB")
+
+    def __str__(self):
+        return f"{(self.most - self.before) // MB} MB more memory"
+
+
+class Connection:
+    """HTTP/2 by hand, which counts the bytes of the responses without keeping them."""
+
+    def __init__(self, server, window=MB):
+        self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
+        self.input, self.sizes, self.open, self.next = bytearray(), {}, 0, 1
+
+    def request(self, path, message=None, times=1):
+        fields = {b":method": b"POST" if message else b"GET", b":scheme": b"http", b":path": path.encode(), b":authority": b"x"}
+        if message:
+            fields[b"content-type"] = b"application/grpc"
+        head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
+        body = message and b"\0" + message.ByteSize().to_bytes(4, "big") + message.SerializeToString()
+        streams = range(self.next, self.next + 2 * times, 2)
+        self.socket.sendall(b"".join(frame(1, 4, stream, head) + frame(0, 1, stream, body) if body else frame(1, 5, stream, head)
+                                     for stream in streams))
+        self.sizes.update(dict.fromkeys(streams, 0))
+        self.open, self.next = self.open + times, streams.stop
+        return self
+
+    def allow(self):
+        """From now on, only TCP holds the server back."""
+        self.socket.sendall(frame(4, 0, 0, b"\0\4\x7f\xff\xff\xff") + frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))
+
+    def read(self):
+        received = self.socket.recv(MB)
+        expect(received, f"the connection was closed with {self.open} open streams")
+        self.input += received
+        place = taken = 0
+        while len(self.input) - place >= 9 + (length := int.from_bytes(self.input[place:place + 3], "big")):
+            kind, flags, stream = self.input[place + 3], self.input[place + 4], int.from_bytes(self.input[place + 5:place + 9], "big")
+            if kind == 0:
+                self.sizes[stream] += length
+                taken += length
+            self.open -= kind in (0, 1) and flags & 1
+            place += 9 + length
+        del self.input[:place]
+        if taken:
+            self.socket.sendall(frame(8, 0, 0, taken.to_bytes(4, "big")))
+
+
+def read_all(connections):
+    """Returns the size of each response, and closes the connections."""
+    with selectors.DefaultSelector() as selector:
+        for connection in connections:
+            connection.allow()
+            selector.register(connection.socket, selectors.EVENT_READ, connection)
+        while selector.get_map():
+            ready = selector.select(5 * PATIENCE)
+            expect(ready, "the responses have stopped")
+            for key, _ in ready:
+                key.data.read()
+                if not key.data.open:
+                    selector.unregister(key.fileobj)
+                    key.fileobj.close()
+    return [size for connection in connections for size in connection.sizes.values()]
+
+
+def serves_others(server):
+    expect(len(call(server, "Range", pb.RangeRequest(key=b"k0000001")).kvs) == 1, "a short get has failed")
+    call(server, "Put", pb.PutRequest(key=b"other", value=b"1"))
+    expect('"health":"true"' in page(server, "/health"), "the health check has failed")
+
+
+def is_released(server):
+    # The request for the metrics holds a little itself.
+    wait_for(lambda: metric(server, "bytes") < 20_000, "the release of all memory")
+
+
+def lists(server):
+    whole = call(server, "Range", LIST)
+    expect([(pair.key, pair.value[-8:]) for pair in whole.kvs] == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)]
+           and whole.count == KEYS, "the list is wrong")
+    with Peak(server, LITTLE) as peak:
+        sizes = read_all([Connection(server).request(METHODS["Range"].path, LIST) for _ in range(50)])
+    expect(sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}")
+    return f"50 clients have listed {sizes[0] // MB} MB each: {peak}"
+
+
+def transaction(server):
+    """The full version exceeds the 2 GiB of a message, so it ends with an error after it was measured."""
+    count = 128 if FULL else 24
+    with Peak(server, LITTLE) as peak:
+        size, = read_all([Connection(server).request(METHODS["Txn"].path, pb.TxnRequest(success=[pb.RequestOp(request_range=LIST)] * count))])
+    expect(size == 0 if FULL else size > count * KEYS * VALUE, f"the response has {size} bytes")
+    return f"{count} lists in one transaction: {peak}"
+
+
+def large_values(server):
+    count, term = 600 if FULL else 100, call(server, "Range", GET).header.raft_term
+    with Peak(server, LITTLE) as peak:
+        connection = Connection(server).request(METHODS["Range"].path, GET, times=count)
+        wait_for(lambda: measures(server, "waited") > count // 2, "that most gets wait")
+        serves_others(server)
+        address = "%s:%d" % connection.socket.getsockname()
+        expect(metric(server, f'largest_bytes{{remote_addr="{address}"') > LARGE, "no metric names the client")
+        sizes = read_all([connection])
+    expect(min(sizes) > LARGE and call(server, "Range", GET).header.raft_term == term, f"a response has {min(sizes)} bytes")
+    expect(re.search(r'its share of --max-client-memory-bytes.*"remote-addr":"127', server.tail(1000)), "no line of the log names a client")
+    return f"{count} gets of 1.4 MB wait until their client reads: {peak}"
+
+
+def short_responses(server):
+    """They are sent without asking for memory, so the connection is refused instead."""
+    clients, count = (10, 15_000) if FULL else (1, 12_000)
+    with Peak(server, BUDGET + BUDGET // 2 + 16 * MB) as peak:
+        connections = [Connection(server).request(METHODS["Range"].path, GET_SHORT, times=count) for _ in range(clients)]
+        wait_for(lambda: measures(server, "refused"), "the first refusal")
+        serves_others(server)
+        sizes = read_all(connections)
+    expect(0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), f"the responses have the sizes {set(sizes)}")
+    return f"{sizes.count(0)} of {len(sizes)} unread responses of 7 kB were refused: {peak}"
+
+
+def writes(server):
+    """Their responses can neither wait nor be refused, so later requests are refused, or the largest connections closed."""
+    clients, count = (20, 10_000) if FULL else (6, 2_000)
+    request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"other")), pb.RequestOp(request_range=GET_SHORT)])
+    with Peak(server, BUDGET + BUDGET // 2 + 32 * MB) as peak, contextlib.ExitStack() as stack:
+        for _ in range(clients):
+            connection = Connection(server, window=0)
+            stack.enter_context(connection.socket)
+            with contextlib.suppress(ConnectionError):
+                connection.request(METHODS["Txn"].path, request, times=count)
+        wait_for(lambda: measures(server, "closed") + measures(server, "refused"), "a shortage")
+        # The member itself rejects a put while thousands of others wait.
+        wait_for(lambda: serves_others(server) is None, "that others are served")
+    return f"{clients} clients read none of their {count} transactions: {peak}"
+
+
+def v2_watchers(server):
+    count = 400 if FULL else 100
+    with Peak(server, LITTLE) as peak, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(server.address, timeout=PATIENCE))) for _ in range(count)]
+        for client in clients:
+            client.connect()
+            client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
+            client.request("GET", "/v2/keys/large?wait=true")
+        responses = [client.getresponse() for client in clients]
+        urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/v2/keys/large", b"value=" + b"v" * LARGE, method="PUT"),
+                               timeout=PATIENCE).read()
+        # When the last one has its first bytes, all others have theirs.
+        starts = [response.read(1) for response in responses]
+        for start, response in list(zip(starts, responses))[::20]:
+            expect(json.loads(start + response.read())["node"]["value"] == "v" * LARGE, "an event is wrong")
+    return f"{count} v2 watchers that do not read, and a put of 1.4 MB: {peak}"
+
+
+def proxied_gets(server):
+    count = 2_000 if FULL else 100
+    proxy = Proxy([server], [] if FULL else [f"--max-client-memory-bytes={BUDGET}"]).start()
+    with Peak(server, LITTLE) as member, Peak(proxy, LITTLE) as peak:
+        connection = Connection(proxy).request(METHODS["Range"].path, GET, times=count)
+        wait_for(lambda: measures(proxy, "waited") > count // 2, "that most gets wait")
+        serves_others(proxy)
+        sizes = read_all([connection])
+    expect(min(sizes) > LARGE, f"a response has {min(sizes)} bytes")
+    is_released(proxy)
+    proxy.kill()
+    return f"{count} unread gets through the proxy: {peak} in the proxy, and {member} in the member"
+
+
+def metrics(server):
+    count = 8_000 if FULL else 3_000
+    with Peak(server, LITTLE) as peak, contextlib.ExitStack() as stack:
+        for _ in range(4):
+            stack.enter_context(Connection(server).request("/metrics", times=count).socket)
+        wait_for(lambda: measures(server, "waited") > 3 * count, "that most pages wait", 5 * PATIENCE)
+        serves_others(server)
+    return f"four connections request /metrics {count} times each, and read nothing: {peak}"
+
+
+def json_lists(server):
+    def post(**fields):
+        body = json.dumps({"key": base64.b64encode(b"k").decode(), "range_end": base64.b64encode(b"l").decode(), **fields})
+        client = http.client.HTTPConnection(server.address, timeout=10 * PATIENCE)
+        client.request("POST", "/v3/kv/range", body)
+        return client
+    limit = KEYS // 4
+    with Peak(server, BUDGET + BUDGET // 2 + 16 * MB) as peak:
+        counts = []
+        readers = [threading.Thread(target=lambda one=post(limit=limit): counts.append(one.getresponse().read().count(b'"value"')))
+                   for _ in range(20)]
+        for reader in readers:
+            reader.start()
+        for reader in readers:
+            reader.join()
+    expect(counts == [limit] * 20, f"the responses have {counts} keys")
+    ranges = {"success": [{"request_range": {"key": "aw==", "range_end": "bA=="}}] * 2}
+    with contextlib.closing(http.client.HTTPConnection(server.address, timeout=10 * PATIENCE)) as client:
+        client.request("POST", "/v3/kv/txn", json.dumps(ranges))
+        expect(b"too large to be converted to JSON" in client.getresponse().read(), "a response that never fits is not refused")
+    return f"20 clients list {limit * VALUE // MB} MB each as JSON: {peak}"
+
+
+def stalled(_):
+    """a client that stops in the middle of a response delays a compaction by seconds, and gets an error that may be retried"""
+    server = start("--election-timeout=500")
+    options = GRPC_OPTIONS + [("grpc.http2.bdp_probe", 0)]
+    relay = socket.create_server(("127.0.0.1", 0))
+    with relay, grpc.insecure_channel("%s:%d" % relay.getsockname(), options) as channel:
+        response = channel.unary_unary(METHODS["Range"].path).future(LIST.SerializeToString(), timeout=10 * PATIENCE)
+        client, upstream = relay.accept()[0], socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+
+        def copy(source, target, count):
+            with contextlib.suppress(OSError):
+                while count > 0 and (part := source.recv(1 << 16)):
+                    target.sendall(part)
+                    count -= len(part)
+        threading.Thread(target=copy, args=(client, upstream, 1 << 40), daemon=True).start()
+        copy(upstream, client, 100_000)
+        revision = call(server, "Put", pb.PutRequest(key=b"k%07d" % (KEYS - 1))).header.revision
+        call(server, "Compact", pb.CompactionRequest(revision=revision, physical=True))
+        copy(upstream, client, 1 << 40)
+        client.shutdown(socket.SHUT_RDWR)
+        expect(response.code() == grpc.StatusCode.UNAVAILABLE, f"the call has ended with {response.code()}")
+    server.kill()
+
+
+def main():
+    server = start()
+    for scenario in results.chosen([lists, transaction, large_values, short_responses, writes, v2_watchers, proxied_gets, metrics,
+                                    json_lists, stalled]):
+        def run():
+            # A process keeps some of the memory that it has freed.
+            server.kill()
+            report = scenario(server.start())
+            is_released(server)
+            return report or scenario.__doc__
+        results.run(run, name=scenario.__name__)
+    results.finish()
+
+
+if __name__ == "__main__":
+    main()

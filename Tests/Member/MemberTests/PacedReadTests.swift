@@ -1,0 +1,97 @@
+// PacedReadTests.swift: long responses leave at their clients' pace, and hold little meanwhile.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Member
+import MemoryShell
+import Protobuf
+import Testing
+
+@Suite("Paced reads")
+struct PacedReadTests {
+    private let all = RangeRequest(key: "k", rangeEnd: "l")
+
+    /// A member with 15 values of 200 KB, whose clients read only when the test says so.
+    private func filled() throws -> TestShell {
+        let shell = try FirstStepsTests.ready()
+        for number in 0..<15 { shell.put("k\(number)", String(repeating: "x", count: 200_000)) }
+        shell.runUntilIdle()
+        shell.readsPieces = false
+        return shell
+    }
+
+    private func compact(_ shell: TestShell) {
+        shell.put("k9", "new")
+        shell.runUntilIdle()
+        shell.send(.compact, CompactionRequest(revision: shell.member.revision))
+        shell.runUntilIdle()
+    }
+
+    @Test("many gets of a large value copy nothing until their clients are ready")
+    func largeValues() throws {
+        let shell = try filled()
+        let requests = (0..<600).map { _ in shell.send(.range, RangeRequest(key: "k1")) }
+        let copied = shell.output.bytes.count
+        shell.runUntilIdle()
+        let held = shell.member.bytesOfReads
+        #expect(copied == 0 && held == 0 && requests.allSatisfy { shell.pieces[$0] == [] })
+    }
+
+    @Test("a client that reads nothing loses its response: soon if a compaction waits, and otherwise after a minute")
+    func stalled() throws {
+        let shell = try filled()
+        let first = shell.send(.range, all)
+        shell.runUntilIdle()
+        shell.member.continueStream(first)
+        compact(shell)
+        let second = shell.send(.range, all)
+        shell.runUntilIdle()
+        #expect(shell.pieces[first].map { (1..<1_000_000).contains($0.count) } == true && shell.errors.isEmpty)
+        shell.wait(milliseconds: 8000)
+        shell.runUntilIdle()
+        let isCompacting = shell.member.isCompacting
+        #expect(!isCompacting && shell.errors == [first: .timeout])
+        shell.wait(milliseconds: 63_000)
+        #expect(shell.errors[second] == .timeout)
+    }
+
+    @Test("a compaction waits for a client that reads slowly")
+    func slow() throws {
+        let shell = try filled()
+        let request = shell.send(.range, all)
+        compact(shell)
+        var pieces = 0
+        while shell.pieces[request] != nil, pieces < 10 {
+            shell.wait(milliseconds: 5000)
+            shell.member.continueStream(request)
+            shell.runUntilIdle()
+            pieces += 1
+        }
+        let isCompacting = shell.member.isCompacting
+        #expect((4..<10).contains(pieces) && shell.errors.isEmpty && !isCompacting)
+    }
+
+    @Test("sorted ranges that do not fit together are rejected, but a write is never told that it was not executed")
+    func sorted() throws {
+        var options = TestShell.options
+        options.readBytes = 400_000
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
+        shell.runUntilIdle()
+        for number in 0..<4000 { shell.put("k\(number)", "v") }
+        shell.runUntilIdle()
+        let range = RangeRequest(key: "k", rangeEnd: "l", sortOrder: .descend, sortTarget: .mod)
+        let write = TxnRequest(success: [
+            RequestOp(request: .requestPut(PutRequest(key: "a"))), RequestOp(request: .requestRange(range)),
+        ])
+        for error in [APIError.tooManyRequests, .timeout] {
+            shell.errors = [:]
+            for _ in 0..<10 { _ = error == .timeout ? shell.send(.txn, write) : shell.send(.range, range) }
+            shell.runUntilIdle()
+            let held = shell.member.bytesOfReads
+            #expect(
+                (1..<10).contains(shell.errors.count) && shell.errors.values.allSatisfy { $0 == error } && held == 0)
+        }
+    }
+}

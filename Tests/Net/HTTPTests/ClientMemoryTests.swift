@@ -1,0 +1,85 @@
+// ClientMemoryTests.swift: each rule of the budget for clients, and that every byte is given back.
+
+internal import Bytes
+internal import EventLoop
+internal import HTTP
+internal import HTTP2Session
+internal import RawClient
+internal import Testing
+
+extension TestServer {
+    /// Opens a connection that reads no body. Returns it, and its requests at the server.
+    fileprivate func open(streams: Int) throws -> (client: RawClient, exchanges: [HTTPExchange]) {
+        let client = RawClient(to: address, on: loop)
+        let withoutWindow = Frame.frame(4, 0, 0, [0, 4, 0, 0, 0, 0])
+        let requests = (0..<streams).flatMap { Frame.request(UInt32(2 * $0 + 1), path: "/endless") }
+        client.send(Frame.preface + withoutWindow + requests)
+        try #require(loop.run(forAtMost: 60) { self.service.open.count == streams })
+        return (client, exchange(&service.open, with: []))
+    }
+}
+
+@Suite struct ClientMemoryTests {
+    private let megabyte = 1_000_000
+
+    @Test("a connection that does not read waits for its own share, in order, and others do not wait for it")
+    func waiting() throws {
+        let test = try TestServer(memory: 128 * megabyte)
+        let (greedy, other) = (try test.open(streams: 10), try test.open(streams: 1))
+        var begun: [Int] = []
+        for (number, exchange) in (greedy.exchanges + other.exchanges).enumerated() {
+            exchange.reserve(megabyte, for: .responses) { begun.append(number) }
+        }
+        #expect(begun == [0, 1, 2, 10])
+        // One call is cancelled while it waits.
+        greedy.exchanges[3].reset(.cancel)
+        #expect(test.loop.run(forAtMost: 60) { greedy.exchanges[3].isEnded })
+        for exchange in greedy.exchanges[0...1] { exchange.hold(0, for: .responses) }
+        #expect(test.loop.run(forAtMost: 60) { begun.count > 5 })
+        #expect(begun == [0, 1, 2, 10, 4, 5])
+    }
+
+    @Test("when the budget is full, large work waits and short work goes on; what never fits is refused")
+    func full() throws {
+        let test = try TestServer(memory: 4 * megabyte)
+        let (first, second, third) = (try test.open(streams: 1), try test.open(streams: 1), try test.open(streams: 1))
+        var begun: [String] = []
+        #expect(!first.exchanges[0].reserve(3 * megabyte + 1, for: .conversions) { begun.append("too large") })
+        first.exchanges[0].reserve(2_900_000, for: .conversions) { begun.append("first") }
+        second.exchanges[0].reserve(megabyte, for: .responses) { begun.append("second") }
+        third.exchanges[0].reserve(100_000, for: .responses) { begun.append("short") }
+        #expect(begun == ["first", "short"])
+        #expect(first.exchanges[0].isRefusedMemory() && !third.exchanges[0].isRefusedMemory())
+        #expect(test.talk("GET /now HTTP/1.1\r\nHost: x\r\n\r\n", until: "now\n").hasPrefix("HTTP/1.1 200"))
+        first.exchanges[0].hold(0, for: .conversions)
+        #expect(test.loop.run(forAtMost: 60) { begun.last == "second" })
+    }
+
+    @Test("above the limit, the largest connection is closed, and not the one that has added the last byte")
+    func closing() throws {
+        let test = try TestServer(memory: 4 * megabyte)
+        let memory = test.server.clientMemory
+        do {
+            let (large, small) = (try test.open(streams: 3), try test.open(streams: 1))
+            for exchange in large.exchanges + small.exchanges { exchange.send { $0.append(zeros: megabyte) } }
+            #expect(memory.counts == [.closed: 1])
+            #expect(test.loop.run(forAtMost: 60) { large.exchanges.allSatisfy(\.isEnded) })
+            #expect(!small.exchanges[0].isEnded && memory.largest(above: 0).count == 1)
+            small.client.close()
+        }
+        #expect(test.loop.run(forAtMost: 60) { memory.used == 0 })
+    }
+
+    @Test("a buffer counts until its last byte is read")
+    func lastByte() throws {
+        let test = try TestServer()
+        let (client, exchanges) = try test.open(streams: 1)
+        exchanges[0].send { $0.append(zeros: 60_000) }
+        // WINDOW_UPDATE by 59,999 bytes, and then by one.
+        client.send(Frame.frame(8, 0, 1, [0, 0, 0xEA, 0x5F]))
+        #expect(test.loop.run(forAtMost: 60) { exchanges[0].outgoingBytes == 1 })
+        #expect(test.server.clientMemory.held[.responses] >= 60_000)
+        client.send(Frame.frame(8, 0, 1, [0, 0, 0, 1]))
+        #expect(test.loop.run(forAtMost: 60) { test.server.clientMemory.held[.responses] == 0 })
+    }
+}

@@ -1,0 +1,56 @@
+// LongResponseTests.swift: a response that is measured first and sent in pieces is the one that would be built whole.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Protobuf
+import RandomGenerator
+import Testing
+
+@Suite("Long responses")
+struct LongResponseTests {
+    private func key(_ number: Int) -> ByteSlice { ByteSlice(utf8: "k\(10 + number)") }
+
+    private func someRange(_ random: inout RandomGenerator) -> RequestOp {
+        let range = RangeRequest(
+            key: key(random.roll(10)), rangeEnd: "l", limit: random.pick([0, 0, 3, 9]),
+            sortOrder: random.pick([.unordered, .unordered, .descend]),
+            sortTarget: random.pick([.key, .key, .mod, .value]),
+            keysOnly: random.roll(6) == 0, countOnly: random.roll(9) == 0)
+        return RequestOp(request: .requestRange(range))
+    }
+
+    /// With a small budget, a response is long from 8 KB on. With a large one, all of these are short.
+    @Test("the pieces are right while all keys are overwritten and compacted", arguments: 1...20)
+    func pieces(seed: UInt64) throws {
+        var random = RandomGenerator(seed: seed)
+        let (whole, paced) = (try Fixture(), try Fixture())
+        for number in 0..<20 {
+            let value = ByteSlice([UInt8](repeating: UInt8(random.roll(3)), count: 900 + random.roll(300)))
+            for fixture in [whole, paced] { try fixture.put(PutRequest(key: key(number * 7 % 20), value: value)) }
+        }
+        let nested = TxnRequest(success: [
+            someRange(&random), RequestOp(request: .requestPut(PutRequest(key: key(0), value: "new", prevKV: true))),
+        ])
+        let request = TxnRequest(success: [
+            someRange(&random), RequestOp(request: .requestTxn(nested)),
+            RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key(10), rangeEnd: "l", prevKV: true))),
+            someRange(&random),
+        ])
+        var (slices, isInterfering) = (0, false)
+        paced.budget = 1 + random.roll(6)
+        paced.whileResponding = { [self] fixture in
+            guard !isInterfering else { return }
+            isInterfering = true
+            defer { isInterfering = false }
+            slices += 1
+            try fixture.put(PutRequest(key: key(slices % 25), value: "later"))
+            try fixture.beginCompaction(fixture.store.revision.rawValue)
+            try fixture.compactionStep()
+        }
+        #expect(try paced.txn(request) == whole.txn(request))
+        let isWaiting = paced.store.isCompactionWaiting
+        #expect(slices > 10 && !isWaiting)
+    }
+}

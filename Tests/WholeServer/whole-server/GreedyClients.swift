@@ -1,0 +1,50 @@
+// GreedyClients.swift: a client that requests far more than the budget of a server, and reads it slowly.
+//
+// Its responses are in progress for seconds, while others write, compact and defragment, and while snapshots replace the
+// database. Each call must end once, and each response must be right for its revision (History.swift).
+//
+// READ NEXT  V2Calls.swift
+
+import Bytes
+import EtcdAPI
+import EtcdClient
+import SimulatedKernel
+
+extension Client {
+    func requestTooMuch() {
+        guard chance(200) else { return }
+        var open = 0
+        for _ in 0..<roll(2...40) {
+            let (request, minimum) = (someLongResponse(), history.highest)
+            var hasEnded = false
+            open += 1
+            etcd.call(request) { [self] result in
+                require(!exchange(&hasEnded, with: true), "a long call has ended twice")
+                open -= 1
+                switch result {
+                case .success(let response):
+                    run.count("long responses")
+                    history.record(request, response, knowing: minimum)
+                case .failure(let status): check(status, of: TxnRequest.path)
+                }
+            }
+        }
+        // While it sleeps, it reads nothing. The longest time is enough to be given up for a compaction.
+        for _ in 0..<3 where open > 0 {
+            pause(roll(1...20) * millisecond)
+            kernel.sleep(pick([1, 100, 500, chance(200) ? 8_000 : 1]) * millisecond)
+        }
+        pause(600 * second) { open == 0 }
+    }
+
+    private func someLongResponse() -> TxnRequest {
+        let ranges = (0..<roll(1...2)).map { _ in
+            var range =
+                chance(600) ? RangeRequest(key: "big/", rangeEnd: "big0") : RangeRequest(key: "k/", rangeEnd: "k0")
+            if chance(300) { range.limit = Int64(roll(1...5)) }
+            if chance(200) { range.sortOrder = .descend }
+            return RequestOp(request: .requestRange(range))
+        }
+        return TxnRequest(success: (chance(200) ? [putting("k/pair")] : []) + ranges)
+    }
+}
