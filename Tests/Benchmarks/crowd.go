@@ -1,0 +1,190 @@
+// crowd.go: the loads of the page "How fast is it?", with etcd's Go client.
+//
+//	crowd ADDRESSES puts|gets CLIENTS MILLISECONDS KEYS    each client has one request at a time, for a random key
+//	crowd ADDRESSES fill FIRST END BYTES                   puts these keys, 100 in each transaction
+//	crowd ADDRESSES create CLIENTS KEYS BYTES              creates each key by a transaction, as Kubernetes does
+//	crowd ADDRESSES pages MILLISECONDS KEYS WRITERS        lists all keys in pages of 500, until the end or the time is over
+//	crowd ADDRESSES counts TIMES KEYS
+//	crowd ADDRESSES lists CLIENTS KEYS                     each client lists the first keys in one response
+//
+// With the variable CROWD_CA, the connections use TLS. The program checks every response, and prints JSON: the number of
+// requests, and the 99th percentile of their times. how_fast.py builds and starts it.
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+)
+
+var forever = context.Background()
+
+func must[T any](result T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return result
+}
+
+func number(place int) int { return must(strconv.Atoi(os.Args[place])) }
+
+func key(number int) string { return fmt.Sprintf("key-%012d", number) }
+
+func expect(found, wanted int, what string) {
+	if found != wanted {
+		log.Fatalf("%s: %d instead of %d", what, found, wanted)
+	}
+}
+
+func connect() *etcd.Client {
+	config := etcd.Config{Endpoints: strings.Split(os.Args[1], ",")}
+	if file := os.Getenv("CROWD_CA"); file != "" {
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file)))
+	}
+	client := must(etcd.New(config))
+	must(client.Get(forever, "connected"))
+	return client
+}
+
+// run lets clients on up to 50 connections make requests, until `request` returns false without having made one.
+func run(clients int, request func(*etcd.Client) bool) []time.Duration {
+	connections := make([]*etcd.Client, min(clients, 50))
+	for place := range connections {
+		connections[place] = connect()
+	}
+	times := make([][]time.Duration, clients)
+	var running sync.WaitGroup
+	for client := range times {
+		running.Add(1)
+		go func(client int) {
+			defer running.Done()
+			for start := time.Now(); request(connections[client%len(connections)]); start = time.Now() {
+				times[client] = append(times[client], time.Since(start))
+			}
+		}(client)
+	}
+	running.Wait()
+	return slices.Concat(times...)
+}
+
+// lasting returns a function that is true for some milliseconds from its first call.
+func lasting(milliseconds int) func() bool {
+	start := sync.OnceValue(time.Now)
+	return func() bool { return time.Since(start()).Milliseconds() < int64(milliseconds) }
+}
+
+// numbered makes the requests 0, 1, ... count-1.
+func numbered(clients, count int, request func(*etcd.Client, int)) []time.Duration {
+	var next atomic.Int64
+	return run(clients, func(client *etcd.Client) bool {
+		number := int(next.Add(1)) - 1
+		if number < count {
+			request(client, number)
+		}
+		return number < count
+	})
+}
+
+func single(isPut bool, clients, milliseconds, keys int) []time.Duration {
+	hasTime, value := lasting(milliseconds), strings.Repeat("v", 100)
+	return run(clients, func(client *etcd.Client) bool {
+		if !hasTime() {
+			return false
+		}
+		if isPut {
+			must(client.Put(forever, key(rand.Intn(keys)), value))
+		} else {
+			expect(len(must(client.Get(forever, key(rand.Intn(keys)))).Kvs), 1, "pairs")
+		}
+		return true
+	})
+}
+
+func fill(first, end int, value string) []time.Duration {
+	return numbered(16, (end-first+99)/100, func(client *etcd.Client, batch int) {
+		var puts []etcd.Op
+		for number := first + 100*batch; number < min(end, first+100*batch+100); number++ {
+			puts = append(puts, etcd.OpPut(key(number), value))
+		}
+		must(client.Txn(forever).Then(puts...).Commit())
+	})
+}
+
+func create(clients, keys int, value string) []time.Duration {
+	return numbered(clients, keys, func(client *etcd.Client, number int) {
+		isNew := etcd.Compare(etcd.ModRevision(key(number)), "=", 0)
+		if !must(client.Txn(forever).If(isNew).Then(etcd.OpPut(key(number), value)).Commit()).Succeeded {
+			log.Fatalf("%s exists", key(number))
+		}
+	})
+}
+
+// pages lists at the revision of the first page. From then on, each writer creates and deletes 100 keys per second in the list.
+func pages(milliseconds, keys, writers int) []time.Duration {
+	hasTime, next, revision, isOver := lasting(milliseconds), "key-", int64(0), atomic.Bool{}
+	var writing sync.WaitGroup
+	times := run(1, func(client *etcd.Client) bool {
+		if keys == 0 || !hasTime() {
+			return false
+		}
+		page := must(client.Get(forever, next, etcd.WithRange("key."), etcd.WithLimit(500), etcd.WithRev(revision)))
+		expect(int(page.Count), keys, "count")
+		expect(len(page.Kvs), min(keys, 500), "pairs")
+		for ; writers > 0; writers-- {
+			writing.Add(1)
+			go func() {
+				defer writing.Done()
+				for ; !isOver.Load(); time.Sleep(10 * time.Millisecond) {
+					extra := key(rand.Intn(int(page.Count))) + "+"
+					must(client.Put(forever, extra, ""))
+					must(client.Delete(forever, extra))
+				}
+			}()
+		}
+		if revision == 0 {
+			revision = page.Header.Revision
+		}
+		keys, next = keys-len(page.Kvs), string(page.Kvs[len(page.Kvs)-1].Key)+"\x00"
+		return true
+	})
+	isOver.Store(true)
+	writing.Wait()
+	return times
+}
+
+func main() {
+	var times []time.Duration
+	switch load := os.Args[2]; load {
+	case "puts", "gets":
+		times = single(load == "puts", number(3), number(4), number(5))
+	case "fill":
+		times = fill(number(3), number(4), strings.Repeat("v", number(5)))
+	case "create":
+		times = create(number(3), number(4), strings.Repeat("v", number(5)))
+	case "pages":
+		times = pages(number(3), number(4), number(5))
+	case "counts":
+		times = numbered(1, number(3), func(client *etcd.Client, _ int) {
+			expect(int(must(client.Get(forever, "key-", etcd.WithPrefix(), etcd.WithCountOnly())).Count), number(4), "count")
+		})
+	case "lists":
+		times = numbered(number(3), number(3), func(client *etcd.Client, _ int) {
+			expect(len(must(client.Get(forever, key(0), etcd.WithRange(key(number(4))))).Kvs), number(4), "pairs")
+		})
+	}
+	slices.Sort(times)
+	fmt.Printf("{\"requests\":%d,\"p99_us\":%d}\n", len(times), times[len(times)*99/100].Microseconds())
+}
