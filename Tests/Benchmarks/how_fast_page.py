@@ -91,7 +91,7 @@ def svg(title, unit, counted, series):
         y = up(10 ** power)
         parts += [f'<path d="M70 {y:.0f}H470" stroke="#ddd"/>', text(64, y + 4, f"{10 ** power:,g}", "end")]
     parts += [text(across(x), 230, f"{x:,}") for x in xs]
-    # The names stand at the ends of their lines, and are moved apart if these are close.
+    # The names are at the ends of their lines, and are moved apart if these are close.
     ends = sorted((up(line[xs[-1]]), name) for name, line in series.items())
     apart = max(0, 14 - (ends[1][0] - ends[0][0])) / 2
     for (end, name), shift in zip(ends, (-apart, apart)):

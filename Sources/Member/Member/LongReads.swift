@@ -18,7 +18,7 @@
 // applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
 //
 // MEMORY. A cursor keeps at most 128 KB of pairs, and the keys that it sorts. If all cursors together exceed their limit,
-// the one that has just grown gets `too many requests`.
+// the one that has just begun or grown gets `too many requests`.
 //
 // IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
 // READ NEXT  PacedReads.swift
@@ -53,6 +53,11 @@ struct LongRead {
         case leaseKeys(LeaseKeys)
         /// Whether a user may renew such a lease.
         case renewal(LeaseRenewal)
+
+        /// The error if it cannot get its memory. `too many requests` would claim that a write was not executed.
+        fileprivate var lackOfMemory: APIError {
+            if case .response(let cursor) = self, cursor.isWrite { .timeout } else { .tooManyRequests }
+        }
     }
 
     let operation: Operation
@@ -196,8 +201,12 @@ extension ServingHalf {
         _ id: RequestID, _ name: EventSequence, since start: Int, orContinue cursor: ResponseCursor?,
         because cause: EventSequence, into output: inout Output
     ) {
-        if let cursor { return read(.response(cursor), id, name, because: cause) }
-        reply(id, since: start, name: name, because: cause, into: &output)
+        guard let cursor else { return reply(id, since: start, name: name, because: cause, into: &output) }
+        guard cursor.heldBytes == 0 || longReads.heldBytes + cursor.heldBytes <= options.readBytes else {
+            state.store.abandon(cursor)
+            return reject(id, LongRead.Operation.response(cursor).lackOfMemory, name: name, into: &output)
+        }
+        read(.response(cursor), id, name, because: cause)
     }
 
     /// Begins to compute the hash of all keys.
@@ -278,9 +287,7 @@ extension ServingHalf {
             schedule(read, request.id)
         case .success:
             end(read, request.id)
-            // `too many requests` would tell the client that its write was not executed.
-            let isWrite = if case .response(let cursor) = read.operation { cursor.isWrite } else { false }
-            reject(request.id, isWrite ? .timeout : .tooManyRequests, name: request.name, into: &output)
+            reject(request.id, read.operation.lackOfMemory, name: request.name, into: &output)
         case .failure(let error):
             end(read, request.id)
             readFailed(error, request.id, since: start, name: request.name, into: &output)

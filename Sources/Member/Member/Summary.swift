@@ -64,8 +64,8 @@ extension Member {
     /// and a learner has to recognize the health checks of its own server.
     package var needsCredentials: Bool { isBusy || serving.checksUsers || serving.isLearner }
 
-    /// The memory that reads in slices hold. Nil while the serving half is away, when it does not change.
-    package var bytesOfReads: Int? { isAway ? nil : serving.longReads.heldBytes }
+    /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
+    package var bytesForClients: Int? { isAway ? nil : serving.longReads.heldBytes + serving.hub.watcherBytes }
 
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.
     package var isClosed: Bool { !isAway && serving.isClosed }

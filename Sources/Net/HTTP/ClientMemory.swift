@@ -16,7 +16,7 @@
 //                  exceed the limit, the largest connections are closed.
 //     M4           While memory is scarce, a connection that reads nothing is closed after ten seconds.
 //
-// A connection that holds little is never refused, so health checks and short requests go on. Network switches share
+// A connection that holds little is never refused, so health checks and short requests continue. Network switches share
 // their buffers among their ports in the same way ("dynamic thresholds", Choudhury and Hahne, 1998).
 //
 // IN ETCD    there is no such limit: a response is built whole, whatever the others need.

@@ -25,7 +25,7 @@ package enum MemoryReport {
             if !largest.contains(where: { $0.labels == labels }) { largest.append((labels, account.total)) }
         }
         let measures = ClientMemory.Measure.allCases.map { ("{measure=\"\($0)\"}", memory.counts[$0] ?? 0) }
-        return metric("bytes", "gauge", "Memory held for clients.", uses + [("{use=\"reads\"}", memory.sharedBytes)])
+        return metric("bytes", "gauge", "Memory held for clients.", uses + [("{use=\"member\"}", memory.sharedBytes)])
             + metric("largest_bytes", "gauge", "The connections that hold the most, if it is over 1 %.", largest)
             + metric("limit_bytes", "gauge", "The limit of the memory for clients.", [("", memory.limit)])
             + metric("measures_total", "counter", "Requests that waited or were refused, connections closed.", measures)

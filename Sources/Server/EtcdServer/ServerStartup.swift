@@ -349,8 +349,9 @@ extension Settings {
         options.raft.seed = UInt64(bitPattern: SystemClock.wallNanoseconds)
         options.tickMilliseconds = Int64(heartbeatMilliseconds)
         options.requestLimitBytes = Int(maxRequestBytes)
-        // These two parts of the budget are filled by the member, which knows nothing about connections.
+        // The member fills these parts of the budget without asking, because it knows nothing about connections.
         options.readBytes = clientMemoryBytes / 4
+        options.watches.watcherBytes = clientMemoryBytes / 4
         options.watches.totalBytes = clientMemoryBytes / 4
         options.txnOperations = Int(maxTxnOperations)
         options.snapshotCount = Int(snapshotCount)

@@ -63,7 +63,7 @@ extension EtcdServer: TurnParticipant {
         loop.count(work: 1 + member.lastTurnWork / 10)
         // The work also counts as input, so that a busy member reads fewer new requests in this turn.
         loop.count(input: member.lastTurnWork * 16)
-        if let bytes = member.bytesOfReads { clientMemory.sharedBytes = bytes }
+        if let bytes = member.bytesForClients { clientMemory.sharedBytes = bytes }
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
         slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
@@ -170,17 +170,18 @@ extension EtcdServer: TurnParticipant {
     private func reply(_ id: RequestID, _ message: ByteView) {
         countReply(message.count)
         guard let call = calls.take(id) else { return finishOwnCall(id, .success(.whole(ByteSlice(copying: message)))) }
-        // A read has changed nothing, so it can still be refused.
-        if message.count > 4096, call.method.path.view.equals("/etcdserverpb.KV/Range"), call.exchange.isRefusedMemory()
-        {
-            return call.finish(.tooManyRequests)
-        }
+        if message.count > 512, isRefused(call) { return call.finish(.tooManyRequests) }
         call.send { $0.append(message) }
         if call.method.takesOneMessage {
             call.finish(.ok)
         } else {
             handlers.keepAlives[ObjectIdentifier(call)]?.responded()
         }
+    }
+
+    /// Whether there is no memory for a response. Only a range can still be refused, because it has changed nothing.
+    private func isRefused(_ call: GRPCServerCall) -> Bool {
+        call.method.path.view.equals("/etcdserverpb.KV/Range") && call.exchange.isRefusedMemory()
     }
 
     func reply(_ id: RequestID, _ parts: ReplyParts) {

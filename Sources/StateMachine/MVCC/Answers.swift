@@ -99,7 +99,7 @@ package final class ResponseCursor {
     let ranges: [RangeCursor]
     var unread: ArraySlice<RangeCursor>
     /// How many bytes of pairs may still be kept.
-    fileprivate var room: Int
+    fileprivate var keepableBytes: Int
     /// The memory of the ranges that are read.
     var keptBytes = 0
     /// In a long response: the fields after the last range.
@@ -107,24 +107,25 @@ package final class ResponseCursor {
     /// The size of a long response. Nil until `beginSending`.
     package internal(set) var byteCount: Int?
 
-    init(_ result: OperationResult, _ header: HeaderFields, room: Int) {
-        (self.result, self.header, self.room, ranges) = (result, header, room, result.ranges)
+    init(_ result: OperationResult, _ header: HeaderFields, keepableBytes: Int) {
+        (self.result, self.header, self.keepableBytes, ranges) = (result, header, keepableBytes, result.ranges)
         unread = ranges[...]
     }
 
     /// Thousands of requests can arrive in one turn, so each of them copies only what its budget allows.
     @inline(__always)
-    static func room(within budget: Budget) -> Int { min(shortBytes >> 10, max(8, budget.left)) << 10 }
+    static func keepableBytes(within budget: Budget) -> Int { min(shortBytes >> 10, max(8, budget.left)) << 10 }
 
     /// Whether some pairs were only measured.
-    package var isLong: Bool { room < 0 }
-    package var heldBytes: Int { keptBytes + (unread.first?.heldBytes ?? 0) }
+    package var isLong: Bool { keepableBytes < 0 }
+    /// Its memory, apart from the objects that every request has. A range of a transaction needs about 512 bytes.
+    package var heldBytes: Int { keptBytes + (unread.first?.heldBytes ?? 0) + 512 * max(0, ranges.count - 1) }
     /// Whether the operation may have changed keys.
     package var isWrite: Bool { result.isWrite }
 
     func endRange() {
         let range = unread.removeFirst()
-        room -= range.progress.byteCount
+        keepableBytes -= range.progress.byteCount
         keptBytes += range.heldBytes
     }
 
@@ -147,7 +148,7 @@ extension Store {
             buffer.append(header: header, revision: revision)
             return nil
         }
-        let cursor = ResponseCursor(result, header, room: ResponseCursor.room(within: budget))
+        let cursor = ResponseCursor(result, header, keepableBytes: ResponseCursor.keepableBytes(within: budget))
         guard try step(cursor, from: backend, &budget) == .finished, !cursor.isLong else {
             for range in cursor.ranges { keepHistory(for: range) }
             return cursor
@@ -162,8 +163,9 @@ extension Store {
     ) throws(StoreError) -> Completion {
         while let range = cursor.unread.first {
             if budget.isSpent { return .unfinished }
-            range.progress.room = cursor.room
+            range.progress.keepableBytes = cursor.keepableBytes
             let progress = try read(range.plan, &range.progress, from: backend, &budget, into: &range.pairs)
+            if !range.progress.hasAllPairs { range.pairs = ByteBuffer() }
             if progress == .finished { cursor.endRange() }
         }
         if !cursor.isLong { abandon(cursor) }

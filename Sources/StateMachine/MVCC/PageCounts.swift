@@ -5,8 +5,8 @@
 // keys. But a revision never changes, so the count of a page follows from that of an earlier one:
 //
 //     keys at revision 90    a b c | d e f | g h i | j k
-//     page from a            11                              visits all keys, and remembers "11 from a"
-//     page from d            - - -   11 - 3 = 8              visits a to g, and remembers "8 from d" instead
+//     page from a            11                              visits all keys, and stores "11 from a"
+//     page from d            - - -   11 - 3 = 8              visits a to g, and stores "8 from d" instead
 //
 // A client that sends its pages to three members in turn is served as well: each member subtracts three pages.
 //

@@ -9,7 +9,7 @@
 // encoding in which they are sent, so reading a pair means copying it.
 //
 // LONG RANGES. `read` visits keys until its budget is spent, and the next call continues at the next key. Every call
-// reads at the revision of the plan, so the writes in between do not change the result. Pairs for which there is no room
+// reads at the revision of the plan, so the writes in between do not change the result. The pairs of a long response
 // are only measured, and read again when the client is ready for them (LongResponses.swift).
 //
 // COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so a get examines
@@ -37,6 +37,7 @@ struct RangeProgress {
     var earlierPage: PageCount?
     /// The number of all keys in the range, if it is known without visiting them.
     var knownCount: Int?
+    /// Whether the first slice has looked for such a page.
     var hasBegun = false
     /// The number of pairs written so far.
     var taken = 0
@@ -51,19 +52,22 @@ struct RangeProgress {
     /// The number of keys in all runs.
     var sortedCount = 0
     /// How many bytes may be written. Further pairs are only measured.
-    var room = Int.max
+    var keepableBytes = Int.max
     /// The size of everything so far, written or not, and that of the largest pair.
     var byteCount = 0
     var largestPair = 0
     /// Whether the range was measured before, and reported to the trace then.
     var isRepeated = false
 
+    /// Whether no pair was left out. Otherwise those that were written are of no use.
+    var hasAllPairs: Bool { byteCount <= keepableBytes }
+
     /// Counts some bytes of the response, and returns whether to write them.
     @inline(__always)
-    mutating func hasRoom(for bytes: Int) -> Bool {
+    mutating func mayKeep(_ bytes: Int) -> Bool {
         byteCount += bytes
         largestPair = max(largestPair, bytes)
-        return byteCount <= room
+        return hasAllPairs
     }
 }
 
@@ -80,14 +84,14 @@ extension Store {
         buffer.append(header: header, revision: revision)
         let firstPair = buffer.count
         var progress = RangeProgress()
-        progress.room = ResponseCursor.room(within: budget)
+        progress.keepableBytes = ResponseCursor.keepableBytes(within: budget)
         let isFinished = try read(plan, &progress, from: backend, &budget, into: &buffer) == .finished
-        if isFinished, progress.byteCount <= progress.room { return nil }
+        if isFinished, progress.hasAllPairs { return nil }
         let cursor = RangeCursor(plan, progress)
-        cursor.pairs.append(buffer.view.dropFirst(firstPair))
+        if progress.hasAllPairs { cursor.pairs.append(buffer.view.dropFirst(firstPair)) }
         buffer.truncate(to: start)
         keepHistory(for: cursor)
-        let response = ResponseCursor(.range(at: revision, cursor), header, room: progress.room)
+        let response = ResponseCursor(.range(at: revision, cursor), header, keepableBytes: progress.keepableBytes)
         if isFinished { response.endRange() }
         return response
     }
@@ -121,7 +125,7 @@ extension Store {
     @inline(__always)
     private mutating func finishGet(_ plan: RangePlan, _ progress: inout RangeProgress, into buffer: inout ByteBuffer) {
         progress.count = progress.knownCount ?? progress.count
-        if progress.hasRoom(for: FieldSize.of(hasMore: progress.hasMore, count: progress.count)) {
+        if progress.mayKeep(FieldSize.of(hasMore: progress.hasMore, count: progress.count)) {
             buffer.append(hasMore: progress.hasMore, count: progress.count)
         }
         guard !progress.isRepeated else { return }
@@ -217,7 +221,7 @@ extension Store {
     ) throws(StoreError) {
         guard plan.keysOnly else {
             let pair = try storedPair(found.revision, from: backend)
-            if progress.hasRoom(for: FieldSize.of(length: pair.count)) { buffer.append(pair: pair, for: plan.purpose) }
+            if progress.mayKeep(FieldSize.of(length: pair.count)) { buffer.append(pair: pair, for: plan.purpose) }
             return
         }
         var fields = PairFields(
@@ -228,7 +232,7 @@ extension Store {
             fields.version = pair.version
             fields.lease = pair.lease.rawValue
         }
-        if progress.hasRoom(for: FieldSize.of(length: fields.encodedSize)) {
+        if progress.mayKeep(FieldSize.of(length: fields.encodedSize)) {
             buffer.append(pair: fields, for: plan.purpose)
         }
     }

@@ -80,6 +80,8 @@ package struct WatchHub: ~Copyable {
         package var streamBytes = 512 << 10
         /// The same limit for all streams together.
         package var totalBytes = 256 << 20
+        /// The memory for all watchers and their keys. One stream may have only as much of it as is still free.
+        package var watcherBytes = Int.max
         /// The maximum number of revisions in one response to a lagging watcher.
         package var revisionsInReply = 1_000
         /// The maximum number of lagging watchers that read the history together.
@@ -127,6 +129,8 @@ package struct WatchHub: ~Copyable {
     /// The number of watchers, without those cancelled by a compaction.
     package internal(set) var watcherCount = 0
     package internal(set) var laggingCount = 0
+    /// The approximate memory of those watchers. A key counts once for each of its watchers.
+    package internal(set) var watcherBytes = 0
     /// The number of events sent to all watchers.
     package internal(set) var sentEvents = 0
     /// How many of them the clients have not taken yet.

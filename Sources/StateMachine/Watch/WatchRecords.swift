@@ -132,6 +132,8 @@ struct WatchStream {
     var latestStart = Revision.zero
     /// Where the search for a free ID begins.
     var nextID: Int64 = 0
+    /// Its part of `WatchHub.watcherBytes`.
+    var watcherBytes = 0
     /// The bytes that the client has not taken yet.
     var outstandingBytes = 0
     /// The events that they contain.
@@ -166,6 +168,7 @@ extension WatchHub {
         streams[stream].newest = slot
         names.insert(slot) { Self.hash(watchers[$0], seed) }
         watcherCount += 1
+        countMemory(of: slot, sign: 1)
         streams[stream].activeCount += 1
         if watchers[slot].options.contains(.startsInFuture) {
             streams[stream].latestStart = max(streams[stream].latestStart, watchers[slot].next)
@@ -213,12 +216,20 @@ extension WatchHub {
 
     /// Releases what a watcher needs only while it is active.
     private mutating func forget(_ slot: UInt32) {
+        countMemory(of: slot, sign: -1)
         ranges.release(watchers[slot].range)
         watcherCount -= 1
         streams[watchers[slot].stream].activeCount -= 1
         if watchers[slot].options.contains(.progress) {
             streams[watchers[slot].stream].progressCount -= 1
         }
+    }
+
+    private mutating func countMemory(of slot: UInt32, sign: Int) {
+        let range = watchers[slot].range
+        let bytes = sign * (96 + ranges.key(range).count + ranges.end(range).count)
+        watcherBytes += bytes
+        streams[watchers[slot].stream].watcherBytes += bytes
     }
 
     /// Removes a watcher from the list for its state (Watch-W3).

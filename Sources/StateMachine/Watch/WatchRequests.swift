@@ -54,6 +54,7 @@ extension WatchHub {
         case duplicateID = "mvcc: duplicate watch ID provided on the WatchStream"
         case compacted = "etcdserver: mvcc: required revision has been compacted"
         case tooLarge = "etcdserver: request is too large"
+        case noMemory = "etcdserver: too many requests"
     }
 
     private mutating func create(
@@ -102,6 +103,8 @@ extension WatchHub {
         if max(first.count, request.rangeEnd.count) > KeyArena.maximumLength { return .tooLarge }
         if case .before(let end) = end, end <= first.view { return .emptyRange }
         if request.watchID != 0, watcher(request.watchID, on: stream) != nil { return .duplicateID }
+        let wanted = streams[stream].watcherBytes + first.count + request.rangeEnd.count
+        if wanted > limits.watcherBytes - watcherBytes { return .noMemory }
         return nil
     }
 

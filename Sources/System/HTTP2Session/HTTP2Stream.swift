@@ -101,8 +101,8 @@ package final class HTTP2Stream {
     /// Bytes that wait to be sent.
     package var outgoingBytes: Int { outgoing.count }
 
-    /// The memory of the send buffer, which stays until all of its bytes are sent. 0 if it is only the usual small one.
-    package var bufferBytes: Int { outgoing.capacity > 4096 ? outgoing.capacity : 0 }
+    /// The memory of the send buffer, which stays until all of its bytes are sent. 0 for a few bytes in a small one.
+    package var bufferBytes: Int { outgoing.count > 512 || outgoing.capacity > 4096 ? outgoing.capacity : 0 }
 
     /// Server only: sends the head of a response. Unless `isEnd`, the body follows with `send` and `finish`.
     package func respond(_ headers: HeaderList, isEnd: Bool) {

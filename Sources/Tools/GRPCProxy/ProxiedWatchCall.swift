@@ -16,6 +16,7 @@ import Containers
 internal import EtcdAPI
 internal import EventLoop
 internal import GRPC
+internal import HTTP
 internal import Identifiers
 internal import Protobuf
 
@@ -40,7 +41,11 @@ final class ProxiedWatchCall: GRPCCallHandler {
     private var unconfirmed: Set<Int64> = []
     private var lowest: ResponseHeader?
 
-    var isBlocked: Bool { call.outgoingBytes > Self.blockAboveBytes }
+    private var waitsForMemory = false
+    /// Whether memory was reserved for the next events.
+    private var hasReservation = false
+
+    var isBlocked: Bool { waitsForMemory || call.outgoingBytes > Self.blockAboveBytes }
 
     init(_ call: GRPCServerCall, of proxy: GRPCProxy) {
         self.call = call
@@ -75,6 +80,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
     }
 
     func callDrained(_ call: GRPCServerCall) {
+        guard !waitsForMemory else { return }
         let waiting = paused
         paused = []
         for watcher in waiting where watcher.id.flatMap({ watchers[$0] }) === watcher { watcher.open() }
@@ -120,6 +126,26 @@ final class ProxiedWatchCall: GRPCCallHandler {
         creating = nil
         call.send(response)
         takeRequests()
+    }
+
+    /// One event is copied to thousands of streams at once, which could exceed any budget. If this returns false, the
+    /// stream is blocked until there is memory, and its watchers then get their events from a member again.
+    func hasMemory(for batch: EventBatch) -> Bool {
+        if exchange(&hasReservation, with: false) {
+            call.exchange.hold(0, for: .events)
+            return true
+        }
+        let (memory, little) = (proxy.memory, ClientMemory.littleBytes)
+        let bytes = batch.encoded.count
+        if memory.used + bytes <= memory.reservable || call.exchange.connection.account.total + bytes <= little {
+            return true
+        }
+        // More than a little, so that it does not begin at once. What never fits is sent all the same.
+        waitsForMemory = call.exchange.reserve(max(bytes, little + 1), for: .events) { [self] in
+            (waitsForMemory, hasReservation) = (false, true)
+            if !call.isEnded { callDrained(call) }
+        }
+        return !waitsForMemory
     }
 
     func pause(_ watcher: ProxiedWatcher) {

@@ -62,7 +62,7 @@ final class ProxiedWatcher {
 
     func deliver(_ batch: EventBatch) {
         guard let id else { return }
-        guard !stream.isBlocked else {
+        guard !stream.isBlocked, stream.hasMemory(for: batch) else {
             // No earlier event is missing, so a compaction before this one does no harm.
             next = max(next, batch.events.first?.revision ?? next)
             return stream.pause(self)

@@ -28,6 +28,8 @@ internal import Protobuf
 final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// While more than this waits for the client, no further replies are read.
     private static let holdAboveBytes = 1 << 20
+    /// The most that a call with many replies holds: those bytes, its window at the member, and two more replies.
+    private static let streamBytes = 4 << 20
     private static let maxAttempts = 10
 
     private let call: GRPCServerCall
@@ -60,7 +62,10 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
             request = try proxy.namespace.request(ByteSlice(copying: message), of: schema.path)
         } catch { return call.finish(GRPCStatus(malformed: error)) }
         if let problem = proxy.problem(withRequestOf: request.count) { return call.finish(problem) }
-        begin()
+        let isLarge =
+            schema.path == "/etcdserverpb.Maintenance/Snapshot" || schema.path == "/etcdserverpb.KV/RangeStream"
+        guard isLarge else { return begin() }
+        call.exchange.reserve(Self.streamBytes, for: .responses) { [self] in begin() }
     }
 
     private func begin() {
@@ -111,7 +116,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     func callDrained(_ call: GRPCServerCall) { attempt?.releaseMessages() }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
-        // No part of a long reply is needed any more, and a member does not take this for an attack.
+        // A reply that has begun can be cancelled at once: a member does not count that as a flood of resets.
         if reservedBytes > 0 { attempt?.cancel() }
         // The member has to learn that the client is gone, or it would keep its place in the queue of a lock.
         guard let attempt else { return }

@@ -3,8 +3,8 @@
     python3 client_memory.py [NAME ...]     small versions with a budget of 32 MB: all scenarios, or only these
     python3 client_memory.py --full ...     lists of 200 MB, with the default budget of 1 GiB
 
-Memory is the peak of the anonymous memory of the process, above what it had before the scenario, for which it is restarted. Without a budget, each
-small scenario would take more than its limit. Sources/Net/HTTP/ClientMemory.swift has the rules.
+The server is restarted for each scenario. Memory is the peak of its anonymous memory, above what it had before the scenario.
+Sources/Net/HTTP/ClientMemory.swift has the rules.
 """
 import base64
 import contextlib
@@ -112,6 +112,8 @@ class Connection:
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
         self.input, self.sizes, self.open, self.next = bytearray(), {}, 0, 1
+        #: The streams whose responses have begun.
+        self.begun = set()
 
     def request(self, path, message=None, times=1):
         fields = {b":method": b"POST" if message else b"GET", b":scheme": b"http", b":path": path.encode(), b":authority": b"x"}
@@ -130,9 +132,14 @@ class Connection:
         """From now on, only TCP holds the server back."""
         self.socket.sendall(frame(4, 0, 0, b"\0\4\x7f\xff\xff\xff") + frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))
 
+    def read_heads(self):
+        while len(self.begun) < len(self.sizes):
+            self.read()
+
     def read(self):
         received = self.socket.recv(MB)
-        expect(received, f"the connection was closed with {self.open} open streams")
+        if not received:
+            raise ConnectionError(f"the connection was closed with {self.open} open streams")
         self.input += received
         place = taken = 0
         while len(self.input) - place >= 9 + (length := int.from_bytes(self.input[place:place + 3], "big")):
@@ -140,6 +147,8 @@ class Connection:
             if kind == 0:
                 self.sizes[stream] += length
                 taken += length
+            if kind == 1:
+                self.begun.add(stream)
             self.open -= kind in (0, 1) and flags & 1
             place += 9 + length
         del self.input[:place]
@@ -220,6 +229,44 @@ def short_responses(server):
     return f"{sizes.count(0)} of {len(sizes)} unread responses of 7 kB were refused: {peak}"
 
 
+def tiny_responses(server):
+    """Each of them fits into the smallest send buffer."""
+    call(server, "Put", pb.PutRequest(key=b"tiny", value=bytes(3_900)))
+    clients, count = (40, 15_000) if FULL else (10, 3_000)
+    with Peak(server, BUDGET + BUDGET // 2 + 16 * MB) as peak, contextlib.ExitStack() as stack:
+        for _ in range(clients):
+            connection = Connection(server, window=0).request(METHODS["Range"].path, pb.RangeRequest(key=b"tiny"), times=count)
+            stack.enter_context(connection.socket)
+            with contextlib.suppress(ConnectionError):
+                connection.read_heads()
+        serves_others(server)
+    return f"{clients} clients read none of their {count} responses of 4 kB: {peak}"
+
+
+def backups(server):
+    with Peak(server, LITTLE) as peak:
+        connection = Connection(server, window=0).request(METHODS["Snapshot"].path, pb.SnapshotRequest(), times=1_000)
+        with connection.socket:
+            wait_for(lambda: measures(server, "waited") > 900, "that most backups wait")
+            serves_others(server)
+    return f"a client reads none of its 1000 backups: {peak}"
+
+
+def watched_keys(server):
+    count, over = 2_000 if FULL else 150, threading.Event()
+
+    def requests():
+        for number in range(count):
+            yield pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"%d" % number + bytes(1_000_000))).SerializeToString()
+        over.wait()
+    with Peak(server, LITTLE) as peak, server.channel() as channel, contextlib.ExitStack() as stack:
+        stack.callback(over.set)
+        responses = channel.stream_stream(METHODS["Watch"].path)(requests(), timeout=10 * PATIENCE)
+        reasons = [pb.WatchResponse.FromString(next(responses)).cancel_reason for _ in range(count)]
+    expect(set(reasons) == {"", "etcdserver: too many requests"}, f"the watchers have ended with {set(reasons)}")
+    return f"{reasons.count('')} of {count} watchers with keys of 1 MB were created: {peak}"
+
+
 def writes(server):
     """Their responses can neither wait nor be refused, so later requests are refused, or the largest connections closed."""
     clients, count = (20, 10_000) if FULL else (6, 2_000)
@@ -266,6 +313,34 @@ def proxied_gets(server):
     is_released(proxy)
     proxy.kill()
     return f"{count} unread gets through the proxy: {peak} in the proxy, and {member} in the member"
+
+
+def proxied_events(server):
+    """The proxy copies one event to all its watchers in one turn."""
+    clients, count = (20, 100) if FULL else (5, 20)
+    proxy = Proxy([server], [] if FULL else [f"--max-client-memory-bytes={BUDGET}"]).start()
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
+    with Peak(proxy, BUDGET + BUDGET // 2 + 32 * MB) as peak, selectors.DefaultSelector() as selector:
+        connections = [Connection(proxy).request(METHODS["Watch"].path, request, times=count) for _ in range(clients)]
+        for connection in connections:
+            connection.allow()
+            selector.register(connection.socket, selectors.EVENT_READ, connection)
+
+        def read_until(size):
+            while any(min(connection.sizes.values()) < size for connection in connections):
+                ready = selector.select(PATIENCE)
+                expect(ready, "the events have stopped")
+                for key, _ in ready:
+                    key.data.read()
+        read_until(1)
+        call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
+        read_until(LARGE)
+    for connection in connections:
+        expect(max(connection.sizes.values()) < 2 * LARGE, "an event has arrived twice")
+        connection.socket.close()
+    is_released(proxy)
+    proxy.kill()
+    return f"{clients * count} watchers get an event of 1.4 MB through the proxy: {peak}"
 
 
 def metrics(server):
@@ -327,8 +402,8 @@ def stalled(_):
 
 def main():
     server = start()
-    for scenario in results.chosen([lists, transaction, large_values, short_responses, writes, v2_watchers, proxied_gets, metrics,
-                                    json_lists, stalled]):
+    for scenario in results.chosen([lists, transaction, large_values, short_responses, tiny_responses, backups, watched_keys, writes,
+                                    v2_watchers, proxied_gets, proxied_events, metrics, json_lists, stalled]):
         def run():
             # A process keeps some of the memory that it has freed.
             server.kill()

@@ -35,8 +35,38 @@ struct PacedReadTests {
         let requests = (0..<600).map { _ in shell.send(.range, RangeRequest(key: "k1")) }
         let copied = shell.output.bytes.count
         shell.runUntilIdle()
-        let held = shell.member.bytesOfReads
+        let held = shell.member.bytesForClients
         #expect(copied == 0 && held == 0 && requests.allSatisfy { shell.pieces[$0] == [] })
+    }
+
+    @Test("a long list keeps no pairs while it is measured, so many of them need no memory")
+    func measuring() throws {
+        var options = TestShell.options
+        options.readBytes = 200_000
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
+        shell.runUntilIdle()
+        for number in 0..<2500 { shell.put("k\(number)", String(repeating: "x", count: 200)) }
+        shell.runUntilIdle()
+        shell.readsPieces = false
+        let requests = (0..<4).map { _ in shell.send(.range, all) }
+        shell.runUntilIdle()
+        #expect(shell.errors.isEmpty && requests.allSatisfy { shell.pieces[$0] == [] })
+    }
+
+    @Test("the ranges of a transaction count, even if they find nothing")
+    func manyRanges() throws {
+        var options = TestShell.options
+        options.readBytes = 200_000
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
+        shell.runUntilIdle()
+        shell.put("large", String(repeating: "x", count: 200_000))
+        shell.runUntilIdle()
+        shell.readsPieces = false
+        let keys: [ByteSlice] = ["large"] + (0..<100).map { _ in "none" }
+        let request = TxnRequest(success: keys.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) })
+        for _ in 0..<10 { shell.send(.txn, request) }
+        shell.runUntilIdle()
+        #expect(shell.pieces.count == 3 && shell.errors.values.count { $0 == .tooManyRequests } == 7)
     }
 
     @Test("a client that reads nothing loses its response: soon if a compaction waits, and otherwise after a minute")
@@ -89,7 +119,7 @@ struct PacedReadTests {
             shell.errors = [:]
             for _ in 0..<10 { _ = error == .timeout ? shell.send(.txn, write) : shell.send(.range, range) }
             shell.runUntilIdle()
-            let held = shell.member.bytesOfReads
+            let held = shell.member.bytesForClients
             #expect(
                 (1..<10).contains(shell.errors.count) && shell.errors.values.allSatisfy { $0 == error } && held == 0)
         }

@@ -1,4 +1,4 @@
-// ClientMemoryTests.swift: each rule of the budget for clients, and that every byte is given back.
+// ClientMemoryTests.swift: each rule of the budget for clients, and that every byte is released.
 
 internal import Bytes
 internal import EventLoop
@@ -39,7 +39,7 @@ extension TestServer {
         #expect(begun == [0, 1, 2, 10, 4, 5])
     }
 
-    @Test("when the budget is full, large work waits and short work goes on; what never fits is refused")
+    @Test("when the budget is full, large work waits and short work continues; what never fits is refused")
     func full() throws {
         let test = try TestServer(memory: 4 * megabyte)
         let (first, second, third) = (try test.open(streams: 1), try test.open(streams: 1), try test.open(streams: 1))

@@ -26,6 +26,25 @@ struct WatchCrowdTests {
         #expect(responses.allSatisfy { $0.header?.revision == 2501 })
     }
 
+    @Test("a stream gets at most half of the memory for watchers, others get theirs, and every byte is released")
+    func watcherMemory() throws {
+        var limits = WatchHub.Limits()
+        limits.watcherBytes = 100_000
+        let rig = try WatchRig(limits)
+        let long = ByteSlice([UInt8](repeating: 97, count: 10_000))
+        rig.open(1)
+        rig.open(2)
+        for _ in 0..<20 { try rig.watch(watching(long, to: "b")) }
+        #expect(rig.take().map(\.cancelReason).count { $0 == "etcdserver: too many requests" } == 15)
+        try rig.watch(watching("a"), on: 2)
+        let count = rig.hub.watcherCount
+        #expect(count == 6)
+        rig.close(1)
+        rig.close(2)
+        let bytes = rig.hub.watcherBytes
+        #expect(bytes == 0)
+    }
+
     @Test("previous values count for the size of a slice, or a thousand deletions could need a gigabyte")
     func previous() throws {
         let rig = try WatchRig()

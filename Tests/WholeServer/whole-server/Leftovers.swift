@@ -122,7 +122,7 @@ extension Server {
         // The v2 API has one watcher of its own.
         if has({ $0.watcherCount > (run.hasV2 ? 1 : 0) }) { return "watchers" }
         if has({ $0.pinnedVersionCount > 0 }) { return "a pinned version of its database" }
-        if let used = memory?.used, used > 0 { return "\(used) bytes on the accounts of clients" }
+        if let used = memory?.used, used > (run.hasV2 ? 200 : 0) { return "\(used) bytes of memory for clients" }
         let files = (try? machine.disk.list("/data/member/snap")) ?? []
         if let file = files.first(where: { $0.hasPrefix("tmp") || $0.hasSuffix(".snap.db") }) {
             return "the file \(file)"

@@ -38,7 +38,7 @@ final class PacedReplies {
         }
         // When the length of the message was sent, the call is drained, and asks for the first piece.
         let fits = call.exchange.reserve(pieceBytes, for: .responses) { _ = call.beginMessage(ofBytes: byteCount) }
-        if !fits { call.finish(.tooManyRequests) }
+        if !fits { giveUp(id, "a value of about \(pieceBytes) bytes is too large to be sent; raise") }
     }
 
     /// `exchange` is nil for the steps of a lock or a v2 write, which must end even if their client is gone.
@@ -47,11 +47,13 @@ final class PacedReplies {
         guard let exchange else { return server.continueStream(id) }
         let bytes = Self.conversionFactor * byteCount
         if exchange.reserve(bytes, for: .conversions, then: { [server] in server.continueStream(id) }) { return }
-        let text =
-            "etcdserver: a response of \(byteCount) bytes is too large to be converted to JSON; request fewer keys, "
-            + "use gRPC, or raise --max-client-memory-bytes"
+        giveUp(id, "a response of \(byteCount) bytes is too large to be converted to JSON; use gRPC, or raise")
+    }
+
+    /// Not with `too many requests`: the request may have been a write, and repeating it would not help.
+    private func giveUp(_ id: RequestID, _ why: String) {
         server.member.cancel(id)
-        server.fail(id, GRPCStatus(.resourceExhausted, text))
+        server.fail(id, GRPCStatus(.resourceExhausted, "etcdserver: \(why) --max-client-memory-bytes"))
     }
 
     func receive(_ piece: ByteView, of id: RequestID, isLast: Bool) {

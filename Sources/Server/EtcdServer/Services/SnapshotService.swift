@@ -77,7 +77,8 @@ final class SnapshotCall: GRPCCallHandler {
     func call(_ call: GRPCServerCall, received message: ByteView) {
         self.call = call
         server.handlers.snapshots[ObjectIdentifier(call)] = self
-        server.receive(.snapshot, call, message)
+        // The bytes of a load are copied into the send buffer.
+        server.receive(.snapshot, call, message, reserving: 2 * Self.loadBytes)
     }
 
     /// Call this when the member has pinned a state for the call with this number, which may have ended meanwhile.

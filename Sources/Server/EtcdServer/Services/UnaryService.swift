@@ -36,6 +36,14 @@ extension EtcdServer {
         member.request(method, message, as: id, from: credentials, over: connection, into: &output)
     }
 
+    /// The same for a response in many messages, as soon as there is memory for one (HTTP/ClientMemory.swift).
+    func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView, reserving bytes: Int) {
+        let request = ByteSlice(copying: message)
+        call.exchange.reserve(bytes, for: .responses) { [self] in
+            if !call.isEnded { withExtendedLifetime(request) { receive(method, call, request.view) } }
+        }
+    }
+
     /// Whether there is no leader although the client requires one.
     func lacksLeader(_ call: GRPCServerCall) -> Bool {
         member.leader == .none && call.metadata["hasleader"]?.equals("true") ?? false
@@ -67,11 +75,8 @@ final class UnaryService: GRPCCallHandler {
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
         guard method == .rangeStream else { return server.receive(method, call, message) }
-        let request = ByteSlice(copying: message)
         // A message of the response has about a megabyte.
-        call.exchange.reserve(1 << 20, for: .responses) { [server] in
-            if !call.isEnded { withExtendedLifetime(request) { server.receive(.rangeStream, call, request.view) } }
-        }
+        server.receive(method, call, message, reserving: 1 << 20)
     }
 
     func callDrained(_ call: GRPCServerCall) {
