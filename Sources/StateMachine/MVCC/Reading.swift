@@ -9,13 +9,14 @@
 // encoding in which they are sent, so reading a pair means copying it.
 //
 // LONG RANGES. `read` visits keys until its budget is spent, and the next call continues at the next key. Every call
-// reads at the revision of the plan, so the writes in between do not change the result.
+// reads at the revision of the plan, so the writes in between do not change the result. The pairs of a long response
+// are only measured, and read again when the client is ready for them (LongResponses.swift).
 //
-// COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so every get examines
-// the whole range.
+// COUNT. The field `count` is the number of all keys in the range, even if `limit` is smaller, so a get examines
+// the whole range, unless it continues a list in pages.
 //
 // IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
-// READ NEXT  RangeCursor.swift: a get in slices.
+// READ NEXT  PageCounts.swift: a list in pages.
 
 package import Backend
 import BoltFile
@@ -32,6 +33,12 @@ struct RangeProgress {
     var resumeAt: ByteSlice?
     /// The number of keys found in the range.
     var count = 0
+    /// An earlier page of the same list, while the keys since then are subtracted from its count (PageCounts.swift).
+    var earlierPage: PageCount?
+    /// The number of all keys in the range, if it is known without visiting them.
+    var knownCount: Int?
+    /// Whether the first slice has looked for such a page.
+    var hasBegun = false
     /// The number of pairs written so far.
     var taken = 0
     /// Whether the range contains more pairs than the limit allows.
@@ -42,11 +49,31 @@ struct RangeProgress {
     var runs: [SortedRun] = []
     /// Whether all keys were found.
     var isGathered = false
+    /// The number of keys in all runs.
+    var sortedCount = 0
+    /// How many bytes may be written. Further pairs are only measured.
+    var keepableBytes = Int.max
+    /// The size of everything so far, written or not, and that of the largest pair.
+    var byteCount = 0
+    var largestPair = 0
+    /// Whether the range was measured before, and reported to the trace then.
+    var isRepeated = false
+
+    /// Whether no pair was left out. Otherwise those that were written are of no use.
+    var hasAllPairs: Bool { byteCount <= keepableBytes }
+
+    /// Counts some bytes of the response, and returns whether to write them.
+    @inline(__always)
+    mutating func mayKeep(_ bytes: Int) -> Bool {
+        byteCount += bytes
+        largestPair = max(largestPair, bytes)
+        return hasAllPairs
+    }
 }
 
 extension Store {
-    /// Executes a get and appends the complete `RangeResponse`. If the budget is not enough, appends nothing and
-    /// returns a cursor that continues from there.
+    /// Executes a get and appends the complete `RangeResponse`. If the budget is not enough or the response is long,
+    /// appends nothing and returns a cursor that continues from there.
     package mutating func range(
         _ request: RangeRequest.View, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
@@ -57,19 +84,31 @@ extension Store {
         buffer.append(header: header, revision: revision)
         let firstPair = buffer.count
         var progress = RangeProgress()
-        if try read(plan, &progress, from: backend, &budget, into: &buffer) == .finished { return nil }
+        progress.keepableBytes = ResponseCursor.keepableBytes(within: budget)
+        let isFinished = try read(plan, &progress, from: backend, &budget, into: &buffer) == .finished
+        if isFinished, progress.hasAllPairs { return nil }
         let cursor = RangeCursor(plan, progress)
-        cursor.pairs.bytes.append(buffer.view.dropFirst(firstPair))
+        if progress.hasAllPairs { cursor.pairs.append(buffer.view.dropFirst(firstPair)) }
         buffer.truncate(to: start)
         keepHistory(for: cursor)
-        return ResponseCursor(.range(at: revision, cursor), header)
+        let response = ResponseCursor(.range(at: revision, cursor), header, keepableBytes: progress.keepableBytes)
+        if isFinished { response.endRange() }
+        return response
     }
 
     /// Appends the next pairs of a get. After the last one, appends the count.
-    func read(
+    mutating func read(
         _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
     ) throws(StoreError) -> Completion {
+        if !exchange(&progress.hasBegun, with: true) { progress.earlierPage = pageCounts.take(before: plan) }
+        if var page = progress.earlierPage.take() {
+            guard advance(&page, to: plan, &budget) == .finished else {
+                progress.earlierPage = page
+                return .unfinished
+            }
+            progress.knownCount = page.count
+        }
         if !progress.isGathered {
             try visitKeys(plan, &progress, from: backend, &budget, into: &buffer)
             if plan.sortTarget != nil { try endRun(&progress, plan, from: backend, &budget) }
@@ -79,11 +118,19 @@ extension Store {
         {
             return .unfinished
         }
-        if plan.purpose == .get {
-            buffer.append(hasMore: progress.hasMore, count: progress.count)
-            if trace.isOn { report(progress, plan) }
-        }
+        if plan.purpose == .get { finishGet(plan, &progress, into: &buffer) }
         return .finished
+    }
+
+    @inline(__always)
+    private mutating func finishGet(_ plan: RangePlan, _ progress: inout RangeProgress, into buffer: inout ByteBuffer) {
+        progress.count = progress.knownCount ?? progress.count
+        if progress.mayKeep(FieldSize.of(hasMore: progress.hasMore, count: progress.count)) {
+            buffer.append(hasMore: progress.hasMore, count: progress.count)
+        }
+        guard !progress.isRepeated else { return }
+        if progress.hasMore { pageCounts.remember(progress.count, of: plan) }
+        if trace.isOn { report(progress, plan) }
     }
 
     /// Visits the next keys of a range, at least one.
@@ -103,7 +150,7 @@ extension Store {
                 try take(found, &progress, plan, from: backend, into: &buffer)
             }
             budget.spend(bytes: buffer.count - before)
-            return true
+            return !progress.hasMore || progress.knownCount == nil
         }
         withExtendedLifetime(first) {}
         progress.isGathered = progress.resumeAt == nil
@@ -123,14 +170,14 @@ extension Store {
         if case .point = plan.end {
             // A single pair needs no sorting.
             progress.taken += 1
-            try write(found, plan, from: backend, into: &buffer)
+            try write(found, &progress, plan, from: backend, into: &buffer)
         } else if plan.sortTarget != nil {
             progress.gathered.append(found)
         } else if progress.taken == plan.limit {
             progress.hasMore = true
         } else {
             progress.taken += 1
-            try write(found, plan, from: backend, into: &buffer)
+            try write(found, &progress, plan, from: backend, into: &buffer)
         }
     }
 
@@ -166,13 +213,16 @@ extension Store {
 
     // MARK: Pairs
 
-    /// Appends a pair to the list of a response.
+    /// Appends a pair to the list of a response, or only measures it.
     @inline(__always)
     func write(
-        _ found: FoundChange, _ plan: RangePlan, from backend: borrowing Backend, into buffer: inout ByteBuffer
+        _ found: FoundChange, _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend,
+        into buffer: inout ByteBuffer
     ) throws(StoreError) {
         guard plan.keysOnly else {
-            return buffer.append(pair: try storedPair(found.revision, from: backend), for: plan.purpose)
+            let pair = try storedPair(found.revision, from: backend)
+            if progress.mayKeep(FieldSize.of(length: pair.count)) { buffer.append(pair: pair, for: plan.purpose) }
+            return
         }
         var fields = PairFields(
             key: index.key(found.row), created: found.created, modified: found.main, version: found.version)
@@ -182,7 +232,9 @@ extension Store {
             fields.version = pair.version
             fields.lease = pair.lease.rawValue
         }
-        buffer.append(pair: fields, for: plan.purpose)
+        if progress.mayKeep(FieldSize.of(length: fields.encodedSize)) {
+            buffer.append(pair: fields, for: plan.purpose)
+        }
     }
 
     /// The encoded pair of a put, as a view of the page.

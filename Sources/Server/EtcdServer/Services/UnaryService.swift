@@ -7,7 +7,7 @@
 // CLIENTS THAT REQUIRE A LEADER send the metadata `hasleader: true`. If there is no leader, such a request fails
 // immediately. The metadata is read only in that case, so normal requests do not pay for it.
 //
-// KV/RangeStream is served in the same way, but its response has several messages (Member/LongReads.swift).
+// KV/RangeStream is served in the same way, but its response has several messages (Member/PacedReads.swift).
 //
 // READ NEXT  ../Turn.swift
 
@@ -36,6 +36,14 @@ extension EtcdServer {
         member.request(method, message, as: id, from: credentials, over: connection, into: &output)
     }
 
+    /// The same for a response in many messages, as soon as there is memory for one (HTTP/ClientMemory.swift).
+    func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView, reserving bytes: Int) {
+        let request = ByteSlice(copying: message)
+        call.exchange.reserve(bytes, for: .responses) { [self] in
+            if !call.isEnded { withExtendedLifetime(request) { receive(method, call, request.view) } }
+        }
+    }
+
     /// Whether there is no leader although the client requires one.
     func lacksLeader(_ call: GRPCServerCall) -> Bool {
         member.leader == .none && call.metadata["hasleader"]?.equals("true") ?? false
@@ -45,7 +53,9 @@ extension EtcdServer {
     func forget(_ call: GRPCServerCall) {
         guard call.tag != 0 else { return }
         let id = RequestID(rawValue: call.tag)
-        if calls.take(id) != nil { member.cancel(id) }
+        guard calls.take(id) != nil else { return }
+        pacedReplies.forget(id)
+        member.cancel(id)
     }
 }
 
@@ -64,12 +74,14 @@ final class UnaryService: GRPCCallHandler {
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
-        server.receive(method, call, message)
+        guard method == .rangeStream else { return server.receive(method, call, message) }
+        // A message of the response has about a megabyte.
+        server.receive(method, call, message, reserving: 1 << 20)
     }
 
     func callDrained(_ call: GRPCServerCall) {
         if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)]?.sendMore() }
-        if method == .rangeStream, call.tag != 0 { server.continueStream(RequestID(rawValue: call.tag)) }
+        if call.tag != 0 { server.continueStream(RequestID(rawValue: call.tag)) }
     }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
