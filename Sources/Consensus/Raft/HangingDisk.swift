@@ -35,9 +35,11 @@ extension Raft {
     mutating func yieldIfDiskHangs(into output: inout Output) {
         guard mustYield else { return }
         if writes.age >= diskPatience + options.electionTicks {
+            trace.emit(DiskOverdue(ticks: writes.age))
             becomeFollower(in: term, of: .none)
         } else if transferee == .none, let successor {
             output.effects.append(.alarm(.diskHangs(successor: successor)))
+            trace.emit(DiskOverdue(ticks: writes.age))
             transfer(to: successor, into: &output)
         }
     }

@@ -230,7 +230,8 @@ extension Member {
 
     private mutating func txn(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
         let request = try TxnRequest.View(decoding: message)
-        let name = name(RequestReceivedOf(method: .txn, call: id.rawValue, sizeBytes: message.count))
+        let name = name(
+            RequestReceivedOf(method: .txn, call: id.rawValue, key: request.firstKey, sizeBytes: message.count))
         let isRead = RequestCheck.isReadOnly(request)
         guard isRead || hasSpace(for: request, bytes: message.count) else {
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil

@@ -17,6 +17,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Protobuf
+import Trace
 
 /// The comparisons of one transaction that are left to evaluate.
 struct Comparisons {
@@ -73,21 +74,23 @@ extension Store {
                     return nil
                 }
                 comparisons.range = nil
+                if trace.isOn { report(range.compare, holds: holds, at: revision, from: backend) }
                 guard holds else { return false }
             }
             guard let next = comparisons.rest.next() else { return true }
             operations.countGet()
             work += 1
+            let found: FoundChange?
             switch RangeEnd(next.rangeEnd) {
-            case .point:
-                guard try holds(next, for: index.find(next.key, at: revision.rawValue), from: backend) else {
-                    return false
-                }
-            case .before(let end) where end <= next.key:
-                guard try holds(next, for: nil, from: backend) else { return false }
+            case .point: found = index.find(next.key, at: revision.rawValue)
+            case .before(let end) where end <= next.key: found = nil
             case .open, .before:
                 comparisons.range = ComparedRange(compare: next, resumeAt: ByteSlice(copying: next.key), isEmpty: true)
+                continue
             }
+            let holds = try holds(next, for: found, from: backend)
+            if trace.isOn { report(next, holds: holds, at: revision, from: backend) }
+            guard holds else { return false }
         }
     }
 

@@ -18,7 +18,7 @@
 //
 // COST     Under half a second for a million keys, mostly for cache misses. Progress is reported, because an
 //          operator who sees no output for ten seconds may restart the server.
-// READ NEXT  StoreTracing.swift: the trace events of the store.
+// READ NEXT  TxnTracing.swift
 
 package import Backend
 import BoltFile

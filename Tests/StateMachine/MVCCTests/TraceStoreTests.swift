@@ -36,6 +36,10 @@ struct TraceStoreTests {
             .revisionWritten(
                 RevisionWritten(key: bytes("a"), change: .delete, main: 3, sub: 0, create: 0, version: 0, generation: 1)
             ),
+            .comparisonEvaluated(
+                ComparisonEvaluated(
+                    key: bytes("a"), rangeEnd: TraceBytes(), property: .createRevision, relation: .equal,
+                    wanted: TraceOperand(number: 0), exists: false, actual: TraceOperand(number: 0), holds: true)),
             .txnDecided(TxnDecided(compares: 1, succeeded: true, operations: 1)),
             .revisionWritten(
                 RevisionWritten(
@@ -52,7 +56,7 @@ struct TraceStoreTests {
         ]
         #expect(records.map(\.event) == expected)
         // The compaction's first event is the cause of all its later ones.
-        for record in records[6...8] { #expect(record.causes == [records[5].sequence]) }
+        for record in records[7...9] { #expect(record.causes == [records[6].sequence]) }
     }
 
     @Test("a transaction is reported once, in however many steps it is answered", arguments: [1, 3, 1000])

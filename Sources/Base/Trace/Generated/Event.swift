@@ -72,6 +72,8 @@ package enum Event: Hashable, Sendable {
     case raftMessageTransmitted(RaftMessageTransmitted)
     /// Another member has published its name in the cluster.
     case memberNamed(MemberNamed)
+    /// A leader's disk has not finished a write that the others committed long ago.
+    case diskOverdue(DiskOverdue)
     /// The log writer has synced the log.
     case logSynced(LogSynced)
     /// A transaction of the database file is committed: its changed pages are being written, and the next one has
@@ -123,6 +125,8 @@ package enum Event: Hashable, Sendable {
     case leaseRenewed(LeaseRenewed)
     /// A lease has ended, because it has expired or because a client has revoked it.
     case leaseRevoked(LeaseRevoked)
+    /// A transaction has evaluated one comparison.
+    case comparisonEvaluated(ComparisonEvaluated)
     /// Users, roles or permissions have changed, or auth was enabled or disabled.
     case authChanged(AuthChanged)
     /// A client or another member has connected.
@@ -187,6 +191,7 @@ package enum Event: Hashable, Sendable {
         case .logCompacted(let payload): payload
         case .raftMessageTransmitted(let payload): payload
         case .memberNamed(let payload): payload
+        case .diskOverdue(let payload): payload
         case .logSynced(let payload): payload
         case .pagesIssued(let payload): payload
         case .pagesDurable(let payload): payload
@@ -212,6 +217,7 @@ package enum Event: Hashable, Sendable {
         case .leaseGranted(let payload): payload
         case .leaseRenewed(let payload): payload
         case .leaseRevoked(let payload): payload
+        case .comparisonEvaluated(let payload): payload
         case .authChanged(let payload): payload
         case .connectionOpened(let payload): payload
         case .connectionClosed(let payload): payload
@@ -264,6 +270,7 @@ package enum Event: Hashable, Sendable {
         EventRow(Event.logCompacted),
         EventRow(Event.raftMessageTransmitted),
         EventRow(Event.memberNamed),
+        EventRow(Event.diskOverdue),
         EventRow(Event.logSynced),
         EventRow(Event.pagesIssued),
         EventRow(Event.pagesDurable),
@@ -289,6 +296,7 @@ package enum Event: Hashable, Sendable {
         EventRow(Event.leaseGranted),
         EventRow(Event.leaseRenewed),
         EventRow(Event.leaseRevoked),
+        EventRow(Event.comparisonEvaluated),
         EventRow(Event.authChanged),
         EventRow(Event.connectionOpened),
         EventRow(Event.connectionClosed),

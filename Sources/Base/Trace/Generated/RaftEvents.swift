@@ -325,6 +325,25 @@ package struct QuorumLost: EventPayload {
     }
 }
 
+/// A leader's disk has not finished a write that the others committed long ago. The leader hands over or steps down
+/// next.
+package struct DiskOverdue: EventPayload {
+    package static var kind: EventKind { EventKind(50, "disk-overdue") }
+    /// For how many ticks the write has been in progress.
+    package var ticks: Int = 0
+
+    package init() {}
+    package init(
+        ticks: Int
+    ) {
+        self.ticks = ticks
+    }
+
+    package mutating func fields(_ visitor: inout some FieldVisitor) {
+        visitor.field("ticks", &ticks)
+    }
+}
+
 /// The member ignores a request for its vote, because it has heard from a leader recently.
 package struct VoteIgnored: EventPayload {
     package static var kind: EventKind { EventKind(27, "vote-ignored") }

@@ -130,7 +130,7 @@ public struct RequestReceivedOf<Key: TraceKey>: FrequentEvent {
     public var method: TraceMethod = .other
     /// The server's number for the call.
     public var call: UInt64 = 0
-    /// The key, or the first key of the range. For a transaction, that of its first operation.
+    /// The key, or the first key of the range. For a transaction, that of its first comparison or operation.
     public var key: Key = Key()
     /// The end of the range; empty for a single key.
     public var rangeEnd: Key = Key()

@@ -46,6 +46,47 @@ public enum TraceKeyChange: UInt8, TraceWord {
     ]
 }
 
+/// The property of a key that a transaction compares.
+package enum TraceProperty: UInt8, TraceWord {
+    /// How many times the key was written since it was created.
+    case version
+    /// The revision that created the key.
+    case createRevision
+    /// The revision that changed the key last.
+    case modRevision
+    /// The value.
+    case value
+    /// The lease that the key is attached to.
+    case lease
+
+    package static let names: [StaticString] = [
+        "version",
+        "createRevision",
+        "modRevision",
+        "value",
+        "lease",
+    ]
+}
+
+/// How the property must relate to the operand in the request.
+package enum TraceRelation: UInt8, TraceWord {
+    /// It must be equal.
+    case equal
+    /// It must be greater.
+    case greater
+    /// It must be less.
+    case less
+    /// It must differ.
+    case notEqual
+
+    package static let names: [StaticString] = [
+        "equal",
+        "greater",
+        "less",
+        "notEqual",
+    ]
+}
+
 /// A problem of one member that stops the writes of the whole cluster.
 package enum TraceAlarm: UInt8, TraceWord {
     /// Its database has reached its quota.
@@ -332,6 +373,81 @@ package struct RangeEvaluated: EventPayload {
         visitor.field("revision", &revision)
         visitor.field("found", &found)
         visitor.field("returned", &returned)
+    }
+}
+
+/// One side of a comparison.
+package struct TraceOperand: FieldGroup {
+    /// The version, the revision or the lease. If values are compared, the size of the whole value.
+    package var number: Int = 0
+    /// If values are compared, the beginning of the value.
+    package var value: TraceBytes = TraceBytes()
+
+    package init() {}
+    package init(
+        number: Int,
+        value: TraceBytes = TraceBytes()
+    ) {
+        self.number = number
+        self.value = value
+    }
+
+    package mutating func fields(_ visitor: inout some FieldVisitor) {
+        visitor.field("number", &number)
+        visitor.field("value", &value)
+    }
+}
+
+/// A transaction has evaluated one comparison. It evaluates them in order, and stops at the first that does not hold.
+package struct ComparisonEvaluated: EventPayload {
+    package static var kind: EventKind { EventKind(154, "comparison-evaluated") }
+    /// The key, or the first key of the range.
+    package var key: TraceBytes = TraceBytes()
+    /// The end of the range; empty for a single key.
+    package var rangeEnd: TraceBytes = TraceBytes()
+    /// What is compared.
+    package var property: TraceProperty = .version
+    /// How it is compared.
+    package var relation: TraceRelation = .equal
+    /// The operand in the request.
+    package var wanted: TraceOperand = TraceOperand()
+    /// Whether a single key is compared, and exists.
+    package var exists: Bool = false
+    /// The property of that key, if it exists.
+    package var actual: TraceOperand = TraceOperand()
+    /// Whether the comparison holds. For a range, it must hold for every key.
+    package var holds: Bool = false
+
+    package init() {}
+    package init(
+        key: TraceBytes,
+        rangeEnd: TraceBytes,
+        property: TraceProperty,
+        relation: TraceRelation,
+        wanted: TraceOperand,
+        exists: Bool,
+        actual: TraceOperand,
+        holds: Bool
+    ) {
+        self.key = key
+        self.rangeEnd = rangeEnd
+        self.property = property
+        self.relation = relation
+        self.wanted = wanted
+        self.exists = exists
+        self.actual = actual
+        self.holds = holds
+    }
+
+    package mutating func fields(_ visitor: inout some FieldVisitor) {
+        visitor.field("key", &key)
+        visitor.field("range_end", &rangeEnd)
+        visitor.field("property", &property)
+        visitor.field("relation", &relation)
+        visitor.field("wanted", &wanted)
+        visitor.field("exists", &exists)
+        visitor.field("actual", &actual)
+        visitor.field("holds", &holds)
     }
 }
 

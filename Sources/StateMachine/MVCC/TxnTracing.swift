@@ -1,0 +1,100 @@
+// TxnTracing.swift: what a trace records about a transaction, so that a picture can show why it took its branch.
+//
+//     if mod_revision(/a) = 280: no, it is 283
+//
+// Recording must not change what is executed. It therefore looks the key up again instead of taking part in the
+// comparison, changes nothing in the store, and throws no error.
+//
+// READ NEXT  StoreTracing.swift
+
+import Backend
+package import Bytes
+package import EtcdAPI
+import Identifiers
+import Protobuf
+import Trace
+
+extension Store {
+    /// Reports a comparison that was evaluated at `revision`.
+    @inline(never)
+    func report(_ compare: Compare.View, holds: Bool, at revision: Revision, from backend: borrowing Backend) {
+        guard let property = TraceProperty(compare.target), let relation = TraceRelation(compare.result) else { return }
+        var actual: TraceOperand?
+        if compare.rangeEnd.isEmpty, let found = index.find(compare.key, at: revision.rawValue) {
+            guard let pair = try? pair(found, from: backend) else { return }
+            actual = TraceOperand(property, of: pair)
+        }
+        trace.emit(
+            ComparisonEvaluated(
+                key: TraceBytes(compare.key), rangeEnd: TraceBytes(compare.rangeEnd), property: property,
+                relation: relation, wanted: TraceOperand(property, in: compare), exists: actual != nil,
+                actual: actual ?? TraceOperand(number: 0), holds: holds))
+    }
+}
+
+extension TxnRequest.View {
+    /// The key that names the transaction in a trace: that of its first comparison, or else of its first operation.
+    package var firstKey: ByteView {
+        for comparison in compare { return comparison.key }
+        for operation in success {
+            switch operation.request {
+            case .requestPut(let put): return put.key
+            case .requestRange(let range): return range.key
+            case .requestDeleteRange(let deletion): return deletion.key
+            default: continue
+            }
+        }
+        return ByteView()
+    }
+}
+
+extension TraceOperand {
+    fileprivate init(_ property: TraceProperty, of pair: KeyValue.View) {
+        switch property {
+        case .version: self.init(number: Int(pair.version))
+        case .createRevision: self.init(number: Int(pair.createRevision.rawValue))
+        case .modRevision: self.init(number: Int(pair.modRevision.rawValue))
+        case .value: self.init(pair.value)
+        case .lease: self.init(number: Int(pair.lease.rawValue))
+        }
+    }
+
+    /// An operand of another property than the compared one counts as 0, or as an empty value.
+    fileprivate init(_ property: TraceProperty, in compare: Compare.View) {
+        switch (property, compare.targetUnion) {
+        case (.version, .version(let version)): self.init(number: Int(version))
+        case (.createRevision, .createRevision(let revision)), (.modRevision, .modRevision(let revision)):
+            self.init(number: Int(revision.rawValue))
+        case (.value, .value(let value)): self.init(value)
+        case (.lease, .lease(let lease)): self.init(number: Int(lease.rawValue))
+        default: self.init(number: 0)
+        }
+    }
+
+    private init(_ value: ByteView) { self.init(number: value.count, value: TraceBytes(value, upTo: 32)) }
+}
+
+extension TraceProperty {
+    fileprivate init?(_ target: Compare.CompareTarget) {
+        switch target {
+        case .version: self = .version
+        case .create: self = .createRevision
+        case .mod: self = .modRevision
+        case .value: self = .value
+        case .lease: self = .lease
+        case .unrecognized: return nil
+        }
+    }
+}
+
+extension TraceRelation {
+    fileprivate init?(_ result: Compare.CompareResult) {
+        switch result {
+        case .equal: self = .equal
+        case .greater: self = .greater
+        case .less: self = .less
+        case .notEqual: self = .notEqual
+        case .unrecognized: return nil
+        }
+    }
+}
