@@ -356,7 +356,8 @@ extension Settings {
         let logs = String(logDirectory.reversed().drop { $0 == "/" }.reversed())
         return DataDirectory(
             directory, logDirectory: logs.isEmpty ? nil : logs, on: FileSystem(syncs: !skipsSyncs),
-            reserving: quotaBytes < 0 ? 1 << 40 : max(10 << 30, 2 * min(quotaBytes, 1 << 39)))
+            reserving: quotaBytes < 0 ? 1 << 40 : max(10 << 30, 2 * min(quotaBytes, 1 << 39)),
+            segmentBytes: Int(logFileBytes))
     }
 
     fileprivate var memberOptions: Member.Options {

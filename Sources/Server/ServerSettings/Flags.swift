@@ -228,6 +228,9 @@ enum FlagTable {
             "watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
             "The same as --experimental-watch-progress-notify-interval, as named in etcd 3.6."),
         Flag(
+            "wal-file-bytes", .unsigned(\.logFileBytes), "64000000",
+            "The size of each write-ahead log file, which is reserved in advance; a multiple of 4096. (Not in etcd.)"),
+        Flag(
             "enable-fault-injection", .boolean(\.injectsFaults), "false",
             "For experiments: clients can break the network and the disk of this member at /debug/faults. (Not in etcd.)"
         ),

@@ -197,6 +197,8 @@ package struct Settings: Sendable {
     package var spans = SpanSettings()
 
     // MARK: Experiments
+    /// The size of each file of the write-ahead log. Small files let many clusters share one disk.
+    package var logFileBytes: UInt64 = 64_000_000
     /// Whether clients may cause faults of the network and the disk (Pages/FaultPage.swift).
     package var injectsFaults = false
     /// Whether clients on other machines may do so, too.

@@ -52,6 +52,9 @@ extension Settings {
             throw SettingsError("unknown auto-compaction-mode \"\(compactionMode)\"")
         }
         _ = try retention()
+        guard (1 << 16...1 << 30).contains(logFileBytes), logFileBytes.isMultiple(of: 4096) else {
+            throw SettingsError("--wal-file-bytes=\(logFileBytes): expected a multiple of 4096 from 64 KiB to 1 GiB")
+        }
         if injectsFaults, !injectsRemoteFaults {
             try rejectRemoteClients(
                 "enable-fault-injection", "lets every client stop this member", "unsafe-remote-fault-injection")
