@@ -7,6 +7,7 @@
 //      2   |----->[x]      |    n1 sends x. n2 confirms.
 //     ---- the rule ----------------------------------------------------------------
 //      3  [x]<-----|       |    n1 commits x.  OK for x       [x]<-----|       |    n1 commits nothing yet.
+//          TOLD OK, THEN LOST                                 NEVER TOLD OK
 //
 // A row shows the log of the member that acts, after its step. The row of the rule and the last one show all logs.
 // A message is an arrow in the row in which it arrives; a lost one is not drawn.
@@ -51,6 +52,7 @@ struct DisasterPicture {
         drawLanes(story.withRule, from: disaster.fork, at: right)
         let same = disaster.fork == 0 ? "" : "The same as on the left, until step \(disaster.fork + 1)."
         canvas.text(Words(same, size: Self.textSize, color: Palette.quiet), at: Point(right + 8, top + 10))
+        drawPoints()
         drawLegend()
     }
 
@@ -101,6 +103,20 @@ struct DisasterPicture {
         frame(Palette.harm, x: 0, top: y, width: panelWidth, height: height)
         frame(Palette.rescue, x: right, top: y, width: panelWidth, height: height)
         y += height + 10
+    }
+
+    private mutating func drawPoints() {
+        let height = 52.0
+        y += 12
+        for (x, text, ink, look) in [
+            (0, story.point.withoutRule, Palette.failureInk, Palette.harm),
+            (right, story.point.withRule, Palette.successInk, Palette.rescue),
+        ] {
+            let words = Words(text, size: 24, color: ink, isBold: true)
+            canvas.box(
+                at: Point(x + panelWidth / 2, y + height / 2), width: panelWidth, height: height, look, words: words)
+        }
+        y += height + 4
     }
 
     // MARK: Rows

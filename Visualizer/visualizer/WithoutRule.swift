@@ -74,9 +74,11 @@ extension Disaster {
         list(story.withoutRule, from: 0)
         paragraph("The client believed: \(story.belief)")
         paragraph("The truth: \(story.truth)")
+        paragraph(story.point.withoutRule.uppercased(), start: "==> ")
         lines += ["", "WITH THE RULE, from step \(fork + 1), the first that it changes"]
         list(story.withRule, from: fork)
         paragraph(story.rescue)
+        paragraph(story.point.withRule.uppercased(), start: "==> ")
         return lines.joined(separator: "\n") + "\n"
     }
 }

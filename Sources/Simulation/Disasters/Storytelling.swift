@@ -59,6 +59,8 @@ package struct Story {
     package let withoutRule: [Row], withRule: [Row]
     /// What the client believed, what is true, and what the client finds with the rule.
     package let belief: String, truth: String, rescue: String
+    /// How each future ends for the client, in a few words.
+    package let point: (withoutRule: String, withRule: String)
     /// The row in which the client learns the truth.
     package let provenAt: Int
 }
@@ -70,7 +72,7 @@ extension Disaster {
         return Story(
             beginning: flawed.beginning.map { Story.Card($0, start: flawed.start) }, withoutRule: flawed.rows,
             withRule: correct.rows, belief: belief, truth: truth(in: flawed), rescue: rescue(in: correct),
-            provenAt: harm.provenAt)
+            point: point(flawed, correct), provenAt: harm.provenAt)
     }
 
     private var belief: String {
@@ -96,6 +98,24 @@ extension Disaster {
             guard harm.provenAt == steps.count - 1 else { return "\(step), a get at \(member) does not find \(key)." }
             if holders.isEmpty { return "\(step), no get finds \(key). The write is lost." }
             return "\(step), a get finds \(key) at \(holders.listed), but not at \(member). The members disagree."
+        }
+    }
+
+    /// The last get may find the same in both futures. What differs is what the client was told before.
+    private func point(_ flawed: SteppedCluster, _ correct: SteppedCluster) -> (withoutRule: String, withRule: String) {
+        switch harm.kind {
+        case .missing:
+            let isAtEnd = harm.provenAt == steps.count - 1
+            let loss =
+                !isAtEnd
+                ? "then not found" : flawed.holders(of: harm.key).isEmpty ? "then lost" : "but not everywhere"
+            return (
+                "Told OK, \(loss)", correct.client.wasPromised(harm.key) ? "Told OK, never missing" : "Never told OK"
+            )
+        case .writtenTwice: return ("One put, written twice", "One put, written once")
+        case .leaseEnded: return ("Key gone before its time", "Key kept as promised")
+        case .skipped: return ("The watch skips a change", "The watch skips nothing")
+        case .unanswered: return ("A majority works, but no reply", "Told OK")
         }
     }
 

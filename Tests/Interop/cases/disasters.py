@@ -92,6 +92,10 @@ def disasters():
         expect(len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}")
         expect(deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}")
         expect(not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}")
+        points = re.findall(r"(?m)^==> (.*)", text)
+        expect(len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}")
+        is_told = lambda steps: sum("gets OK" in reply for _, replies in steps for reply in replies)
+        expect(points[1] != "NEVER TOLD OK" or is_told(correct) < is_told(flawed), f"with {rule}, the client is told OK:\n{text}")
         fork = int(re.search(r"from step (\d+)", text)[1]) - 1
         expect(flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}")
     longest = max(len(futures(story(rule)[0])[0]) for rule in rules())
