@@ -15,7 +15,7 @@
 //     the interface      Picture, PictureKind
 //     a drawing kit      Canvas, Palette, Lettering, Sheet, Legend, TextPage, CanvasDOT, SVGPage
 //     lanes and arrows   SpaceTime, SpaceTimeLayout, Placing, SpaceTimeLegend, SpaceTimeText, Exchange, Slots
-//     wording            MessageWords, EventWords, RequestWords, EntryCommands, Narrator
+//     wording            MessageWords, EventWords, ReasonWords, RequestWords, KeyNames, EntryCommands, Narrator
 //     filters            Filtering, Selection, RequestChoice
 //     the pictures       Timeline..., Election..., Replication... (with CutChoice),
 //                        WritePicture (with Durations), ReadPicture, MVCCPicture

@@ -14,7 +14,8 @@ extension ElectionScene {
     mutating func describe(_ record: TraceRecord, _ event: Int, _ lane: Int, _ before: Replica) {
         // Most events have no note. Finding words for them would take longer than drawing the picture.
         guard history.isAny(of: Self.described, event) else { return }
-        let sentence = words.sentence(record, before)
+        let (sentence, previous) = (words.sentence(record, before), slots.last(of: lane))
+        defer { if let slot = slots.last(of: lane), slot != previous { noted.append((event, lane, slot)) } }
         switch record.event {
         case .raftStarted(let started): describeStart(started, sentence, event, lane)
         case .memberStopped: describeEnd(sentence.words, lane)
@@ -44,7 +45,7 @@ extension ElectionScene {
             let first = leader.first(of: advanced.term).map { $0 < advanced.commit ? "\($0) is the " : "" } ?? ""
             let words = "commit \(advanced.commit) (\(first)first entry of its own term)"
             note(lane, place(lane, gap: 12), words, Palette.entry, isNumbered: true, symbol: "✓")
-        case .quorumLost: note(lane, gap: 24, sentence, isNumbered: true)
+        case .quorumLost, .diskOverdue: note(lane, gap: 24, sentence, isNumbered: true)
         case .voteIgnored, .entriesTruncated: note(lane, gap: 12, sentence)
         case .snapshotRestored: note(lane, gap: 12, sentence, isNumbered: true)
         case .transferChanged(let transfer):
@@ -60,13 +61,61 @@ extension ElectionScene {
     private static let described = EventKinds(
         RaftStarted.kind, MemberStopped.kind, FaultInjected.kind, TimeoutFired.kind, RoleChanged.kind, VoteDecided.kind,
         VoteCounted.kind, LeaderKnown.kind, CommitAdvanced.kind, QuorumLost.kind, VoteIgnored.kind,
-        EntriesTruncated.kind,
-        SnapshotRestored.kind, TransferChanged.kind, ChangeProposed.kind, ConfigurationChanged.kind)
+        EntriesTruncated.kind, DiskOverdue.kind, SnapshotRestored.kind, TransferChanged.kind, ChangeProposed.kind,
+        ConfigurationChanged.kind)
 
     /// Adds a note with the same words as in the timeline.
     private mutating func note(_ lane: Int, gap: Double, _ sentence: Sentence, isNumbered: Bool = false) {
         let (y, color) = (place(lane, gap: gap), sentence.ink.color)
         note(lane, y, sentence.words, color, isNumbered: isNumbered, symbol: "\(sentence.sign)")
+    }
+
+    // MARK: Faults and their effects
+
+    /// No message connects a fault with the timeouts and roles of other members, so causality allows any order. Readers expect the
+    /// one in which they happened.
+    mutating func orderAroundFaults() {
+        guard history.hasTimes else { return }
+        let lanes = Dictionary(grouping: noted.filter { history.isAny(of: Self.turningPoints, $0.event) }, by: \.lane)
+        for fault in noted where history.isAny(of: Self.faultKinds, fault.event) {
+            let moment = history.moment(of: fault.event)
+            // The members report one partition a moment apart, and these reports get the same height.
+            let isApart = { [linkMoments] (event: Int) in
+                linkMoments[event] == nil || linkMoments[event] != linkMoments[fault.event]
+            }
+            for lane in lanes.keys.sorted() where lane != fault.lane {
+                let others = lanes[lane, default: []].filter { isApart($0.event) }
+                if let later = others.first(where: { history.moment(of: $0.event) > moment }) {
+                    slots.prefer(later.slot, below: fault.slot)
+                }
+                if let earlier = others.last(where: { history.moment(of: $0.event) < moment }) {
+                    slots.prefer(fault.slot, below: earlier.slot)
+                }
+            }
+        }
+    }
+
+    private static let turningPoints = EventKinds(
+        FaultInjected.kind, MemberStopped.kind, TimeoutFired.kind, QuorumLost.kind, DiskOverdue.kind, RoleChanged.kind)
+    private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
+
+    /// Names each fault that began an election, with its first effect.
+    mutating func nameFaults() {
+        let reasons = ReasonWords(history: history, names: names)
+        var named: Set<Int> = []
+        for (event, lane, _) in noted.sorted(by: { history.moment(of: $0.event) < history.moment(of: $1.event) }) {
+            let effect: String? =
+                switch history.record(at: event).event {
+                case .timeoutFired: "starts an election"
+                case .quorumLost: "loses its majority"
+                case .diskOverdue: "gives up the leadership"
+                default: nil
+                }
+            guard let effect, let reason = reasons.reason(for: event), history.isAny(of: Self.faultKinds, reason.cause),
+                named.insert(reason.cause).inserted
+            else { continue }
+            footnotes.hint("\(names[members[lane]]) \(effect) because \(reason.clause).")
+        }
     }
 
     // MARK: Starts and stops

@@ -43,6 +43,8 @@ struct ElectionScene: ClusterScene {
     private var seen: Set<Repetition> = []
     var committedTerms: Set<Term> = []
     var partitionSides: [PartitionSide] = []
+    /// The events that have a note, with their slots.
+    var noted: [(event: Int, lane: Int, slot: Int)] = []
 
     /// The state of a lane during the walk.
     struct Actor {
@@ -208,6 +210,8 @@ struct ElectionScene: ClusterScene {
         if message.fate == .notRecorded, history.isInferred(message.content.to) { return false }
         if message.fate == .merged { return false }
         if filter.showsAll { return true }
+        // Its arrow would cross everything that happened during the pause.
+        if history.waitedForPause(message) { return false }
         let content = message.content
         switch content.type {
         case .vote, .voteResp, .timeoutNow, .transferLeader, .snap: return true
@@ -260,6 +264,9 @@ struct ElectionScene: ClusterScene {
     private mutating func fold(_ message: SentMessage, _ lane: Int) {
         sentAt[message.sending] = slots.last(of: lane)
         let isUnselected = lanes[message.content.to] == nil
+        if history.waitedForPause(message) {
+            footnotes.hint("\(names[message.content.to]) receives messages when its pause ends; they are not drawn.")
+        }
         footnotes.omit(isUnselected ? "unselected message" : MessageWords.noun(message.content.type))
     }
 
@@ -372,6 +379,8 @@ struct ElectionScene: ClusterScene {
         tallies.removeAll { $0.y == nil || !$0.tally.isWhole }
         claims += tallies.flatMap(\.tally.claims)
         for moment in linkSlots.keys.sorted() { slots.join(linkSlots[moment]!) }
+        orderAroundFaults()
+        nameFaults()
         let widths = exchange.notes.filter { $0.lane == 0 }.map { $0.words.width + ($0.isNumbered ? 15 : 0) }
         exchange.board.margin = max(64, (widths.max() ?? 0) + 30)
         exchange.layOut { [partitionSides] exchange, bottom in

@@ -5,9 +5,9 @@
 // without colour:
 //
 //     ✕ end, rejection   ◆ timeout, candidate     ★ leader     ▪ disk, granted vote
-//     + new entries      ✓ committed, confirmed   ○ received   ● never received
+//     + new entries      ✓ committed, replied     ○ received   ● never received
 //
-// READ NEXT  RequestWords.swift
+// READ NEXT  ReasonWords.swift
 
 import Bytes
 import Identifiers
@@ -61,7 +61,10 @@ struct EventWords: Sendable {
         case .timeoutDrawn(let drawn): .minor("sets its election timeout to \(drawn.ticks) ticks")
         case .timeoutFired(let fired): Sentence("◆", "election timeout in term \(fired.term)", .vote)
         case .quorumLost: Sentence("✕", "no contact with a majority for an election timeout", .failure)
-        default: voting(record, replica) ?? log(record) ?? cluster(record) ?? watching(record) ?? clients(record)
+        case .diskOverdue: Sentence("✕", "has waited too long for its disk", .failure)
+        default:
+            voting(record, replica) ?? log(record) ?? cluster(record) ?? watching(record) ?? reading(record)
+                ?? storing(record) ?? clients(record)
         }
     }
 
@@ -160,7 +163,8 @@ struct EventWords: Sendable {
         case .configurationChanged(let changed):
             Sentence("✓", "members: \(configuration(changed.configuration))", .success)
         case .progressChanged(let progress):
-            .minor("\(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)")
+            .minor(
+                "notes for \(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)")
         case .raftMessageTransmitted: .minor("writes a message to its connection")
         case .memberNamed(let named): .minor("learns that \(named.peer) is \(Lettering.printable(named.name))")
         case .proposalRejected(let rejected): Sentence("✕", "rejects a proposal: \(rejected.why)", .failure)
@@ -181,45 +185,95 @@ struct EventWords: Sendable {
         }
     }
 
-    /// Events about watchers and leases. A watcher is named by its stream and its number on that stream.
+    /// A watcher is named by its stream and its number on that stream.
     private func watching(_ record: TraceRecord) -> Sentence? {
-        switch record.event {
-        case .watcherCreated(let new):
-            .minor(
+        let words: String? =
+            switch record.event {
+            case .watcherCreated(let new):
                 "creates watcher \(new.stream).\(new.watcher) of "
-                    + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: 24), .read)
-        case .watchEventsSent(let sent):
-            .minor(
+                    + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit)
+            case .watchEventsSent(let sent):
                 "sends watcher \(sent.stream).\(sent.watcher) \(Lettering.counted(sent.events, "change")), "
-                    + "up to revision \(sent.revision)", .read)
-        case .watcherCancelled(let old): .minor("ends watcher \(old.stream).\(old.watcher)", .read)
-        case .leaseGranted(let granted):
-            .minor("grants lease \(String(granted.lease.rawValue, radix: 16)) for \(granted.ttl) s", .entry)
-        case .leaseRevoked(let revoked): .minor("revokes lease \(String(revoked.lease.rawValue, radix: 16))", .entry)
-        default: nil
-        }
+                    + "up to revision \(sent.revision)"
+            case .watchProgressSent(let sent):
+                "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)"
+            case .watcherFellBehind(let slow):
+                "cannot send to watcher \(slow.stream).\(slow.watcher), which needs revision \(slow.next) next"
+            case .watcherCaughtUp(let fast):
+                "has sent watcher \(fast.stream).\(fast.watcher) all it missed, up to revision \(fast.revision)"
+            case .watcherCancelled(let old): "ends watcher \(old.stream).\(old.watcher)"
+            case .watchStreamBlocked(let full): "waits until the client reads from watch stream \(full.stream)"
+            case .watchStreamDrained(let free): "can send on watch stream \(free.stream) again"
+            default: nil
+            }
+        return words.map { .minor($0, .read) }
+    }
+
+    private func reading(_ record: TraceRecord) -> Sentence? {
+        let words: String? =
+            switch record.event {
+            case .readQueued(let queued): "lets read \(queued.request.rawValue) wait for the current commit index"
+            case .readIndexRequested(let batch):
+                "needs the current commit index for \(Lettering.counted(batch.reads, "read"))"
+            case .readIndexKnown(let known): "knows that its reads must see the log up to entry \(known.index)"
+            case .rangeEvaluated(let range):
+                "reads \(RequestWords.keys(range.key.slice, range.rangeEnd.slice, limit: KeyNames.sentenceLimit)) "
+                    + "at revision \(range.revision): " + Lettering.counted(range.found, "key")
+            case .comparisonEvaluated(let compared): "checks " + RequestWords.comparison(compared)
+            case .hashComputed(let hash): "computes the hash of its keys up to revision \(hash.revision)"
+            default: nil
+            }
+        return words.map { .minor($0, .read) }
+    }
+
+    /// Events about the keys, the leases and the database file.
+    private func storing(_ record: TraceRecord) -> Sentence? {
+        let lease = { (id: LeaseID) in "lease \(String(id.rawValue, radix: 16))" }
+        let words: String? =
+            switch record.event {
+            case .revisionWritten(let written):
+                "\(written.change == .put ? "writes" : "deletes") \(RequestWords.key(written.key)) at revision "
+                    + "\(written.main).\(written.sub)"
+            case .txnDecided(let decided): "takes the transaction's branch " + RequestWords.branch(decided)
+            case .storeRestored(let store):
+                "finds \(Lettering.counted(store.keys, "key")) in its database, at revision \(store.revision)"
+            case .pagesIssued(let pages): "writes its database up to entry \(pages.applied)"
+            case .pagesDurable(let pages): "has synced batch \(pages.transaction) of its database"
+            case .snapshotStored(let snapshot): "stores a snapshot up to entry \(snapshot.index)"
+            case .compactionScheduled(let compaction): "begins to compact up to revision \(compaction.revision)"
+            case .compactionIndexDone(let index):
+                "has compacted its index: \(Lettering.counted(index.keys, "key")) left"
+            case .compactionStep(let step): "removes \(Lettering.counted(step.removed.count, "old revision"))"
+            case .compactionDone(let done): "has compacted up to revision \(done.revision)"
+            case .alarmChanged(let alarm):
+                "\(alarm.active ? "raises" : "clears") the alarm \("\(alarm.alarm)".uppercased())"
+            case .authChanged(let auth): "changes users or roles; logins are \(auth.enabled ? "on" : "off")"
+            case .leaseGranted(let granted): "grants \(lease(granted.lease)) for \(granted.ttl) s"
+            case .leaseRenewed(let renewed): "renews \(lease(renewed.lease))"
+            case .leaseRevoked(let revoked): "revokes \(lease(revoked.lease))"
+            default: nil
+            }
+        return words.map { .minor($0, .entry) }
     }
 
     private func clients(_ record: TraceRecord) -> Sentence {
         switch record.event {
+        case .connectionOpened(let opened): .minor("accepts connection \(opened.connection)")
+        case .connectionClosed(let closed): .minor("sees connection \(closed.connection) end: \(closed.why)")
         case .requestReceived(let request): Sentence("?", RequestWords.received(request), .read)
         case .requestProposed(let proposed) where proposed.index == .zero:
             .minor("forwards request \(proposed.request.rawValue) to the leader", .entry)
         case .requestProposed(let proposed):
             .minor("request \(proposed.request.rawValue) is entry \(proposed.term)/\(proposed.index)", .entry)
         case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
-        case .revisionWritten(let written):
-            .minor(
-                "\(written.change == .put ? "writes" : "deletes") \(Lettering.printable(written.key)) at revision "
-                    + "\(written.main).\(written.sub)", .entry)
-        case .rangeEvaluated(let range):
-            .minor(
-                "reads \(Lettering.printable(range.key)) at revision \(range.revision): "
-                    + Lettering.counted(range.found, "key"), .read)
         case .responsesSent(let sent): .minor("sends \(Lettering.counted(sent.responses, "response"))")
-        case .requestCompleted(let replied): Sentence("!", "replies to request \(replied.request.rawValue)", .success)
+        case .requestCompleted(let replied) where replied.code != 0:
+            Sentence("✕", "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
+        case .requestCompleted(let replied): Sentence("✓", "replies to request \(replied.request.rawValue)", .success)
         case .requestRejected(let rejected):
             Sentence("✕", "rejects request \(rejected.request.rawValue): \(rejected.why)", .failure)
+        case .requestCancelled(let cancelled):
+            .minor("learns that the client has given up request \(cancelled.request.rawValue)")
         default: .minor("\(type(of: record.event.payload).kind.name)")
         }
     }

@@ -15,6 +15,7 @@ struct Footnotes: Sendable {
     private let problems: Problems
     /// How many problems are listed. The others are only counted.
     private static let limit = 6
+    private static let delay = "members write their events with a short delay"
 
     /// Begins with the problems found in the traces.
     init(_ history: CausalHistory, _ names: MemberNames? = nil) {
@@ -22,7 +23,8 @@ struct Footnotes: Sendable {
         let names = names ?? MemberNames(history)
         // Of an excerpt, every trace ends early.
         for member in history.cutOff where !history.isExcerpt {
-            hint("The trace of \(names[member]) ends early: it was killed, or has not written its last events yet.")
+            let reason = history.hasCrashed(member) ? "it was killed before it wrote its last events" : Self.delay
+            hint("The trace of \(names[member]) ends early: \(reason).")
         }
         for lane in history.lanes where lane.isInferred {
             let reason = history.isExcerpt ? "has no trace of this time" : "recorded no trace"

@@ -25,7 +25,8 @@ import TraceModel
 
 /// Shows the revisions of one member.
 package struct MVCCPicture {
-    /// Draws the member that the filter selects, or the one with the most records.
+    /// Draws the member that the filter selects, or the one with the most records, and of those the one with the most
+    /// watchers of the selected keys.
     package static func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
         let history = request.history
         let last = request.filter.window.map { min($0.upperBound, history.count) }
@@ -33,12 +34,24 @@ package struct MVCCPicture {
         let spaces = history.state(at: cut).keyspaces.filter { !$0.value.records.isEmpty }
         let candidates = try request.filter.chosenMembers(request.names).filter { spaces[$0] != nil }
         let counts = spaces.mapValues { $0.records.count { request.filter.allows(key: $0.written.key) } }
-        let most = candidates.max { (counts[$0] ?? 0, $1) < (counts[$1] ?? 0, $0) }
+        var watchers: [MemberID: Int] = [:]
+        for (lane, end) in zip(history.lanes, cut.ends) where !request.filter.keys.isEmpty {
+            watchers[lane.member, default: 0] += (lane.events.lowerBound..<end).count {
+                history.payload(WatcherCreated.self, at: $0).map(request.filter.selects) ?? false
+            }
+        }
+        let most = candidates.max {
+            (counts[$0] ?? 0, watchers[$0] ?? 0, $1) < (counts[$1] ?? 0, watchers[$1] ?? 0, $0)
+        }
         guard let member = most, let space = spaces[member] else {
             throw PictureError("these traces contain no written key (no event `revision-written`)")
         }
         var map = MVCCPicture(request, member, space, cut)
         map.collect()
+        for other in candidates where other != member && watchers[other] ?? 0 > 0 {
+            let (name, count) = (request.names[other], Lettering.counted(watchers[other] ?? 0, "watcher"))
+            map.footnotes.hint("\(name) had \(count) of these keys; `--members \(name)` shows its store.")
+        }
         guard !map.columns.isEmpty else { throw PictureError("no revision in these traces matches the filter") }
         return map.picture(width: width)
     }
@@ -70,6 +83,7 @@ package struct MVCCPicture {
     private(set) var columns: [Revision] = []
     /// The keys to draw.
     private(set) var keys: [ByteSlice] = []
+    private var names = KeyNames()
     private var footnotes: Footnotes
     private var records: [Revision: [Keyspace.Record]] = [:]
     /// The method of the request that wrote each revision.
@@ -84,6 +98,7 @@ package struct MVCCPicture {
     private static let columnLimit = 14
     private static let keyLimit = 14
     private static let listLimit = 8
+    private static let nameLimit = 24
 
     init(_ request: PictureRequest, _ member: MemberID, _ space: Keyspace, _ cut: Cut) {
         self.request = request
@@ -112,6 +127,7 @@ package struct MVCCPicture {
         for record in wanted where shown.contains(record.written.main) { weights[record.key, default: 0] += 1 }
         let busiest = weights.keys.sorted { (weights[$1] ?? 0, $0) < (weights[$0] ?? 0, $1) }
         keys = busiest.prefix(Self.keyLimit).sorted { $0.view < $1.view }
+        names = KeyNames(keys)
         footnotes.omit("other key", Set(wanted.map(\.key)).count - keys.count)
         if space.unknownKeys > 0 {
             let count = Lettering.counted(space.unknownKeys, "key")
@@ -155,14 +171,19 @@ package struct MVCCPicture {
             var looked: RangeEvaluated?
             /// The revision of the last compaction so far.
             var compacted = Revision.zero
+            var revision = Revision.zero
+            watchers = [:]
             for event in lane.events.lowerBound..<end where history.isAny(of: Self.kinds, event) {
                 let record = history.record(at: event)
                 switch record.event {
                 case .requestReceived(let received): requested[record.sequence] = received
-                case .entryApplied(let entry): requests[entry.revision] = requests[entry.revision] ?? entry.method
+                case .entryApplied(let entry):
+                    requests[entry.revision] = requests[entry.revision] ?? entry.method
+                    revision = entry.revision
                 case .rangeEvaluated(let range): looked = range
                 case .compactionScheduled(let scheduled): compacted = max(compacted, scheduled.revision)
-                case .storeRestored(let restored): compacted = max(.zero, restored.compacted)
+                case .storeRestored(let restored):
+                    (compacted, revision) = (max(.zero, restored.compacted), restored.revision)
                 case .compactionStep(let step): removed[step.revision, default: []] += step.removed
                 case .requestCompleted(let replied):
                     if let received = requested[replied.request], received.method == .range, let range = looked {
@@ -172,7 +193,7 @@ package struct MVCCPicture {
                 case .requestRejected(let rejected):
                     if let received = requested[rejected.request] { add(received, rejected, compacted) }
                 case .compactionDone(let done): add(done)
-                case .watcherCreated(let watcher) where watcher.start != .zero: add(watcher)
+                case .watcherCreated(let watcher): add(watcher, at: revision)
                 case .watchEventsSent(let sent): add(sent)
                 default: break
                 }
@@ -187,8 +208,11 @@ package struct MVCCPicture {
 
     private mutating func add(_ received: RequestReceived, _ range: RangeEvaluated) {
         let key = received.key.slice
-        let words = RequestWords.spelled(received, limit: 16)
+        let words = RequestWords.spelled(received, limit: Self.nameLimit, among: names)
         guard received.rangeEnd.isEmpty else {
+            guard request.filter.allows(received.key, upTo: received.rangeEnd) else {
+                return footnotes.omit("other request")
+            }
             listed.append(
                 ListedRequest(
                     words: words, meaning: "the newest revision ≤ \(range.revision) of each key in the range",
@@ -203,7 +227,7 @@ package struct MVCCPicture {
         }
         let found = space.records.last { $0.key == key && $0.written.main <= range.revision }
         let isThere = range.found > 0
-        let name = Lettering.printable(key, limit: 16)
+        let name = shown(key)
         let reply = found.map { "\(self.name(of: $0))  →  " + (isThere ? content(of: $0) : "nothing: deleted") }
         listed.append(
             ListedRequest(
@@ -222,7 +246,7 @@ package struct MVCCPicture {
             ? space.records.last { $0.key == key && $0.written.main <= received.revision } : nil
         listed.append(
             ListedRequest(
-                words: RequestWords.spelled(received, limit: 16),
+                words: RequestWords.spelled(received, limit: Self.nameLimit, among: names),
                 meaning: received.revision < compacted
                     ? "\(received.revision) < compacted revision \(compacted)"
                     : "revision \(received.revision) did not exist yet",
@@ -237,10 +261,10 @@ package struct MVCCPicture {
             let newest = space.records.last {
                 $0.key == key && $0.written.main <= done.revision && !gone.contains($0.revision)
             }
-            return newest.map { "\(Lettering.printable(key, limit: 10)) keeps \(name(of: $0))" }
+            return newest.map { "\(names.name(key, limit: 12)) keeps \(name(of: $0))" }
         }
-        let names = gone.prefix(4).map { "\($0.main.rawValue).\($0.sub)" }.joined(separator: " ")
-        let removal = "\(done.removed) removed" + (names.isEmpty ? "" : ": \(names)\(gone.count > 4 ? " …" : "")")
+        let records = gone.prefix(4).map { "\($0.main.rawValue).\($0.sub)" }.joined(separator: " ")
+        let removal = "\(done.removed) removed" + (records.isEmpty ? "" : ": \(records)\(gone.count > 4 ? " …" : "")")
         listed.append(
             ListedRequest(
                 words: "compact \(done.revision)",
@@ -249,23 +273,32 @@ package struct MVCCPicture {
                 column: done.revision))
     }
 
-    private mutating func add(_ watcher: WatcherCreated) {
-        let isRange = !watcher.rangeEnd.isEmpty
-        watchers[WatcherName(stream: watcher.stream, watcher: watcher.watcher)] = (listed.count, watcher)
-        let keys = RequestWords.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: 16)
-        let name = isRange ? "these keys" : Lettering.printable(watcher.key, limit: 16)
+    /// Lists a watcher that asks for history, or that watches selected keys. `revision` is that of the store.
+    private mutating func add(_ created: WatcherCreated, at revision: Revision) {
+        let (filter, id) = (request.filter, WatcherName(stream: created.stream, watcher: created.watcher))
+        watchers[id] = nil
+        guard filter.allows(created.key, upTo: created.rangeEnd), created.start != .zero || !filter.keys.isEmpty
+        else { return }
+        var watcher = created
+        if watcher.start == .zero { watcher.start = Revision(rawValue: revision.rawValue &+ 1) }
+        watchers[id] = (listed.count, watcher)
+        let keys = RequestWords.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: Self.nameLimit, among: names)
+        let name = watcher.rangeEnd.isEmpty ? shown(watcher.key.slice) : "these keys"
         listed.append(
             ListedRequest(
-                words: "watch \(keys) --rev=\(watcher.start)", meaning: "every revision ≥ \(watcher.start) of \(name)",
-                reply: "nothing was sent", color: Palette.readInk))
+                words: "watch \(keys)" + (created.start == .zero ? "" : " --rev=\(watcher.start)"),
+                meaning: "every revision ≥ \(watcher.start) of \(name)", reply: "nothing was sent",
+                color: Palette.readInk))
     }
 
     /// Events up to a revision were sent to a watcher.
     private mutating func add(_ sent: WatchEventsSent) {
         guard let (place, watcher) = watchers[WatcherName(stream: sent.stream, watcher: sent.watcher)] else { return }
         let delivered = space.records.filter {
-            $0.written.main >= watcher.start && $0.written.main <= sent.revision && isWatched($0.key, by: watcher)
+            $0.written.main >= watcher.start && $0.written.main <= sent.revision && watcher.watches($0.key)
+                && request.filter.allows(key: $0.written.key)
         }
+        if delivered.isEmpty { return listed[place].reply = "only changes that are not drawn" }
         let events = delivered.prefix(2).map { record in
             let type = record.written.change == .delete ? "DELETE" : "PUT"
             return "\(name(of: record))  →  event \(type) \(content(of: record))"
@@ -273,13 +306,6 @@ package struct MVCCPicture {
         let more = delivered.count > 2 ? ["\(delivered.count - 2) more"] : []
         listed[place].reply = (events + more).joined(separator: "  ·  ")
         listed[place].target = delivered.first?.revision
-    }
-
-    private func isWatched(_ key: ByteSlice, by watcher: WatcherCreated) -> Bool {
-        let (first, end) = (watcher.key.slice, watcher.rangeEnd.slice)
-        guard !end.isEmpty else { return key == first }
-        let isOpen = end.count == 1 && end.view[0] == 0
-        return !(key.view < first.view) && (isOpen || key.view < end.view)
     }
 
     /// The name of the record in the file: `5.0`, or `6.0 t` for a tombstone.
@@ -290,7 +316,7 @@ package struct MVCCPicture {
 
     /// The key and its value, such as `x = 3`. Only the key if it was deleted.
     private func content(of record: Keyspace.Record) -> String {
-        let key = Lettering.printable(record.key, limit: 12)
+        let key = names.name(record.key, limit: 16)
         return record.written.change == .delete ? key : "\(key) = \(value(of: record))"
     }
 
@@ -307,7 +333,8 @@ package struct MVCCPicture {
 
     private var title: String {
         let compaction = space.compacted > .zero ? "compacted at \(space.compacted)" : "not compacted"
-        return request.title ?? "Keys × revisions of \(request.names[member]), \(compaction)"
+        let prefix = names.prefix.isEmpty ? "" : ", under \(names.prefix)"
+        return (request.title ?? "Keys × revisions of \(request.names[member]), \(compaction)") + prefix
     }
 
     private var subtitle: String {
@@ -322,9 +349,9 @@ package struct MVCCPicture {
 
     func picture(width: Int) -> Picture {
         var canvas = Canvas(title: title, subtitle: subtitle, about: about)
-        let names = max(96, min(170, keys.map { Lettering.width(shown($0), size: 12, isBold: true) }.max() ?? 96) + 8)
+        let first = max(96, (keys.map { Lettering.width(shown($0), size: 12, isBold: true) }.max() ?? 96) + 8)
         var sheet = Sheet(
-            columns: [names] + columns.map { _ in cellWidth }, rowHeight: 45,
+            columns: [first] + columns.map { _ in cellWidth }, rowHeight: 45,
             heights: [0: 26, 1: 20, 2 + keys.count: 8])
         paintHead(&sheet)
         for (row, key) in keys.enumerated() { paint(key, 2 + row, &sheet) }
@@ -336,7 +363,7 @@ package struct MVCCPicture {
         return Picture(canvas, page, footnotes, below: bottom + 8)
     }
 
-    private func shown(_ key: ByteSlice) -> String { Lettering.printable(key.view, limit: 22) }
+    private func shown(_ key: ByteSlice) -> String { names.name(key, limit: Self.nameLimit) }
 
     /// The background of a column.
     private func ground(_ revision: Revision) -> BoxLook {
@@ -364,14 +391,12 @@ package struct MVCCPicture {
         let changes = (records[revision] ?? []).map(\.written)
         let start = requests[revision] == .txn ? "txn: " : ""
         let verbs = Set(changes.map { "\($0.change)" })
-        let many = "\(start)\(verbs.count == 1 ? verbs.first ?? "" : "change") \(changes.count) keys"
+        let many =
+            "\(start)\(verbs.count == 1 ? verbs.first ?? "" : "change") \(Lettering.counted(changes.count, "key"))"
         guard changes.count <= 2 else { return many }
-        for limit in stride(from: 12, through: 3, by: -1) {
-            let words = changes.map { "\($0.change) \(Lettering.printable($0.key, limit: limit))" }
-            let name = start + words.joined(separator: ", ")
-            if Lettering.width(name, size: 8.5) <= cellWidth - 2 { return name }
-        }
-        return many
+        let whole = start + changes.map { "\($0.change) \(shown($0.key.slice))" }.joined(separator: ", ")
+        // The rows have the keys, so a fragment of one would add nothing.
+        return Lettering.width(whole, size: 8.5) <= cellWidth - 2 ? whole : many
     }
 
     private static let generationLooks = [
@@ -517,7 +542,7 @@ package struct MVCCPicture {
     // MARK: - The text form
 
     private func addLines(_ page: inout TextPage) {
-        let names = min(24, max(10, page.width / 5))
+        let names = max(min(24, max(10, page.width / 5)), keys.map { TextPage.columns(shown($0)) + 1 }.max() ?? 0)
         let each = 10
         let fits = max(1, (page.width - names) / each)
         // Columns that do not fit next to each other continue in another block below.

@@ -27,12 +27,14 @@ package struct TimedPart: Sendable {
     package let ink: TextInk
 }
 
-/// Describes the events, messages and requests of one history. It ignores the filter.
+/// Describes the events, messages and requests of one history. Of the filter, it uses only the keys: events about
+/// other keys become minor.
 package struct Narrator: Sendable {
     private let request: PictureRequest
     private var lines: [Int: Narration] = [:]
 
     package init(_ request: PictureRequest) {
+        let selection = try? Selection(request.filter, in: request.history)
         var whole = request
         whole.filter = Filter()
         whole.filter.showsAll = true
@@ -42,8 +44,19 @@ package struct Narrator: Sendable {
         timeline.walk()
         for line in timeline.lines {
             guard let event = line.event else { continue }
-            lines[event] = Narration(sign: line.sign, words: line.words, ink: line.ink, isMajor: line.isMajor)
+            let isStory = line.isMajor && request.history.isAny(of: Self.story, event)
+            let isMajor = selection.map { $0.isAbout(event) || isStory } ?? line.isMajor
+            lines[event] = Narration(sign: line.sign, words: line.words, ink: line.ink, isMajor: isMajor)
         }
+    }
+
+    /// What matters for every key.
+    private static let story = EventKinds(
+        MemberStarted.kind, MemberStopped.kind, FaultInjected.kind, TimeoutFired.kind, RoleChanged.kind)
+
+    /// Why an event happened. Nil if the traces do not show it.
+    package func reason(for event: Int) -> Reason? {
+        ReasonWords(history: request.history, names: request.names).reason(for: event)
     }
 
     /// What the pictures print below themselves: missing traces, and members that are inferred.
@@ -73,11 +86,13 @@ package struct Narrator: Sendable {
     package func role(of replica: Replica) -> String { replica.roleName }
     /// The term that `--terms` finds an event by.
     package func term(of event: Event) -> Term? { event.terms.last }
-    package func command(_ request: RequestReceived) -> String { RequestWords.spelled(request, limit: 48) }
+    package func command(_ request: RequestReceived) -> String {
+        RequestWords.spelled(request, limit: KeyNames.sentenceLimit)
+    }
     package func value(_ written: RevisionWritten) -> String { RequestWords.value(written, limit: 48) }
 
     package func keys(of watcher: WatcherCreated) -> String {
-        RequestWords.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: 48)
+        RequestWords.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: KeyNames.sentenceLimit)
     }
 
     /// Whether the picture `write` can draw the request.
@@ -88,4 +103,9 @@ package struct Narrator: Sendable {
     private func parts(_ waterfall: Waterfall) -> [TimedPart] {
         waterfall.stretches.map { TimedPart(name: $0.name, nanoseconds: $0.nanoseconds, ink: $0.look.ink) }
     }
+}
+
+extension PictureRequest {
+    /// Throws if the filter names keys that do not occur in the history.
+    package func requireKeys() throws(PictureError) { _ = try Selection(filter, in: history) }
 }

@@ -4,8 +4,8 @@
 // of them can be followed. The search starts with the newest request, applies the filter before following anything,
 // and returns a limited number of candidates.
 //
-// COST     One pass over the kinds of all events. If the filter names indexes or terms, one more pass over the
-//          proposals.
+// COST     One pass over the kinds of all events. If the filter names keys, indexes or terms, one more pass over
+//          the requests.
 // READ NEXT  TimelinePicture.swift
 
 import Identifiers
@@ -22,20 +22,51 @@ enum RequestChoice {
         let (history, filter) = (request.history, request.filter)
         let members = filter.members.flatMap { request.names.members(called: $0) }
         let proposed = proposals(history, filter)
+        let matching = filter.keys.isEmpty ? nil : Set(matching(filter, in: history))
         var found: [Int] = []
         for place in history.order.indices.reversed() where filter.window?.contains(place) ?? true {
             let event = Int(history.order[place])
             guard let received = history.payload(RequestReceived.self, at: event), methods.contains(received.method),
-                filter.allows(key: received.key), proposed?.contains(event) ?? true
+                matching?.contains(event) ?? filter.allows(key: received.key), proposed?.contains(event) ?? true
             else { continue }
             let record = history.record(at: event)
-            if let number = filter.request, number != "\(record.sequence.rawValue)" { continue }
+            if let number = filter.request, number != record.number { continue }
             if !filter.members.isEmpty, !members.contains(record.member) { continue }
             found.append(event)
             if found.count == most { break }
         }
         return found
     }
+
+    /// The `request-received` events with the keys and the number in the filter. A transaction has only its first key
+    /// in that event. The others appear when its entry is applied.
+    static func matching(_ filter: Filter, in history: CausalHistory) -> [Int] {
+        var found: [Int] = []
+        for lane in history.lanes {
+            var transactions: [EventSequence: Int] = [:]
+            var proposed: [UInt64: Int] = [:]
+            for event in lane.events where history.isAny(of: kinds, event) {
+                let record = history.record(at: event)
+                switch record.event {
+                case .requestReceived(let request) where filter.request ?? record.number == record.number:
+                    if filter.allows(request.key, upTo: request.rangeEnd) {
+                        found.append(event)
+                    } else if request.method == .txn {
+                        transactions[record.sequence] = event
+                    }
+                case .requestProposed(let proposal): proposed[proposal.id] = transactions[proposal.request]
+                case .entryApplied(let entry):
+                    guard let received = proposed.removeValue(forKey: entry.id) else { continue }
+                    let keys = history.keys(of: history.appliedEntry(at: event))
+                    if keys.contains(where: filter.allows) { found.append(received) }
+                default: break
+                }
+            }
+        }
+        return found
+    }
+
+    private static let kinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 
     /// The error for a picture without a request.
     static func missing(_ noun: String, _ methods: Set<TraceMethod>, _ request: PictureRequest) -> PictureError {
@@ -60,4 +91,9 @@ enum RequestChoice {
         }
         return requests
     }
+}
+
+extension TraceRecord {
+    /// How a filter names the request that this event receives.
+    fileprivate var number: String { "\(sequence.rawValue)" }
 }

@@ -5,7 +5,7 @@
 // Readers can type the same command to repeat the request. A range that etcdctl has no option for is shown with its
 // two ends, `a … c`. The first key belongs to the range, the last one does not.
 //
-// READ NEXT  EntryCommands.swift
+// READ NEXT  KeyNames.swift
 
 import Bytes
 import Identifiers
@@ -13,7 +13,7 @@ import Trace
 
 enum RequestWords {
     /// A request with its key, which is shortened to `limit` characters.
-    static func spelled(_ request: RequestReceived, limit: Int = 20) -> String {
+    static func spelled(_ request: RequestReceived, limit: Int = 20, among names: KeyNames = KeyNames()) -> String {
         let verb =
             switch request.method {
             case .range: "get"
@@ -21,7 +21,7 @@ enum RequestWords {
             case .other: ""
             case let other: "\(other)"
             }
-        var words = [verb, keys(request.key.slice, request.rangeEnd.slice, limit: limit)]
+        var words = [verb, keys(request.key.slice, request.rangeEnd.slice, limit: limit, among: names)]
         if request.method == .compact { words.append("\(request.revision.rawValue)") }
         if request.method == .range, request.revision != .zero { words.append("--rev=\(request.revision.rawValue)") }
         return words.filter { !$0.isEmpty }.joined(separator: " ")
@@ -29,25 +29,29 @@ enum RequestWords {
 
     /// The same as a sentence for a list of events.
     static func received(_ request: RequestReceived) -> String {
-        let words = spelled(request, limit: 24)
+        let words = spelled(request, limit: KeyNames.sentenceLimit)
         return words.isEmpty ? "receives a request" : "receives the request: \(words)"
     }
 
     /// A request in a few letters, for a narrow cell. A put is shown as its key only.
     static func short(_ request: RequestReceived) -> String {
         switch request.method {
-        case .deleteRange: "del \(Lettering.printable(request.key, limit: 6))"
+        case .deleteRange: "del \(key(request.key, limit: 6))"
         case .txn, .compact, .lease, .auth: "\(request.method)"
         case .memberChange: "member"
-        default: Lettering.printable(request.key, limit: 9)
+        default: key(request.key, limit: 9)
         }
     }
 
     /// The value that a write stored, as far as the trace contains it.
     static func value(_ written: RevisionWritten, limit: Int) -> String {
-        // `printable` marks a value that it shortens. A value that the trace has already cut is marked here.
-        let isCut = written.valueBytes > written.value.count && written.value.count <= limit
-        return Lettering.printable(written.value, limit: limit) + (isCut ? "…" : "")
+        value(written.value, of: written.valueBytes, limit: limit)
+    }
+
+    /// A trace has only the beginning of a long value. Leaving out the middle of that would show a false end.
+    private static func value(_ beginning: TraceBytes, of sizeBytes: Int, limit: Int) -> String {
+        guard sizeBytes > beginning.count else { return Lettering.printable(beginning, limit: limit) }
+        return Lettering.printable(beginning, limit: .max).prefix(limit - 1) + "…"
     }
 
     /// A request with the longest key that fits into `width`. If the caller has a better description, `whole`, it is
@@ -55,20 +59,62 @@ enum RequestWords {
     static func fitted(_ request: RequestReceived, width: Double, size: Double, in whole: String? = nil) -> String {
         let whole = whole ?? spelled(request)
         if Lettering.width(whole, size: size) <= width { return whole }
-        for limit in stride(from: 19, through: 4, by: -1) {
+        for limit in stride(from: 40, through: 4, by: -1) {
             let words = spelled(request, limit: limit)
             if Lettering.width(words, size: size) <= width { return words }
         }
         return Lettering.fitted(whole, width: width, size: size)
     }
 
+    /// A key that is shown without others.
+    static func key(_ key: TraceBytes, limit: Int = KeyNames.sentenceLimit) -> String {
+        KeyNames().name(key.slice, limit: limit)
+    }
+
+    /// A comparison and its result: `if mod_revision(/a) = 280: no, it is 283`.
+    static func comparison(_ compared: ComparisonEvaluated, limit: Int = KeyNames.sentenceLimit) -> String {
+        func text(_ operand: TraceOperand) -> String {
+            guard compared.property == .value else {
+                return String(operand.number, radix: compared.property == .lease ? 16 : 10)
+            }
+            return "\"\(value(operand.value, of: operand.number, limit: limit))\""
+        }
+        let property =
+            switch compared.property {
+            case .createRevision: "create_revision"
+            case .modRevision: "mod_revision"
+            case .version, .value, .lease: "\(compared.property)"
+            }
+        let relation =
+            switch compared.relation {
+            case .equal: "="
+            case .greater: ">"
+            case .less: "<"
+            case .notEqual: "!="
+            }
+        let detail =
+            !compared.rangeEnd.isEmpty
+            ? ""
+            : !compared.exists
+                ? ", the key does not exist"
+                : compared.holds && compared.relation == .equal ? "" : ", it is \(text(compared.actual))"
+        let keys = keys(compared.key.slice, compared.rangeEnd.slice, limit: limit)
+        return "if \(property)(\(keys)) \(relation) \(text(compared.wanted)): \(compared.holds ? "yes" : "no")\(detail)"
+    }
+
+    /// The branch that a transaction took: `else: 1 operation`.
+    static func branch(_ decided: TxnDecided) -> String {
+        let operations = decided.operations == 0 ? "nothing" : Lettering.counted(decided.operations, "operation")
+        return "\(decided.succeeded ? "then" : "else"): \(operations)"
+    }
+
     /// One key, or a range of keys.
-    static func keys(_ key: ByteSlice, _ end: ByteSlice, limit: Int) -> String {
-        let name = Lettering.printable(key, limit: limit)
+    static func keys(_ key: ByteSlice, _ end: ByteSlice, limit: Int, among names: KeyNames = KeyNames()) -> String {
+        let name = names.name(key, limit: limit)
         guard !end.isEmpty else { return name }
         let isOpen = end.count == 1 && end.view[0] == 0
         if isOpen { return key.count == 1 && key.view[0] == 0 ? "\"\" --prefix" : "\(name) --from-key" }
-        return isEnd(end, ofPrefix: key) ? "\(name) --prefix" : "\(name) … \(Lettering.printable(end, limit: 12))"
+        return isEnd(end, ofPrefix: key) ? "\(name) --prefix" : "\(name) … \(names.name(end, limit: limit))"
     }
 
     /// Whether a range contains exactly the keys that begin with `key`. Its end is then the same bytes with the last

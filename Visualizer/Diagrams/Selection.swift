@@ -10,6 +10,8 @@
 // The entries then select all events that move them forward: append, send, write, acknowledge, commit and apply. Some
 // events report only a limit, such as "durable up to 7". The first such event that reaches the entry is selected.
 //
+// A WATCHER is selected if it watches a selected key, and a watch event if it reports a selected write.
+//
 // The history is read twice: first to find the entries, then, with a replica of each member, to find the events.
 //
 // COST     Memory for one number per selected event. The second pass decodes every event once. Without a filter for
@@ -18,7 +20,7 @@
 
 import Bytes
 import Identifiers
-import Trace
+package import Trace
 import TraceModel
 
 /// The log entries of selected requests, and the events about them.
@@ -30,12 +32,16 @@ struct Selection: Sendable {
     /// The indexes of the selected entries, sorted.
     private(set) var indexes: [LogIndex] = []
     private var events: Set<Int> = []
+    private let filter: Filter
 
     /// Nil if the filter selects neither keys nor a request.
     init?(_ filter: Filter, in history: CausalHistory) throws(PictureError) {
         if filter.keys.isEmpty, filter.request == nil { return nil }
-        for lane in history.lanes { findEntries(of: lane, filter, history) }
-        guard !arrivals.isEmpty || !terms.isEmpty else {
+        self.filter = filter
+        arrivals = Set(RequestChoice.matching(filter, in: history))
+        for lane in history.lanes { findEntries(of: lane, history) }
+        let isWatched = { (event: Int) in history.payload(WatcherCreated.self, at: event).map(filter.selects) ?? false }
+        guard !arrivals.isEmpty || !terms.isEmpty || (0..<history.count).contains(where: isWatched) else {
             var words: [String] = []
             if let number = filter.request { words.append("has the number \(number)") }
             if !filter.keys.isEmpty {
@@ -68,32 +74,25 @@ struct Selection: Sendable {
 
     // MARK: - Entries
 
-    private mutating func findEntries(of lane: Lane, _ filter: Filter, _ history: CausalHistory) {
+    private mutating func findEntries(of lane: Lane, _ history: CausalHistory) {
         var names: Set<EventSequence> = []
-        var written: Set<Revision> = []
         /// The IDs of entries that a follower has forwarded. It does not know their indexes yet.
         var forwarded: Set<UInt64> = []
         for event in lane.events where history.isAny(of: Self.kinds, event) {
             let record = history.record(at: event)
             switch record.event {
-            case .requestReceived(let request):
-                if let number = filter.request, number != "\(record.sequence.rawValue)" { continue }
-                guard filter.allows(key: request.key) else { continue }
-                arrivals.insert(event)
-                names.insert(record.sequence)
+            case .requestReceived where arrivals.contains(event): names.insert(record.sequence)
             case .requestProposed(let proposed) where names.contains(proposed.request):
                 if proposed.index == .zero {
                     forwarded.insert(proposed.id)
                 } else {
                     terms[proposed.index, default: []].insert(proposed.term)
                 }
-            // A transaction or a range deletion can write more keys than the one in its request.
-            case .revisionWritten(let change) where filter.request == nil && filter.allows(key: change.key):
-                written.insert(change.main)
+            // The member that received the request may have no trace, and a lease deletes keys without one.
             case .entryApplied(let entry):
-                // Later entries that change no key report the same revision.
-                let isWritten = written.remove(entry.revision) != nil
-                if isWritten || forwarded.contains(entry.id) { terms[entry.index, default: []].insert(entry.term) }
+                let keys = filter.request == nil ? history.keys(of: history.appliedEntry(at: event)) : []
+                guard forwarded.contains(entry.id) || keys.contains(where: filter.allows) else { continue }
+                terms[entry.index, default: []].insert(entry.term)
             default: break
             }
         }
@@ -106,8 +105,6 @@ struct Selection: Sendable {
         var replicas: [MemberID: Replica] = [:]
         /// The highest index that one member has acknowledged to another.
         var acknowledged: [Route: LogIndex] = [:]
-        /// The revisions that each store has written since it last finished an entry.
-        var written: [MemberID: [(event: Int, main: Revision)]] = [:]
         /// Members that have answered a selected request and not sent the response yet.
         var replying: Set<MemberID> = []
     }
@@ -153,20 +150,30 @@ struct Selection: Sendable {
         case .applyIssued(let entries): return reaches(entries.first.before, entries.last)
         case .entriesApplied(let now): return reaches(walk.replicas[member]?.applied, now.applied)
         case .snapshotRestored(let snapshot): return reaches(walk.replicas[member]?.last, snapshot.index)
-        case .revisionWritten(let change):
-            walk.written[member, default: []].append((event, change.main))
-            return false
         case .entryApplied(let entry):
-            let written = walk.written.removeValue(forKey: member) ?? []
             guard has(entry.index, entry.term) else { return false }
-            for change in written where change.main == entry.revision { events.insert(change.event) }
+            let applied = history.appliedEntry(at: event)
+            events.formUnion(applied.comparisons + applied.written + [applied.decision].compactMap(\.self))
             return true
+        case .watchEventsSent, .watcherCreated, .watcherCancelled, .watchProgressSent, .watcherFellBehind,
+            .watcherCaughtUp:
+            return isWatching(event, history)
         case .responsesSent: return walk.replying.remove(member) != nil
         case .requestCompleted, .requestRejected:
             guard isOfRequest(record, event, history) else { return false }
             walk.replying.insert(member)
             return true
         default: return isOfRequest(record, event, history)
+        }
+    }
+
+    /// Whether an event is about a selected watcher, or tells any watcher about a selected write.
+    private func isWatching(_ event: Int, _ history: CausalHistory) -> Bool {
+        let writes = history.writes(reportedBy: event)
+        if writes.isEmpty { return history.watcher(of: event).map(filter.selects) ?? false }
+        return writes.contains { write in
+            events.contains(write)
+                && history.payload(RevisionWritten.self, at: write).map { filter.allows(key: $0.key) } == true
         }
     }
 
@@ -197,18 +204,28 @@ struct Selection: Sendable {
         }
     }
 
-    private static let kinds = EventKinds(
-        RequestReceived.kind, RequestProposed.kind, RevisionWritten.kind, EntryApplied.kind)
+    private static let kinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 }
 
 extension Filter {
     /// Whether a key begins with one of the selected prefixes.
-    func allows(key: TraceBytes) -> Bool {
+    package func allows(key: TraceBytes) -> Bool {
         if keys.isEmpty, hiddenKeys.isEmpty { return true }
         let slice = key.slice
         let text = slice.view.lossyText
         if keys.isEmpty { return !hiddenKeys.contains { text.hasPrefix($0) } }
         return keys.contains { text.hasPrefix($0) }
+    }
+
+    /// Whether a range contains keys that begin with one of the selected prefixes.
+    package func allows(_ key: TraceBytes, upTo rangeEnd: TraceBytes) -> Bool {
+        if keys.isEmpty { return allows(key: key) }
+        return keys.contains { KeyRange(key, rangeEnd).overlaps(prefix: ByteSlice(utf8: $0)) }
+    }
+
+    /// Whether the filter asks for keys that a watcher watches.
+    func selects(_ watcher: WatcherCreated) -> Bool {
+        request == nil && !keys.isEmpty && allows(watcher.key, upTo: watcher.rangeEnd)
     }
 }
 

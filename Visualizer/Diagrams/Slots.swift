@@ -142,16 +142,17 @@ struct Slots: Sendable {
 
     /// The final heights of all slots.
     func finalHeights() -> [Double] {
-        // Requests that cannot be met are dropped: first the preferred orders, then the common heights.
+        // Requests that cannot be met are dropped: first the common heights, then the preferred orders.
         let heights =
-            leveled(moments, preferences) ?? leveled(moments, []) ?? fallen(Array(repeating: 0, count: slots.count))
+            leveled(moments, preferences) ?? leveled([], preferences) ?? leveled(moments, [])
+            ?? fallen(Array(repeating: 0, count: slots.count))
         return floated(heights)
     }
 
     /// Heights that meet all requests. Nil if causality makes that impossible.
     private func leveled(_ moments: [[Int]], _ preferences: [(below: Int, above: Int)]) -> [Double]? {
         var lowest = Array(repeating: 0.0, count: slots.count)
-        for _ in 0..<20 {
+        for _ in 0..<20 + preferences.count {
             let heights = fallen(lowest)
             var isEven = true
             let lower = { (slot: Int, height: Double) in

@@ -24,7 +24,7 @@ package import Trace
 package import TraceModel
 
 package struct WritePicture {
-    /// Draws the newest write that matches the filter, preferably one that was answered and changed keys.
+    /// Draws the newest write that matches the filter, preferably one that was answered and changed or compared keys.
     package static func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
         guard let path = choose(request) else { throw RequestChoice.missing("write", methods, request) }
         var drawing = WritePicture(request, path)
@@ -48,7 +48,7 @@ package struct WritePicture {
     /// they did for the very newest writes.
     private static func weight(_ path: WritePath, in history: CausalHistory) -> Int {
         (path.index == .zero ? 0 : 8) + (path.replied != nil || path.rejected != nil ? 4 : 0)
-            + (history.isComplete(path) ? 2 : 0) + (path.written.isEmpty ? 0 : 1)
+            + (history.isComplete(path) ? 2 : 0) + (path.written.isEmpty && path.comparisons.isEmpty ? 0 : 1)
     }
 
     /// The write to draw.
@@ -92,13 +92,37 @@ package struct WritePicture {
 
     // MARK: - Words
 
-    /// `put x`. For a transaction, the changes that it made, because the trace does not contain the transaction itself.
+    /// `put x`. For a transaction, the changes that it made, or else its first key.
     private var command: String {
-        guard path.request.method == .txn else { return RequestWords.spelled(path.request) }
-        let changes = path.written.compactMap { history.payload(RevisionWritten.self, at: $0) }
-            .map { "\($0.change) \(Lettering.printable($0.key, limit: 12))" }
-        return "txn" + (changes.isEmpty ? "" : ": " + changes.prefix(2).joined(separator: ", "))
-            + (changes.count > 2 ? ", …" : "")
+        guard path.request.method == .txn, !changes.isEmpty else {
+            return RequestWords.spelled(path.request, limit: 48)
+        }
+        let list = changes.prefix(2).map {
+            "\($0.change) \(RequestWords.key($0.key, limit: 48 / min(2, changes.count)))"
+        }
+        return "txn: " + list.joined(separator: ", ") + (changes.count > 2 ? ", …" : "")
+    }
+
+    private var changes: [RevisionWritten] { path.written.compactMap { history.payload(RevisionWritten.self, at: $0) } }
+
+    /// A transaction's comparisons with their results, and the branch that it took.
+    private var decision: [String] {
+        guard let decided = history.payload(TxnDecided.self, at: path.compared) else { return [] }
+        let all = path.comparisons.compactMap { history.payload(ComparisonEvaluated.self, at: $0) }
+        // Evaluation stops at the first comparison that fails, so the last ones tell the most.
+        let earlier = all.count > 4 ? ["after \(Lettering.counted(all.count - 3, "other comparison")):"] : []
+        return earlier + all.suffix(all.count > 4 ? 3 : 4).map { RequestWords.comparison($0) }
+            + [RequestWords.branch(decided)]
+    }
+
+    /// The faults that could affect the request when it arrived. Of the cut links, those of its own member are enough.
+    private var faults: [String] {
+        let (all, own) = (history.faults(at: path.received), history.lanes[path.lane].member)
+        let isLink = { (fault: Fault) in fault.target != .process && fault.target != .disk }
+        let links = all.filter { isLink($0) && $0.member == own }
+        return (links.suffix(1) + all.filter { !isLink($0) }).map {
+            ReasonWords(history: history, names: request.names).clause($0.begin)
+        }
     }
 
     /// The request with its value, such as `put x = 3`.
@@ -345,11 +369,14 @@ package struct WritePicture {
         if let compaction = history.payload(CompactionScheduled.self, at: path.compacted) {
             lines.append("compact up to \(compaction.revision)")
         }
-        for written in path.written.prefix(3).compactMap({ history.payload(RevisionWritten.self, at: $0) }) {
+        let keys = KeyNames(changes.prefix(3).map(\.key.slice))
+        if !keys.prefix.isEmpty { lines.append("in \(KeyNames().name(ByteSlice(utf8: keys.prefix), limit: 20))") }
+        for written in changes.prefix(3) {
             let number = "\(written.main).\(written.sub)"
             let what = written.change == .put ? "version \(written.version)" : "tombstone"
             let space = Self.spacing - 40 - Lettering.width("\(number)    \(what)", size: 9)
-            let key = Lettering.fitted(Lettering.printable(written.key), width: space, size: 9)
+            let names = (4...24).reversed().lazy.map { keys.name(written.key.slice, limit: $0) }
+            let key = names.first { Lettering.width($0, size: 9) <= space } ?? keys.name(written.key.slice, limit: 12)
             lines.append("\(number)  \(key)  \(what)")
         }
         if path.written.count > 3 { lines.append("and \(path.written.count - 3) more") }
@@ -459,13 +486,29 @@ package struct WritePicture {
         let subtitle = request.title == nil ? meaning : "\(identity)   ·   \(meaning)"
         var canvas = Canvas(title: request.title ?? "Write: \(identity)", subtitle: subtitle, about: about)
         var page = TextPage(canvas.title, subtitle, width: width)
+        var footnotes = Footnotes(history)
+        if !faults.isEmpty { footnotes.hint("Before this request, \(faults.joined(separator: "; ")).") }
         let board = exchange.board
         board.lines(on: &page)
-        let (bottom, right) = (exchange.paint(on: &canvas), board.x(of: board.lanes.count - 1) + 50)
+        let (lanes, right) = (exchange.paint(on: &canvas), board.x(of: board.lanes.count - 1) + 50)
+        let bottom = addDecision(to: &canvas, &page, below: lanes)
         let end = waterfall.add(
             to: &canvas, &page, at: Point(0, bottom + 18), width: max(560, right),
             caption: "what the request waited for in \(member), to scale")
-        return Picture(canvas, page, Footnotes(history), below: end, stating: claims)
+        return Picture(canvas, page, footnotes, below: end, stating: claims)
+    }
+
+    /// A comparison is too long for a note between two lanes. Returns the lower edge of its frame.
+    private func addDecision(to canvas: inout Canvas, _ page: inout TextPage, below top: Double) -> Double {
+        guard !path.comparisons.isEmpty, case let lines = decision, !lines.isEmpty else { return top }
+        page.line()
+        for line in lines { page.paragraph(line, .bold, indent: 2) }
+        let words = Words(lines.joined(separator: "\n"), size: 11, isBold: true)
+        let (width, height) = (words.width + 24, words.height + 14)
+        let middle = top + 12 + height / 2
+        canvas.box(at: Point(width / 2, middle), width: width, height: height, Palette.frame, isGround: true)
+        canvas.text(words, at: Point(10, middle))
+        return top + 12 + height
     }
 
     private var about: String {
@@ -481,6 +524,7 @@ package struct WritePicture {
         } else if path.synced != nil {
             sentences.append("It is committed when the member's own log is durable.")
         }
+        if !path.comparisons.isEmpty { sentences += decision.map { $0 + "." } }
         if revision != .zero { sentences.append("Applying it gives revision \(revision).") }
         if waterfall.total > 0 {
             sentences.append("From arrival to response it takes \(Waterfall.spelled(waterfall.total)).")

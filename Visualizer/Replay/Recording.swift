@@ -19,8 +19,8 @@ struct Script: Sendable {
     let history: CausalHistory
     let names: MemberNames
     let narrator: Narrator
-    /// The view of the keys leaves out those that begin with one of these.
-    let hiddenKeys: [String]
+    /// Which keys the view of the keys shows.
+    let filter: Filter
     /// The event of each step. What a paused process recorded is left out if it never continued, as in the timeline.
     let events: [Int]
     /// The step of each event, or -1.
@@ -29,7 +29,7 @@ struct Script: Sendable {
 
     init(_ request: PictureRequest) {
         (history, names, narrator) = (request.history, request.names, Narrator(request))
-        hiddenKeys = request.filter.hiddenKeys
+        filter = request.filter
         events = request.history.shown().map(\.event).filter { !request.history.isSuspended($0) }
         steps = Array(repeating: -1, count: history.count)
         for (step, event) in events.enumerated() { steps[event] = step }
@@ -93,7 +93,7 @@ struct Recording: Sendable {
 
     private mutating func add(_ step: Step) {
         let (record, narration) = (step.record, step.narration)
-        let cause = script.history.cause(of: step.event)
+        let reason = script.narrator.reason(for: step.event)
         let message = script.history.content(step.event)
         steps.add(
             from: step.number, until: step.number + 1,
@@ -101,8 +101,9 @@ struct Recording: Sendable {
                 "member": Cell(step.member), "epoch": Cell(record.epoch), "sequence": Cell(record.sequence),
                 "time": Cell(script.time(of: step.event)), "words": .text(narration.words),
                 "sign": .text(String(narration.sign)), "ink": .text("\(narration.ink)"),
-                "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: cause?.event)),
-                "link": .text(cause.map { "\($0.link)" } ?? ""), "landmark": .text(landmark(step)),
+                "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: reason?.cause)),
+                "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
+                "isInferred": Cell(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
                 "term": Cell(script.narrator.term(of: record.event) ?? .zero), "key": .text(Self.key(record.event)),
                 "kind": .text(message.map(script.narrator.group) ?? ""),
                 "peer": Cell(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
@@ -116,7 +117,7 @@ struct Recording: Sendable {
         case .faultInjected(let fault) where fault.fault.isCrash: "crash"
         case .memberStopped: "crash"
         case .commitAdvanced where members.replicas[step.record.member]?.role == .leader: "commit"
-        case .requestRejected, .proposalRejected, .quorumLost, .entriesTruncated, .gap: "error"
+        case .requestRejected, .proposalRejected, .quorumLost, .diskOverdue, .entriesTruncated, .gap: "error"
         case .requestCompleted(let reply) where reply.code != 0: "error"
         default: ""
         }
@@ -126,6 +127,7 @@ struct Recording: Sendable {
         switch event {
         case .requestReceived(let request): Script.text(ofKey: request.key)
         case .revisionWritten(let written): Script.text(ofKey: written.key)
+        case .comparisonEvaluated(let compared): Script.text(ofKey: compared.key)
         case .rangeEvaluated(let range): Script.text(ofKey: range.key)
         case .watcherCreated(let watcher): Script.text(ofKey: watcher.key)
         default: ""

@@ -37,7 +37,7 @@ package struct Replay: Sendable {
     private let futures: [Recording]
 
     /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `otherFuture` is shown
-    /// next to the history, under its own title. The page has controls, so of the filters only `hiddenKeys` is used.
+    /// next to the history, under its own title. The page has controls, so of the filters only those for keys are used.
     package init(
         _ request: PictureRequest, predicts: Bool = false, otherFuture: PictureRequest? = nil, isLive: Bool = false
     ) {

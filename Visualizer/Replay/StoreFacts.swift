@@ -40,7 +40,7 @@ struct StoreFacts: Sendable {
         }
         switch step.record.event {
         case .revisionWritten(let written):
-            if script.hiddenKeys.contains(where: Script.text(ofKey: written.key).hasPrefix) { break }
+            guard script.filter.allows(key: written.key) else { break }
             revisions.set(
                 subject(written.main, Int(written.sub)), at: step.number,
                 [
@@ -95,7 +95,8 @@ struct StoreFacts: Sendable {
         switch step.record.event {
         case .watcherCreated(let new):
             watching[subject(new.stream, Int(new.watcher))] =
-                Watcher(keys: script.narrator.keys(of: new), isSynced: new.synced)
+                script.filter.allows(new.key, upTo: new.rangeEnd)
+                ? Watcher(keys: script.narrator.keys(of: new), isSynced: new.synced) : nil
             change(subject(new.stream, Int(new.watcher)), step) { _ in }
         case .watchEventsSent(let sent):
             change(subject(sent.stream, Int(sent.watcher)), step) {

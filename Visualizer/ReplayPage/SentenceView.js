@@ -4,13 +4,6 @@
 
 import { element } from "Elements.js";
 
-/** The words around each kind of cause (Causes.swift). */
-const links = {
-  recorded: ["Because ", ""],
-  inferred: ["Because ", " (inferred from the order of its events)"],
-  silence: ["Because its trace has no message from a leader since ", ""],
-};
-
 export function sentenceView(stage) {
   const { told, viewer } = stage;
   const leads = viewer.stage === stage;
@@ -23,16 +16,12 @@ export function sentenceView(stage) {
   ];
 }
 
+/** Without a known cause, the line stays empty, so that the page does not jump. */
 function why(stage) {
-  const { told } = stage;
-  if (told.cause < 0) return element("p", { class: "why" }, "The traces show no cause.");
-  const [before, after] = links[told.link];
-  const link = stage.link(told.cause, stage.stepAt(told.cause).words, { "data-name": "cause" });
-  // That a message was sent explains little, so the reason for sending it follows.
-  const sending = stage.stepAt(told.cause);
-  const earlier = told.kind && sending.kind && sending.member !== told.member && sending.cause >= 0;
-  return element("p", { class: "why" }, before, link, after,
-    earlier && [", after ", stage.link(sending.cause, stage.stepAt(sending.cause).words)]);
+  const { cause, opening, reason, isInferred } = stage.told;
+  if (cause < 0) return element("p", { class: "why" }, "\u00a0");
+  return element("p", { class: "why" }, `${opening} `, stage.link(cause, reason, { "data-name": "cause" }),
+    isInferred ? " (inferred from the order of events)" : "");
 }
 
 function place({ told, future, viewer }) {

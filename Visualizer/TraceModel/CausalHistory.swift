@@ -96,6 +96,10 @@ package struct CausalHistory: Sendable {
     var moments: [Int64] = []
     /// What paused processes did that never continued.
     var suspended: [Range<Int>] = []
+    /// What experiments did to the members, oldest first (InjectedFaults.swift).
+    var faults: [Fault] = []
+    /// For each event about a watcher, the event that created the watcher.
+    var watchers: [Int: Int] = [:]
     /// How complete the trace of each member is.
     var coverage: [MemberID: Coverage] = [:]
 
@@ -145,6 +149,13 @@ package struct CausalHistory: Sendable {
         if events.contains(guess), sequences[guess] == sequence.rawValue { return guess }
         let place = events.partitioningIndex { sequences[$0] >= sequence.rawValue }
         return place < events.upperBound && sequences[place] == sequence.rawValue ? place : nil
+    }
+
+    /// The events before this one in its lane, newest first. They end at a gap, because the missing events may have
+    /// changed anything.
+    func earlier(than event: Int, within limit: Int) -> some Sequence<Int> {
+        let first = max(lanes[lane(of: event)].events.lowerBound, event - limit)
+        return (first..<event).reversed().lazy.prefix { [sequences] in sequences[$0] &+ 1 == sequences[$0 + 1] }
     }
 
     /// The content of an event, or nil if the event is of another kind. Other kinds are not decoded.

@@ -11,9 +11,12 @@
 // Such a cause is marked as inferred. If no input fits, the cause stays unknown, because a wrong reason misleads
 // more than a missing one.
 //
+// A CAUSE MUST EXPLAIN. That a message was sent does not say why it arrives, so a receipt has the cause of its sending.
+// A timeout has no input at all. Its cause is a silence, and the fault that began the silence if there is one.
+//
 // READ NEXT  Repairs.swift
 
-import Identifiers
+package import Identifiers
 import Trace
 
 /// The event that led to another one.
@@ -23,8 +26,15 @@ package struct Cause: Hashable, Sendable {
         case recorded
         /// It is the input that the member was handling.
         case inferred
-        /// The effect is a timeout, and this is the last message from a leader before it.
-        case silence
+        /// The effect is a timeout after the member received nothing from `leader`. The cause is a fault, or else the last
+        /// message of that leader. The duration is nil if the trace has no times.
+        case silence(of: MemberID, nanoseconds: Int64?)
+        /// The effect is a message that never arrived, and the cause is the fault that was in its way.
+        case loss
+        /// The effect is a sync, and the cause is the fault that made it slow.
+        case delay
+        /// The effect is the first message that arrives after a fault, and the cause is the end of that fault.
+        case recovery
     }
 
     /// Its position in the history.
@@ -35,33 +45,146 @@ package struct Cause: Hashable, Sendable {
 extension CausalHistory {
     /// Nil if the traces show no cause.
     package func cause(of event: Int) -> Cause? {
-        let record = record(at: event)
-        if case .raftMessageReceived = record.event {
-            return partner(of: event).map { Cause(event: $0, link: .recorded) }
+        switch record(at: event).event {
+        // The person or the program that did these things is not in the traces.
+        case .faultInjected, .memberStarted, .memberStopped, .requestReceived, .requestCancelled: nil
+        // These continue or repeat the previous event, or contain their reason.
+        case .raftMessageTransmitted, .writeIssued, .writeDurable, .entriesApplied, .requestRejected: nil
+        case .raftMessageReceived(let received):
+            recovery(before: event, received.message) ?? partner(of: event).flatMap(input)
+        case .raftMessageSent(let sent): loss(of: event, sent.message) ?? input(of: event)
+        case .timeoutFired(let fired): silence(before: event, in: fired.term)
+        case .quorumLost: isolation(at: event)
+        case .diskOverdue: diskFault(at: event, during: 0).map { Cause(event: $0, link: .recorded) }
+        case .logSynced(let sync):
+            diskFault(at: event, during: Int64(clamping: sync.nanoseconds)).map { Cause(event: $0, link: .delay) }
+        case .watchEventsSent: writes(reportedBy: event).first.map { Cause(event: $0, link: .recorded) }
+        // It names the question for the read index, but the answer explains more.
+        case .readIndexKnown: inferredCause(of: event) ?? namedCause(of: event)
+        case .applyIssued(let entries): commit(of: entries.last, before: event)
+        case .entryApplied(let entry): commit(of: entry.index, before: event)
+        case .revisionWritten, .comparisonEvaluated, .txnDecided, .leaseGranted, .leaseRevoked, .compactionScheduled,
+            .configurationChanged, .alarmChanged, .authChanged:
+            commit(ofEntryWith: event)
+        default: input(of: event)
         }
-        if case .timeoutFired = record.event {
-            let last = latest(before: event, within: 2000) { isReceipt($0, of: [.app, .heartbeat, .snap]) }
-            return last.map { Cause(event: $0, link: .silence) }
+    }
+
+    /// The fault from which the chain of causes of an event begins, if it does.
+    package func fault(behind event: Int) -> Int? {
+        // The limit ends the cycles that a damaged trace can contain.
+        sequence(first: event) { cause(of: $0)?.event }.dropFirst().prefix(40)
+            .first { payload(FaultInjected.self, at: $0) != nil || isEnding($0) }
+    }
+
+    // MARK: Faults
+
+    private func silence(before timeout: Int, in term: Term) -> Cause? {
+        let last = earlier(than: timeout, within: 20_000).first { event in
+            content(event).map { [.app, .heartbeat, .snap].contains($0.type) && $0.term == term } ?? false
         }
-        if let named = record.causes.max().flatMap({ self.event($0, inLane: lane(of: event)) }) {
-            return Cause(event: named, link: .recorded)
+        // If the member sent that message, it was the leader itself.
+        guard let last, let message = payload(RaftMessageReceived.self, at: last)?.message else { return nil }
+        let (begin, end) = (moments[last], moments[timeout])
+        let fault = faults.first { fault in
+            guard fault.separates(message.from, from: message.to), isShown(fault.begin, before: timeout) else {
+                return false
+            }
+            // A leader that has started again is a follower, so its crash explains the silence after that, too.
+            let moment = moments[fault.begin]
+            let isRestarted = isEnding(fault.begin) && (begin...max(begin, end)).contains(moment)
+            // A fault that came late in the silence did not begin it.
+            return (isActive(fault, at: end) || isRestarted) && moment &- begin <= max((end &- begin) / 2, 500_000_000)
         }
-        guard let input = latest(before: event, within: 200, where: { isAny(of: Self.inputs, $0) }) else { return nil }
-        // A step between the input and the event explains more: the last vote elects a leader.
-        let step = latest(before: event, within: event - input) { isAny(of: Self.steps, $0) }
-        let cause = [step, input].compactMap(\.self).first { leads($0, to: record) }
+        return Cause(
+            event: fault?.begin ?? last, link: .silence(of: message.from, nanoseconds: elapsed(from: last, to: timeout))
+        )
+    }
+
+    /// The newest fault that separates a leader from another member, preferably one of the leader itself.
+    private func isolation(at event: Int) -> Cause? {
+        let leader = lanes[lane(of: event)].member
+        let faults = faults(at: event).filter { fault in
+            lanes.contains { $0.member != leader && fault.separates(leader, from: $0.member) }
+        }
+        return (faults.last { $0.member == leader } ?? faults.last).map { Cause(event: $0.begin, link: .inferred) }
+    }
+
+    private func loss(of sending: Int, _ content: TraceMessage) -> Cause? {
+        guard !faults.isEmpty, message(sentAt: sending)?.fate == .lost else { return nil }
+        // A paused member receives its messages later.
+        let fault = faults(at: sending).first {
+            $0.separates(content.from, from: content.to) && ($0.target != .process || isEnding($0.begin))
+        }
+        return fault.map { Cause(event: $0.begin, link: .loss) }
+    }
+
+    private func recovery(before receipt: Int, _ message: TraceMessage) -> Cause? {
+        guard message.type == .heartbeat || message.type == .app else { return nil }
+        let ends = faults.filter { $0.separates(message.from, from: message.to) }.compactMap(\.end)
+        guard let end = ends.filter({ isShown($0, before: receipt) }).max(by: { moments[$0] < moments[$1] }),
+            moments[receipt] &- moments[end] < 1_000_000_000, !isEnding(end)
+        else { return nil }
+        let previous = earlier(than: receipt, within: 2000).first {
+            moments[$0] < moments[end] || payload(RaftMessageReceived.self, at: $0)?.message.from == message.from
+        }
+        return previous.flatMap { moments[$0] < moments[end] ? Cause(event: end, link: .recovery) : nil }
+    }
+
+    /// The fault of a member's disk that was active when a write began that ended at an event.
+    private func diskFault(at event: Int, during nanoseconds: Int64) -> Int? {
+        let member = lanes[lane(of: event)].member
+        return faults.last {
+            $0.member == member && $0.target == .disk && isActive($0, at: moments[event] &- nanoseconds)
+        }?.begin
+    }
+
+    // MARK: The state machine
+
+    /// The event with which a member learned that an entry is committed.
+    private func commit(of index: LogIndex, before event: Int) -> Cause? {
+        var first: Int?
+        for other in earlier(than: event, within: 2000) {
+            guard let advanced = payload(CommitAdvanced.self, at: other) else { continue }
+            if advanced.commit < index { break }
+            first = other
+        }
+        return first.map { Cause(event: $0, link: .recorded) }
+    }
+
+    /// The commit of the entry that was being applied at an event. A transaction that only reads has no entry.
+    private func commit(ofEntryWith event: Int) -> Cause? {
+        let later = (event..<lanes[lane(of: event)].events.upperBound).prefix(200)
+        let end = later.first { isAny(of: Self.endsOfWork, $0) }
+        return payload(EntryApplied.self, at: end).flatMap { commit(of: $0.index, before: event) }
+    }
+
+    private static let endsOfWork = EventKinds(EntryApplied.kind, RequestCompleted.kind, RequestRejected.kind)
+
+    // MARK: Inputs
+
+    private func input(of event: Int) -> Cause? { namedCause(of: event) ?? inferredCause(of: event) }
+
+    private func namedCause(of event: Int) -> Cause? {
+        let named = record(at: event).causes.max().flatMap { self.event($0, inLane: lane(of: event)) }
+        return named.map { Cause(event: $0, link: .recorded) }
+    }
+
+    /// The input that the member was handling. A step after that input explains more: the last vote elects a leader.
+    private func inferredCause(of event: Int) -> Cause? {
+        guard let input = earlier(than: event, within: 200).first(where: { isAny(of: Self.inputs, $0) }) else {
+            return nil
+        }
+        let (effect, since) = (record(at: event), earlier(than: event, within: event - input))
+        let cause = since.first { ($0 == input || isAny(of: Self.steps, $0)) && leads($0, to: effect) }
         return cause.map { Cause(event: $0, link: .inferred) }
     }
 
     private static let inputs = EventKinds(
-        RaftMessageReceived.kind, TimeoutFired.kind, QuorumLost.kind, WriteDurable.kind, RequestReceived.kind)
-    private static let steps = EventKinds(VoteCounted.kind, VoteDecided.kind, RoleChanged.kind, EntriesAppended.kind)
-
-    /// Searches backwards in the lane of an event, but not across a gap.
-    private func latest(before event: Int, within limit: Int, where isWanted: (Int) -> Bool) -> Int? {
-        let first = max(lanes[lane(of: event)].events.lowerBound, event - limit)
-        return (first..<event).reversed().lazy.prefix { sequences[$0] &+ 1 == sequences[$0 + 1] }.first(where: isWanted)
-    }
+        RaftMessageReceived.kind, TimeoutFired.kind, QuorumLost.kind, DiskOverdue.kind, WriteDurable.kind,
+        RequestReceived.kind)
+    private static let steps = EventKinds(
+        VoteCounted.kind, VoteDecided.kind, RoleChanged.kind, EntriesAppended.kind, TransferChanged.kind)
 
     private func isReceipt(_ event: Int, of types: [TraceMessageType]) -> Bool {
         payload(RaftMessageReceived.self, at: event).map { types.contains($0.message.type) } ?? false
@@ -71,6 +194,7 @@ extension CausalHistory {
     private func leads(_ earlier: Int, to effect: TraceRecord) -> Bool {
         switch (record(at: earlier).event, effect.event) {
         case (.timeoutFired, .roleChanged), (.quorumLost, .roleChanged), (.voteCounted, .roleChanged): true
+        case (.diskOverdue, .roleChanged), (.diskOverdue, .transferChanged): true
         case (.raftMessageReceived, .roleChanged), (.writeDurable, .commitAdvanced): true
         case (.roleChanged(let changed), .entriesAppended): changed.role == .leader
         case (.roleChanged, .voteCounted(let vote)), (.writeDurable, .voteCounted(let vote)): vote.peer == effect.member
@@ -79,6 +203,7 @@ extension CausalHistory {
         case (_, .leaderKnown): isReceipt(earlier, of: [.app, .heartbeat, .snap])
         case (_, .entriesAppended), (_, .entriesTruncated): isReceipt(earlier, of: [.app, .prop])
         case (_, .commitAdvanced): isReceipt(earlier, of: [.app, .appResp, .heartbeat])
+        case (_, .readRoundConfirmed), (_, .readIndexKnown): isReceipt(earlier, of: [.heartbeatResp, .readIndexResp])
         case (_, .snapshotRestored): isReceipt(earlier, of: [.snap])
         case (let cause, .raftMessageSent(let sent)): leads(cause, toSending: sent.message)
         default: false
@@ -87,9 +212,10 @@ extension CausalHistory {
 
     private func leads(_ cause: Event, toSending message: TraceMessage) -> Bool {
         switch (cause, message.type) {
-        case (.roleChanged, .vote), (.roleChanged, .preVote), (.voteCounted, .vote), (.voteCounted, .preVote): true
+        case (.roleChanged, .vote), (.roleChanged, .preVote): true
         case (.voteDecided, .voteResp), (.voteDecided, .preVoteResp): true
         case (.entriesAppended, .app), (.entriesAppended, .appResp): true
+        case (.transferChanged(let transfer), .timeoutNow): transfer.target == message.to
         case (.raftMessageReceived(let received), .appResp), (.raftMessageReceived(let received), .heartbeatResp):
             received.message.from == message.to
         case (.raftMessageReceived(let received), .app), (.raftMessageReceived(let received), .snap):

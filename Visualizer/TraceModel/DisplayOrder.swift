@@ -46,6 +46,11 @@ extension CausalHistory {
     /// When an event happened: nanoseconds, or steps where `hasTimes` is false.
     package func moment(of event: Int) -> Int64 { moments[event] }
 
+    /// Whether one event comes before another in a display. Of events with the same moment, either may be the first.
+    func isShown(_ event: Int, before other: Int) -> Bool {
+        (moments[event], lamport[event], event) < (moments[other], lamport[other], other)
+    }
+
     /// Whether the trace of a member shows in which state it was when an event happened.
     package func isRecorded(_ member: MemberID, at event: Int) -> Bool {
         coverage[member]?.covers(moments[event]) ?? false

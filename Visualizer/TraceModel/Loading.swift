@@ -33,6 +33,8 @@ package struct HistoryLoader: ~Copyable {
     package var isComplete = false
     /// Whether only a part of the traces is read, so that it is no problem if events are missing.
     package var isExcerpt = false
+    /// The names of members that are known to run. Their silence is no sign of a crash.
+    package var running: Set<String> = []
 
     // Each boot of a member has a row, numbered in order of appearance. `arrange` sorts the rows, and they become
     // lanes.
@@ -171,10 +173,10 @@ package struct HistoryLoader: ~Copyable {
         var ends: [(last: Int, isRestarted: Bool)] = []
         for (place, lane) in history.lanes.enumerated() {
             guard let first = lane.events.first, let last = lane.events.last, !history.isAny(of: Self.endings, last),
-                history.isAny(of: EventKinds(MemberStarted.kind), first)
+                let name = history.payload(MemberStarted.self, at: first)?.name
             else { continue }
             let next = place + 1 < history.lanes.count ? history.lanes[place + 1].member : .none
-            ends.append((last, next == lane.member))
+            if next == lane.member || !running.contains(name) { ends.append((last, next == lane.member)) }
         }
         let now = history.moments.max() ?? 0
         ends.removeAll { end in
@@ -255,6 +257,7 @@ package struct HistoryLoader: ~Copyable {
             partners: ends.partners, arrows: clocks.before, lamport: clocks.numbers,
             times: times.isEmpty ? [] : places.map { times[Int($0)] }, releases: releases, unsent: ends.contents)
         history.arrange()
+        (history.faults, history.watchers) = (history.findFaults(), history.findWatchers())
         let newest = history.moments.max() ?? 0
         for (member, own) in Dictionary(grouping: lanes.indices, by: { lanes[$0].member }) {
             history.coverage[member] = Coverage(own, in: history, newest: newest, isComplete: isComplete)

@@ -6,7 +6,7 @@
 //
 // READ NEXT  Problems.swift
 
-import Bytes
+package import Bytes
 import Disk
 import Identifiers
 import Trace
@@ -82,6 +82,26 @@ struct LongTrace: Sendable {
             return last.epoch == epoch && (last.event.payload as? FaultInjected)?.fault == .pause ? last : nil
         }
         return nil
+    }
+
+    /// The faults of the member's links and of its disk that began in the last few files before a place, and last there.
+    func faults(before position: Int, on disk: some Disk) -> [TraceRecord] {
+        let epoch = records(at: position, on: disk, atMost: 1).first?.epoch
+        let recent = files.filter { $0.bytes.lowerBound < position }.suffix(HistoryLoader.recentFiles)
+        let all = records(of: ["fault-injected"], in: (recent.first?.bytes.lowerBound ?? 0)..<position, on: disk)
+        let groups: [(begin: [TraceFault], end: TraceFault)] = [
+            ([.linksCut], .linksHealed), ([.diskSlow, .diskHangs], .diskNormal),
+        ]
+        return groups.flatMap { begin, end in
+            let own = all.compactMap { record in (record.event.payload as? FaultInjected).map { (record, $0.fault) } }
+            let since = own.reversed().prefix { $0.0.epoch == epoch && $0.1 != end }
+            return since.filter { begin.contains($0.1) }.map(\.0)
+        }
+    }
+
+    /// The time of the first event in a file. The newest file has the age 0.
+    func beginning(ofAge age: Int, on disk: some Disk) -> Int64? {
+        age < files.count ? place(at: files[files.count - 1 - age].bytes.lowerBound, on: disk)?.time : nil
     }
 
     private func records(within position: Int, on disk: some Disk, atMost limit: Int) -> [TraceRecord] {
@@ -226,18 +246,18 @@ struct LongTrace: Sendable {
 
 /// Finds a text in bytes (the algorithm of Boyer, Moore and Horspool). It compares the last byte first. If that byte is
 /// not in the pattern, it continues one pattern length further.
-struct BytePattern {
+package struct BytePattern: Sendable {
     private let pattern: ByteSlice
     /// For each byte, how far the pattern can move if that byte is at its last position.
     private var steps: [Int]
 
-    init(_ text: String) {
+    package init(_ text: String) {
         pattern = ByteSlice(utf8: text)
         steps = Array(repeating: pattern.count, count: 256)
         for place in 0..<(pattern.count - 1) { steps[Int(pattern.view[place])] = pattern.count - 1 - place }
     }
 
-    func occurs(in text: ByteView) -> Bool { !places(in: text).isEmpty }
+    package func occurs(in text: ByteView) -> Bool { !places(in: text).isEmpty }
 
     func places(in text: ByteView) -> [Int] {
         var places: [Int] = []

@@ -11,7 +11,8 @@
 // The part is as long as `bytes` allow. Before an election, nothing is written for a while, so it reaches back to the
 // reason. What is needed of earlier times comes from a search for certain kinds of events (LongTrace.swift):
 //
-//     a pause    A paused member still records what it receives, so it would seem to act.
+//     faults     They explain what happens in the part. A paused member would even seem to act, because it still
+//                records what it receives.
 //     a repair   The logs began to differ long before it. The entries since then are added to the part.
 //     keys       All changes of keys are read from one trace.
 //
@@ -29,6 +30,9 @@ package enum RecentPart: Hashable, Sendable {
     /// The last write or read. Nil: of any key.
     case write(of: String?), read(of: String?)
     case election, repair
+
+    /// How much of the part comes before its moment. A request has its effects afterwards, an election its reasons before.
+    fileprivate var thirdsBefore: Int64 { self == .election || self == .repair ? 2 : 1 }
 }
 
 extension HistoryLoader {
@@ -45,8 +49,9 @@ extension HistoryLoader {
             // The longest time, in nanoseconds, whose events fit.
             var (length, step): (Int64, Int64) = (0, 1 << 38)
             while step > 1 << 26 {
+                let before = (length + step) / 3 * part.thirdsBefore
                 let longer = traces.map {
-                    $0.bytes(from: moment &- (length + step) / 3 * 2, to: moment &+ (length + step) / 3, on: disk)
+                    $0.bytes(from: moment &- before, to: moment &- before &+ length &+ step, on: disk)
                 }
                 if longer.reduce(0, { $0 + $1.count }) <= bytes { (length, spans) = (length + step, longer) }
                 step /= 2
@@ -55,6 +60,7 @@ extension HistoryLoader {
                 let (first, end) = (spans[number].lowerBound, spans[number].upperBound)
                 spans[number] = trace.lineEnd(at: first, on: disk)..<trace.lineEnd(at: end, on: disk)
                 if let pause = trace.pause(before: spans[number].lowerBound, on: disk) { add(pause) }
+                for fault in trace.faults(before: spans[number].lowerBound, on: disk) { add(fault) }
             }
         }
         for (trace, span) in zip(traces, spans) { try load(span, of: trace, on: disk) }
@@ -119,37 +125,38 @@ extension HistoryLoader {
         return traces
     }
 
-    /// What only one member records is searched in this many files of each. All of them would take seconds.
-    private static let recentFiles = 4
+    /// How many files of each member are searched for events that may not exist. All of them would take seconds.
+    static let recentFiles = 20
 
     private static func moment(of part: RecentPart, in traces: [LongTrace], on disk: some Disk) -> Int64 {
         /// When an event of these kinds happened last. The newest files are searched first.
-        func last(_ kinds: String..., in traces: [LongTrace], files: Int, where isWanted: (ByteView) -> Bool) -> Int64?
-        {
+        func last(_ kinds: [String], in traces: [LongTrace], files: Int, where isWanted: (ByteView) -> Bool) -> Int64? {
+            var (rest, newest): ([LongTrace], Int64?) = (traces, nil)
             for age in 0..<min(files, traces.map(\.files.count).max() ?? 0) {
-                let times = traces.compactMap {
-                    $0.last(of: kinds, age: age, on: disk, where: isWanted)
-                }
-                if let time = times.max() { return time }
+                let times = rest.compactMap { $0.last(of: kinds, age: age, on: disk, where: isWanted) }
+                newest = (times + [newest].compactMap(\.self)).max()
+                // Members begin their files at different times, so an older file of one may have a later event.
+                if let newest { rest.removeAll { $0.beginning(ofAge: age, on: disk) ?? .min <= newest } }
             }
-            return nil
+            return newest
         }
-        func last(_ kind: String, of key: String?, in traces: [LongTrace], files: Int) -> Int64? {
+        func last(_ kinds: [String], of key: String?, files: Int) -> Int64? {
             let pattern = BytePattern("\"key\":\"" + (key.map { $0 + "\"" } ?? ""))
-            return last(kind, in: traces, files: files) { key == nil || pattern.occurs(in: $0) }
+            return last(kinds, in: traces, files: files) { key == nil || pattern.occurs(in: $0) }
         }
         let newest = traces.compactMap { $0.last(on: disk)?.time }.max() ?? 0
+        let request = "request-received\",\"method\":\""
         switch part {
+        // The picture begins with the request. A member may apply the write much later, or never.
         case .write(let key):
-            let one = shortestCurrent(traces, on: disk).map { [$0] } ?? []
-            return last("revision-written", of: key, in: one, files: .max) ?? newest
-        case .read(let key):
-            return last("request-received\",\"method\":\"range", of: key, in: traces, files: recentFiles) ?? newest
+            return last([request + "put", request + "txn", request + "delete"], of: key, files: .max)
+                ?? last(["revision-written"], of: key, files: recentFiles) ?? newest
+        case .read(let key): return last([request + "range"], of: key, files: recentFiles) ?? newest
         case .repair:
             // A line of 4 KB appends about a hundred entries.
             let append = BytePattern("entries-appended")
             let repair = last(
-                "entries-appended", "entries-truncated", "snapshot-restored", in: traces, files: recentFiles
+                ["entries-appended", "entries-truncated", "snapshot-restored"], in: traces, files: recentFiles
             ) { line in
                 line.count > 4096 || !append.occurs(in: line)
             }

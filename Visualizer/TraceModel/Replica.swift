@@ -129,6 +129,8 @@ package struct Replica: Hashable, Sendable {
     }
 
     private mutating func append(_ appended: EntriesAppended) {
+        // The entries in between are not in the trace, which does not mean that the log lacks them.
+        if appended.first > last.after { (isWhole, baseTerm) = (false, .zero) }
         truncate(from: appended.first)
         if appended.first != last.after { first = appended.first }
         entries += appended.entries
@@ -156,6 +158,8 @@ package struct Replica: Hashable, Sendable {
     }
 
     private mutating func compact(_ compacted: LogCompacted) {
+        // The log still has entries from before those that the trace shows.
+        if !isWhole, !entries.isEmpty, compacted.first < first { return }
         isWhole = true
         let drops = compacted.first.rawValue &- first.rawValue
         if compacted.first >= first, drops <= UInt64(entries.count) {

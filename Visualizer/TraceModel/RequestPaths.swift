@@ -20,7 +20,7 @@
 // belong to this request.
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap. A step that is not in the trace is nil.
-// READ NEXT  Causes.swift
+// READ NEXT  Applied.swift
 
 package import Identifiers
 package import Trace
@@ -79,7 +79,9 @@ package struct WritePath: Hashable, Sendable {
     package internal(set) var decided: Int?
     /// The committed entry was passed to the state machine.
     package internal(set) var applyIssued: Int?
-    /// The transaction evaluated its comparisons.
+    /// The comparisons that the transaction evaluated, in their order.
+    package internal(set) var comparisons: [Int] = []
+    /// The transaction chose its branch.
     package internal(set) var compared: Int?
     /// A compaction was scheduled.
     package internal(set) var compacted: Int?
@@ -169,6 +171,9 @@ extension CausalHistory {
         let lane = self.lane(of: received)
         var path = WritePath(lane: lane, received: received, request: request)
         walkWrite(&path, arrival.sequence)
+        if let entry = path.applied.map(appliedEntry) {
+            (path.comparisons, path.compared) = (entry.comparisons, entry.decision)
+        }
         if path.index != .zero { findFollowers(&path) }
         if let committed = path.committed {
             // The last event before the commit that could have completed the quorum.
@@ -437,7 +442,7 @@ extension CausalHistory {
 
 /// The kinds of events that can be part of a request's path.
 private let kindsOfPaths = EventKinds(
-    EntriesTruncated.kind, TxnDecided.kind, CompactionScheduled.kind, EntriesAppended.kind, WriteIssued.kind,
+    EntriesTruncated.kind, CompactionScheduled.kind, EntriesAppended.kind, WriteIssued.kind,
     LogSynced.kind, CommitAdvanced.kind, ApplyIssued.kind, EntriesApplied.kind, RevisionWritten.kind,
     EntryApplied.kind, WatchEventsSent.kind, RequestProposed.kind, RequestRejected.kind, RequestCompleted.kind,
     ResponsesSent.kind, PagesIssued.kind, PagesDurable.kind, RaftMessageSent.kind, ReadQueued.kind,

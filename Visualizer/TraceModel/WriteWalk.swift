@@ -28,7 +28,7 @@ struct WriteWalk {
     private var writes: [(event: Int, write: WriteIssued)] = []
     /// What the state machine has reported about the entry that it is applying.
     private var written: [(event: Int, main: Revision)] = []
-    private var (compared, compacted): (Int?, Int?)
+    private var compacted: Int?
     /// The log write, the batch of pages and the revision that belong to this request.
     private var (ticket, transaction): (UInt64, UInt64) = (0, 0)
     private var revision = Revision.zero
@@ -87,13 +87,12 @@ struct WriteWalk {
             path.applyIssued = path.applyIssued ?? event
             forget()
         case .revisionWritten(let record): written.append((event, record.main))
-        case .txnDecided: compared = event
         case .compactionScheduled: compacted = event
         case .entryApplied(let entry) where path.isItself(entry):
             path.applied = path.applied ?? event
             revision = entry.revision
             path.written = written.filter { $0.main == revision }.map(\.event)
-            (path.compared, path.compacted) = (compared, compacted)
+            path.compacted = compacted
         case .entryApplied: forget()
         case .watchEventsSent(let sent)
         where path.applied != nil && path.flushed == nil && sent.revision >= revision && !path.written.isEmpty:
@@ -102,7 +101,7 @@ struct WriteWalk {
         }
     }
 
-    private mutating func forget() { (written, compared, compacted) = ([], nil, nil) }
+    private mutating func forget() { (written, compacted) = ([], nil) }
 
     /// Events of the backend's file, which is written after the response.
     private mutating func store(_ facts: Event, _ event: Int) {

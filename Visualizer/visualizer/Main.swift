@@ -58,7 +58,8 @@ enum Visualizer {
         case .picture(let kind):
             let request = PictureRequest(try load(options.sources), filter: options.filter, title: options.title)
             try draw(kind, request, options)
-        case .replay: try replay(PictureRequest(try load(options.sources), title: options.title), options)
+        case .replay:
+            try replay(PictureRequest(try load(options.sources), filter: options.filter, title: options.title), options)
         case .explain: try explain(options)
         case .export: try export(try load(options.sources), options.format ?? .ndjson, options)
         }
@@ -148,6 +149,7 @@ enum Visualizer {
     static func replay(_ request: PictureRequest, otherFuture: PictureRequest? = nil, _ options: Options)
         throws(Failure)
     {
+        do { try request.requireKeys() } catch { throw Failure(reason: error.reason) }
         var output = ByteBuffer()
         output.append(Replay(request, predicts: options.predicts, otherFuture: otherFuture).html)
         try write(output.view, options)

@@ -182,7 +182,7 @@ struct Options {
             if listsEvents { allowed = ["--list-events", "--seed"] }
         case "replay":
             command = .replay
-            allowed = ["--from", "--output", "-o", "--title", "--predict"]
+            allowed = ["--from", "--output", "-o", "--title", "--predict", "--keys"]
         case "export":
             command = .export
             allowed.formUnion(["--from", "--redact"])
@@ -241,7 +241,7 @@ struct Options {
           --terms A-B  --indexes A-B      draw only the part from the first event about them to the last
           --window A-B                    draw only these positions of the merged history
           --members A,B                   draw only these members
-          --keys PREFIX,...  --request N  draw only events about these keys or this request
+          --keys PREFIX,...  --request N  draw only events about these keys or this request; replay has --keys, too
           --all                           also draw heartbeats and other repeated events
           --width N  --color auto|always|never   for the text form
           --predict                       replay: hide each vote and commit until the viewer has predicted it

@@ -98,7 +98,7 @@ def causes():
     demo("leader-dies")
     search("text", "n3 becomes leader")
     screenshot("election")
-    for words in ["n3 counts the vote of n2: 2 granted, 0 rejected", "n2 -> n3 vote granted", "n2 sends to n3: vote granted",
+    for words in ["n3 counts the vote of n2: 2 granted, 0 rejected", "n2 -> n3 vote granted",
                   "n2 grants n3 its vote", "n3 -> n2 Vote t3 · last entry 2/5"]:
         browser.click('[data-name="cause"]')
         says(words)
@@ -106,7 +106,11 @@ def causes():
         if "election timeout" not in browser.text(".what"):
             browser.press("w")
     says("n3 election timeout in term 2")
-    expect("no message from a leader since n1 -> n3 Append" in plain(browser.text(".why")), f"a timeout has the cause: {browser.text('.why')}")
+    why = plain(browser.text(".why"))
+    expect(re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}")
+    browser.press("w")
+    says("n1 crash")
+    expect(not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}")
 
 
 def playing():

@@ -306,8 +306,8 @@ struct DemoPicturesTests {
     /// scenarios.
     static let drawnFrom: [PictureKind: Set<String>] = [
         .election: [
-            "change-proposed", "commit-advanced", "configuration-changed", "entries-appended", "entries-truncated",
-            "fault-injected", "leader-known", "member-started", "member-stopped", "quorum-lost",
+            "change-proposed", "commit-advanced", "configuration-changed", "disk-overdue", "entries-appended",
+            "entries-truncated", "fault-injected", "leader-known", "member-started", "member-stopped", "quorum-lost",
             "raft-message-received", "raft-message-sent", "raft-started", "role-changed", "snapshot-restored",
             "timeout-fired", "transfer-changed", "vote-decided", "vote-counted", "vote-ignored", "write-durable",
         ],
@@ -365,13 +365,14 @@ struct DemoPicturesTests {
         }
     }
 
-    /// A trace with an orderly stop and an ignored vote request, which no scenario contains.
+    /// A trace with an orderly stop, an overdue disk and an ignored vote request, which no scenario contains.
     private func otherwise() throws -> [TraceRecord] {
         try Played.records("leader-dies").map { record in
             var record = record
             switch record.event {
             case .faultInjected(let fault) where fault.fault == .crash:
                 record.event = .memberStopped(MemberStopped(reason: "asked to"))
+            case .storeRestored: record.event = .diskOverdue(DiskOverdue(ticks: 10))
             case .voteDecided(let reply) where reply.pre:
                 var ignored = VoteIgnored()
                 (ignored.candidate, ignored.term) = (reply.candidate, reply.term)
@@ -398,7 +399,11 @@ struct DemoPicturesTests {
     func clocks() throws {
         let records = try Played.records("leader-dies")
         let hour: Int64 = 3_600_000_000_000
-        let usual = try drawings(records)
+        // The times below are not those of the scenario, so the silence before a timeout has another length.
+        let withoutDurations = { (drawings: [PictureKind: String]) in
+            drawings.mapValues { $0.split(separator: "\n").filter { !$0.contains("heard nothing") } }
+        }
+        let usual = withoutDurations(try drawings(records))
         for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
             let stamped = records.enumerated().map { place, record in
                 var record = record
@@ -408,7 +413,7 @@ struct DemoPicturesTests {
                 record.time = TraceTime(monotonic: UInt64(bitPattern: wall), wall: wall)
                 return record
             }
-            var drawn = try drawings(stamped.shuffled())
+            var drawn = withoutDurations(try drawings(stamped.shuffled()))
             drawn[.timeline] = usual[.timeline]
             // If no time seems to pass, a message is never known to be lost. The drawings would fill megabytes of the log.
             let isSame = drawn == usual

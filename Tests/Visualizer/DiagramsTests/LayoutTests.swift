@@ -102,6 +102,29 @@ struct LayoutTests {
                 && Lettering.decimal(-3.5, 1) == "-3.5")
     }
 
+    @Test("a shortened key fits no other key of its picture, wherever they differ", arguments: [4, 9, 16, 24])
+    func keyNames(limit: Int) {
+        let texts = ["pods", "podsets", "services/specs"].flatMap { kind in
+            ["default", "team-1", "team-2"].flatMap { space in
+                ["web", "web-1-canary-release", "web-2-canary-release"].map { "\(kind)/\(space)/\($0)" }
+            }
+        }
+        let keys = texts.map { ByteSlice(utf8: "/registry/" + $0) }
+        let names = KeyNames(keys)
+        #expect(names.prefix == "/registry/")
+        for (key, text) in zip(keys, texts) {
+            let parts = names.name(key, limit: limit).split(separator: "…", omittingEmptySubsequences: false)
+            let fitting = texts.filter { other in
+                parts.count == 1
+                    ? other == parts[0]
+                    : parts.count == 2
+                        ? other.hasPrefix(parts[0]) && other.hasSuffix(parts[1]) : other.contains(parts[1])
+            }
+            #expect(fitting == [text], "\(parts)")
+        }
+        #expect(KeyNames().name(keys[0], limit: 20) == "/registry/pods/…/web")
+    }
+
     @Test("a long word is split at the width of the page, also if its characters take two columns")
     func wideWords() {
         #expect(TextPage.wrapped("a 漢字漢字漢", width: 5) == ["a", "漢字", "漢字", "漢"])

@@ -65,7 +65,7 @@ struct ProofTests {
         .writeTxn: [
             "responses-sent", "commit-advanced", "entries-appended", "apply-issued", "entry-applied",
             "log-synced", "member-started", "request-completed", "request-proposed", "request-received",
-            "revision-written", "txn-decided", "write-issued",
+            "revision-written", "comparison-evaluated", "txn-decided", "write-issued",
         ],
         .writeCompact: [
             "responses-sent", "commit-advanced", "compaction-scheduled", "entries-appended", "apply-issued",
@@ -75,11 +75,11 @@ struct ProofTests {
         .writeSlowDisk: [
             "commit-advanced", "entries-appended", "apply-issued", "entry-applied", "log-synced", "member-started",
             "pages-issued", "raft-message-received", "raft-message-sent", "request-completed", "request-proposed",
-            "request-received", "revision-written", "write-issued",
+            "request-received", "revision-written", "write-issued", "fault-injected",
         ],
         .writeOverwritten: [
             "entries-appended", "entries-truncated", "log-synced", "member-started", "raft-message-received",
-            "raft-message-sent", "request-proposed", "request-received", "write-issued",
+            "raft-message-sent", "request-proposed", "request-received", "write-issued", "fault-injected",
         ],
         .readOne: [
             "responses-sent", "member-started", "range-evaluated", "read-index-requested", "read-index-known",

@@ -115,7 +115,13 @@ final class RecordedNode {
     /// The entry is applied, and the response is sent.
     func apply(_ method: TraceMethod, _ changes: [Change], _ name: EventSequence) {
         if !changes.isEmpty { revision += 1 }
-        if method == .txn { tracer.emit(TxnDecided(compares: 1, succeeded: true, operations: changes.count)) }
+        if method == .txn {
+            tracer.emit(
+                ComparisonEvaluated(
+                    key: "x", rangeEnd: "", property: .version, relation: .less, wanted: TraceOperand(number: 9),
+                    exists: true, actual: TraceOperand(number: 1), holds: true))
+            tracer.emit(TxnDecided(compares: 1, succeeded: true, operations: changes.count))
+        }
         for (sub, change) in changes.enumerated() {
             wait(4)
             write(change, sub)

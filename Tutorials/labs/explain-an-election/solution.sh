@@ -3,7 +3,8 @@ source "$FOLDER/crash.sh"
 cat answers.txt
 # The picture shows the crashed leader as the task describes it. The members write their events a moment later.
 until visualizer election --from traces/* --terms "$term-$term" >picture.txt && grep -qE '✕─|─✕' picture.txt; do sleep 0.2; done
-grep -q '█' picture.txt
+until visualizer election --from traces/* >picture.txt && grep -qE '^ *:| : +[│█]|[│█] +:$' picture.txt; do sleep 0.2; done
+grep -q 'dots (:)' "$FOLDER/task.md"
 
 # Think further: the member receives no heartbeats, so it would increase its term and ask for votes, again and again. When it
 # returns with a much higher term, the leader would have to step down, although the cluster is healthy. With pre-votes, the

@@ -1,0 +1,122 @@
+// ReasonWords.swift: why something happened, as a teacher would say it.
+//
+//     n2 election timeout in term 2      Because n2 heard nothing from its leader for 1.2 s: n1 was paused
+//     n2 -> n3  PreVote t3               Because n2 becomes pre-candidate, still in term 2
+//
+// `TraceModel` decides what the cause is (Causes.swift). The lines of a timeline are too short to follow "because", so
+// this file has a whole clause for each event whose line is not one already.
+//
+// READ NEXT  RequestWords.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+/// The explanation of one event.
+package struct Reason: Sendable {
+    /// The event that the clause is about.
+    package let cause: Int
+    /// Such as `Because` or `It is lost because`.
+    package let opening: String
+    package let clause: String
+    /// Whether only the order of the events shows the cause.
+    package let isInferred: Bool
+}
+
+struct ReasonWords {
+    let history: CausalHistory
+    let names: MemberNames
+
+    /// Nil if no cause is known.
+    func reason(for event: Int) -> Reason? {
+        guard let cause = history.cause(of: event) else { return nil }
+        var (opening, clause) = ("Because", clause(cause.event))
+        switch cause.link {
+        case .recorded, .inferred:
+            // Of a leader's message, only the commit index explains why a follower commits.
+            guard history.payload(CommitAdvanced.self, at: event) != nil, let message = history.content(cause.event),
+                message.type != .appResp
+            else { break }
+            clause =
+                "\(names[message.from]) tells \(name(event)) that the log is committed up to entry \(message.commit)"
+        case .loss: opening = "It is lost because"
+        case .delay: opening = "It took long because"
+        case .recovery: opening = "It gets through because"
+        case .silence(let leader, let nanoseconds):
+            let isFault = history.content(cause.event) == nil
+            let time = nanoseconds.map { Lettering.decimal(Double($0) / 1e9, $0 < 1_000_000_000 ? 2 : 1) + " s" }
+            clause =
+                "\(name(event)) heard nothing from its leader \(names[leader]) for \(time ?? "too long")"
+                + (isFault ? ": \(clause)" : "")
+        }
+        return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
+    }
+
+    private func name(_ event: Int) -> String { names[history.lanes[history.lane(of: event)].member] }
+
+    /// An event as a clause with a subject and a verb.
+    func clause(_ event: Int) -> String {
+        let (record, name) = (history.record(at: event), name(event))
+        return switch record.event {
+        case .faultInjected(let fault): clause(fault, name)
+        case .memberStarted: "\(name) was started"
+        case .memberStopped: "\(name) was stopped"
+        case .timeoutFired: "the election timeout of \(name) has passed"
+        case .quorumLost: "\(name) has not heard from a majority for an election timeout"
+        case .writeDurable(let write): "the disk of \(name) has stored \(stored(upTo: write.index))"
+        case .logSynced(let sync): "the disk of \(name) has stored \(stored(upTo: sync.index))"
+        case .commitAdvanced(let advanced): "\(name) knows that its log is committed up to entry \(advanced.commit)"
+        case .requestProposed(let proposed): "\(name) has proposed request \(proposed.request.rawValue)"
+        case .raftMessageReceived(let received):
+            "\(names[received.message.from]) \(purpose(of: received.message, to: name))"
+        default: "\(name) \(EventWords(names: names).sentence(record).words)"
+        }
+    }
+
+    /// A write has the term and the vote, too, and often nothing else.
+    private func stored(upTo index: LogIndex) -> String {
+        "its term and vote" + (index == .zero ? "" : ", and its log up to entry \(index)")
+    }
+
+    private func clause(_ fault: FaultInjected, _ name: String) -> String {
+        switch fault.fault {
+        case .crash, .tornWrite: "\(name) has crashed"
+        case .pause: "\(name) was paused"
+        case .resume: "the pause of \(name) has ended"
+        case .linksCut: "\(name) was cut off from \(names.list(fault.unreachable))"
+        case .linksHealed: "the links of \(name) were healed"
+        case .diskSlow: "the disk of \(name) was slowed to \(fault.syncTime) ms per sync"
+        case .diskNormal: "the disk of \(name) works again"
+        case .diskHangs: "the disk of \(name) was made to hang"
+        case .diskFails: "the disk of \(name) was made to fail"
+        case .messagesDisturbed: "at \(name), \(fault.what)"
+        case .messagesNormal: "the messages of \(name) are no longer disturbed"
+        }
+    }
+
+    /// What the sender of a message wants from its receiver.
+    private func purpose(of message: TraceMessage, to name: String) -> String {
+        switch message.type {
+        case .preVote: "asks whether \(name) would vote for it in term \(message.term)"
+        case .preVoteResp: "would \(message.reject ? "not " : "")vote for \(name)"
+        case .vote: "asks \(name) for its vote in term \(message.term)"
+        case .voteResp: message.reject ? "refuses to vote for \(name)" : "has voted for \(name)"
+        case .app:
+            message.carried.map { "has sent \(name) \(EventWords(names: names).range($0, $1))" }
+                ?? "tells \(name) that it leads term \(message.term) and has committed up to entry \(message.commit)"
+        case .appResp:
+            message.reject
+                ? "tells \(name) that their logs differ at entry \(message.index)"
+                : "tells \(name) that it is in term \(message.term) and has the log up to entry \(message.index)"
+        case .heartbeat: "tells \(name) with a heartbeat that it leads term \(message.term)"
+        case .heartbeatResp: "has answered a heartbeat of \(name)"
+        case .snap: "has sent \(name) a snapshot up to entry \(message.snapshotIndex)"
+        case .prop: "has forwarded a proposal to \(name)"
+        case .transferLeader: "asks \(name) for the leadership"
+        case .timeoutNow: "tells \(name) to start an election at once"
+        case .readIndex: "asks \(name) for the current commit index"
+        case .readIndexResp: "tells \(name) that the commit index is \(message.index)"
+        case .other: "has sent \(name) a message"
+        }
+    }
+}

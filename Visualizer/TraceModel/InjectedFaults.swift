@@ -1,0 +1,106 @@
+// InjectedFaults.swift: what an experiment did to the members, and for how long.
+//
+// A trace has one event for the beginning of a fault and another for its end. This file pairs them, so that a symptom
+// can be traced to the fault that was active at its time:
+//
+//     n1   ---- pause ================== resume ----
+//     n2   -- last heartbeat ...... election timeout        n1 was paused for the whole silence
+//
+// A fault of a link or a disk ends with the process of its member at the latest. A crash ends with the next start.
+//
+// READ NEXT  Causes.swift
+
+package import Identifiers
+import Trace
+
+/// One fault of one member.
+package struct Fault: Hashable, Sendable {
+    package enum Target: Hashable, Sendable {
+        /// The process is paused, has crashed, or was stopped.
+        case process
+        /// Messages to this member are lost.
+        case link(to: MemberID)
+        /// The disk is slow or hangs.
+        case disk
+    }
+
+    package let member: MemberID
+    package let target: Target
+    /// The event with which it began.
+    package let begin: Int
+    /// The event with which it ended, if the traces have one.
+    package fileprivate(set) var end: Int?
+
+    /// Whether it keeps the messages of one member from reaching the other.
+    func separates(_ one: MemberID, from other: MemberID) -> Bool {
+        guard member == one || member == other else { return false }
+        return target == .process || target == .link(to: member == one ? other : one)
+    }
+}
+
+extension CausalHistory {
+    /// The faults that had begun and not ended when an event happened, oldest first.
+    package func faults(at event: Int) -> [Fault] {
+        faults.filter { isActive($0, at: moments[event]) && isShown($0.begin, before: event) }
+    }
+
+    /// Whether the traces show that a member crashed at some time.
+    package func hasCrashed(_ member: MemberID) -> Bool {
+        faults.contains { $0.member == member && payload(FaultInjected.self, at: $0.begin)?.fault.isCrash == true }
+    }
+
+    /// Whether a message was sent before the end of its receiver's pause, and was noticed only then.
+    package func waitedForPause(_ message: SentMessage) -> Bool {
+        guard let receipt = message.receipt else { return false }
+        return faults.contains { fault in
+            guard fault.member == message.content.to, fault.target == .process, !isEnding(fault.begin),
+                let end = fault.end
+            else { return false }
+            return moments[message.sending] < moments[end] && moments[end] <= moments[receipt]
+        }
+    }
+
+    func isActive(_ fault: Fault, at moment: Int64) -> Bool {
+        moments[fault.begin] <= moment && fault.end.map { moment < moments[$0] } ?? true
+    }
+
+    /// All faults, oldest first.
+    func findFaults() -> [Fault] {
+        var faults: [Fault] = []
+        var active: [Int] = []
+        for (number, lane) in lanes.enumerated() {
+            if number > 0, lanes[number - 1].member != lane.member { active = [] }
+            for event in lane.events where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) {
+                let before = event == lane.events.lowerBound ? [] : active.map { faults[$0].target }
+                let after = targets(after: event, before)
+                for place in active
+                where !before.contains(faults[place].target) || !after.contains(faults[place].target) {
+                    faults[place].end = event
+                }
+                active.removeAll { faults[$0].end != nil }
+                for target in after where !before.contains(target) {
+                    active.append(faults.count)
+                    faults.append(Fault(member: lane.member, target: target, begin: event))
+                }
+            }
+        }
+        return faults.sorted { (moments[$0.begin], $0.begin) < (moments[$1.begin], $1.begin) }
+    }
+
+    private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
+
+    /// What is broken after an event.
+    private func targets(after event: Int, _ before: [Fault.Target]) -> [Fault.Target] {
+        if isEnding(event) { return [.process] }
+        guard let injected = payload(FaultInjected.self, at: event) else { return before }
+        switch injected.fault {
+        case .pause: return before + [.process]
+        case .resume: return before.filter { $0 != .process }
+        case .diskSlow, .diskHangs: return before + [.disk]
+        case .diskNormal: return before.filter { $0 != .disk }
+        case .linksCut, .linksHealed:
+            return before.filter { $0 == .process || $0 == .disk } + injected.unreachable.map { .link(to: $0) }
+        default: return before
+        }
+    }
+}
