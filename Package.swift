@@ -373,8 +373,9 @@ let tools: [Target] = [
     program(
         "playground", in: "Sources/Tools",
         imports: [
-            "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz", "HTTP", "JSON",
-            "HTTP2Session", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl",
+            "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz",
+            "HTTP", "JSON", "HTTP2Session", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
+            "etcdctl",
         ]),
     program(
         "etcdctl", in: "Sources/Tools",

@@ -46,7 +46,7 @@ extension Tool {
 /// The word that the user probably meant: with a typing mistake (`gte`), or in a longer or shorter form (`delete` for
 /// `del`). Nil if all words are too different. Each letter of a common beginning makes up for a wrong one, so that
 /// `delete` means `del` and not `undelete`.
-func closest(to word: String, of words: [String]) -> String? {
+package func closest(to word: String, of words: [String]) -> String? {
     var best: (word: String, score: Int)?
     for other in words {
         let (distance, common) = (distance(word, other), zip(word, other).prefix { $0 == $1 }.count)

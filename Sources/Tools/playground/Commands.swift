@@ -9,6 +9,7 @@
 //
 // READ NEXT  LocalCluster.swift
 
+import CommandTree
 import Diagrams
 
 struct Command: Sendable {
@@ -50,6 +51,8 @@ struct Command: Sendable {
     private static let use = [
         Command("put", "KEY VALUE...", "write a key", "put color blue", Session.put),
         Command("get", "KEY", "read a key, or all keys with a prefix", "get /config/*", Session.get),
+        Command("del", "KEY", "delete a key, or all keys with a prefix", "del color", Session.delete),
+        Command("watch", "KEY", "print each change, until `watch stop`", "watch /config/*", Session.watch(_:)),
         Command("data", "kubernetes|config", "write realistic example keys", "data kubernetes", Session.data),
         Command(
             "load", "[SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10",
@@ -61,6 +64,8 @@ struct Command: Sendable {
         Command("pause", "MEMBER", "freeze a member", "pause leader", Session.pause),
         Command("cut", "MEMBER MEMBER", "cut the network between two members", "cut n1 n2", Session.cut),
         Command("isolate", "MEMBER", "cut a member off from all others", "isolate leader", Session.isolate),
+        Command(
+            "partition", "MEMBER...", "split the network into groups", "partition n1 | n2 n3", Session.partition),
         Command(
             "slow-disk", "MEMBER [MILLISECONDS]", "make each disk sync take longer", "slow-disk n1 200",
             Session.slowDisk),
@@ -88,7 +93,8 @@ struct Command: Sendable {
         guard let name = words.first else { return }
         if name == "help" { return session.say(help(words.dropFirst().first)) }
         guard let command = all.first(where: { $0.name == name }) else {
-            throw Problem("there is no command `\(name)`; `help` lists all")
+            let others = all.map(\.name) + ["help", "exit"]
+            throw Problem("there is no command `\(name)`; \(suggestion(for: name, among: others))`help` lists all")
         }
         let given = Array(words.dropFirst())
         let required = command.arguments.count { !$0.hasPrefix("[") }
@@ -99,10 +105,17 @@ struct Command: Sendable {
         for (argument, word) in zip(command.arguments, given) {
             let choices = argument.split(separator: "|").map(String.init)
             guard choices.count == 1 || argument.hasPrefix("[") || choices.contains(word) else {
-                throw Problem("\(command.name) needs one of \(choices.joined(separator: ", ")), not `\(word)`")
+                let list = choices.joined(separator: ", ")
+                throw Problem(
+                    "\(suggestion(for: word, among: choices))\(command.name) needs one of \(list), not `\(word)`")
             }
         }
         try command.run(session)(given)
+    }
+
+    /// A question that another sentence can follow. Empty if no word is similar.
+    static func suggestion(for word: String, among words: [String]) -> String {
+        closest(to: word, of: words).map { "did you mean `\($0)`? " } ?? ""
     }
 
     // MARK: Help
@@ -128,11 +141,11 @@ struct Command: Sendable {
             return (all.map(\.name) + ["help", "exit"]).filter { $0.hasPrefix(line) }.sorted()
         }
         if words[0] == "help" { return all.map(\.name).filter { $0.hasPrefix(words[1]) } }
-        guard let command = all.first(where: { $0.name == words[0] }), words.count - 2 < command.arguments.count else {
-            return []
-        }
+        guard let command = all.first(where: { $0.name == words[0] }), let final = command.arguments.last,
+            words.count - 2 < command.arguments.count || final.hasSuffix("...")
+        else { return [] }
         let last = words[words.count - 1]
-        let argument = command.arguments[words.count - 2].filter { !"[].".contains($0) }
+        let argument = (command.arguments.dropFirst(words.count - 2).first ?? final).filter { !"[].".contains($0) }
         let choices =
             argument == "MEMBER" ? members + ["leader", "follower"] : argument.split(separator: "|").map(String.init)
         return choices.filter { $0.hasPrefix(last) && $0 != $0.uppercased() }

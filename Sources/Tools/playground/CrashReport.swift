@@ -18,9 +18,10 @@ import TraceFiles
 
 enum CrashReport {
     /// Calls `kill`, and adds the event to the trace of this member. Without a trace, it only calls `kill`.
-    static func add(to cluster: Cluster, about member: MemberID, killing kill: () -> Void) {
+    static func add(to cluster: Cluster, about name: String, killing kill: () -> Void) {
         let time = TraceTime(monotonic: SystemClock.monotonicNanoseconds, wall: SystemClock.wallNanoseconds)
         kill()
+        guard let member = id(of: name, in: cluster) else { return }
         let (disk, names) = (FileSystem(), TraceNames(member: member, directory: cluster.traceDirectory))
         guard let path = try? names.traceFiles(on: disk).last, let last = lastRecord(of: path, on: disk),
             let place = names.place(ofFileNamed: String(path.dropFirst(cluster.traceDirectory.utf8.count + 1)))
@@ -31,6 +32,20 @@ enum CrashReport {
             event: .faultInjected(FaultInjected(fault: .crash)))
         let line = LineTranscoder.lines([crash])
         try? disk.open(names.traceFile(place.epoch, place.number + 1), .replacing).write(line.view, at: 0)
+    }
+
+    /// Each file begins with the member's name. The member itself may be too slow to tell its ID.
+    private static func id(of name: String, in cluster: Cluster) -> MemberID? {
+        let files = ((try? FileSystem().list(cluster.traceDirectory)) ?? []).filter { $0.hasSuffix(".ndjson") }
+        for file in files.sorted().reversed() {
+            var text = ByteBuffer()
+            _ = try? FileSystem().open(joinPath(cluster.traceDirectory, file), .reading).read(4096, at: 0, into: &text)
+            var lines = TraceLines()
+            lines.feed(text.view)
+            guard let first = try? lines.next(), case .memberStarted(let started) = first.event else { continue }
+            if started.name == name { return first.member }
+        }
+        return nil
     }
 
     /// The last complete line.

@@ -1,4 +1,4 @@
-// DataCommands.swift: writing and reading keys, and realistic examples.
+// DataCommands.swift: writing, reading and deleting keys, and realistic examples.
 //
 // Any member accepts these requests. But a member that is paused or separated from the others would not reply, and
 // during an election, a follower may pass a write on to the leader that has just crashed. That is why `playground`
@@ -7,7 +7,7 @@
 // The keys of `data kubernetes` have the names that Kubernetes uses. Its values are shortened: a real object has a few
 // kilobytes in a binary format.
 //
-// READ NEXT  Pictures.swift
+// READ NEXT  BackgroundWatch.swift
 
 import Bytes
 import EtcdAPI
@@ -23,14 +23,26 @@ extension Session {
 
     /// `get color`, or `get /config/*` for all keys that begin with `/config/`.
     func get(_ words: [String]) throws(Problem) {
-        var request = RangeRequest(key: ByteSlice(utf8: words[0]), limit: 50)
-        if words[0].hasSuffix("*") {
-            (request.key, request.rangeEnd) = prefixRange(ByteSlice(utf8: String(words[0].dropLast())))
-        }
-        let reply = try callLeader(request)
+        let (key, end) = Self.range(words[0])
+        let reply = try callLeader(RangeRequest(key: key, rangeEnd: end, limit: 50))
         if reply.kvs.isEmpty { return say("no such key") }
         for entry in reply.kvs { say("\(entry.key.lossyText) = \(entry.value.lossyText)") }
         if reply.more { say("... and \(reply.count - Int64(reply.kvs.count)) more") }
+    }
+
+    func delete(_ words: [String]) throws(Problem) {
+        let (key, end) = Self.range(words[0])
+        let reply = try callLeader(DeleteRangeRequest(key: key, rangeEnd: end))
+        if reply.deleted == 0 { return say("no such key") }
+        say(
+            "\(reply.deleted) \(reply.deleted == 1 ? "key" : "keys") deleted, revision \(reply.header?.revision ?? .zero)"
+        )
+    }
+
+    /// One key, or with `*` at the end, all keys that begin with the rest.
+    static func range(_ word: String) -> (key: ByteSlice, end: ByteSlice) {
+        word.hasSuffix("*")
+            ? prefixRange(ByteSlice(utf8: String(word.dropLast()))) : (ByteSlice(utf8: word), ByteSlice())
     }
 
     func data(_ words: [String]) throws(Problem) {

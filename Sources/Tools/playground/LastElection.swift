@@ -3,9 +3,10 @@
 //     confirmed writes ... crash ... timeouts, votes ... new leader ... first confirmed write ... everything since then
 //                          |<------------------ the picture ------------------->|
 //
-// The reason for an election is the last event that could have ended the previous leadership: a crash or another fault
-// of the leader, a transfer of its leadership, or the loss of its quorum. If there is no such event, the reason is the
-// first election timeout. All members run on one machine, so their clocks agree, and the events can be sorted by time.
+// The reason for an election is the fault from which its chain of causes begins (Causes.swift). If there is none, it is
+// the last event that could have ended the previous leadership: a fault of the leader, a transfer of its leadership, or
+// the loss of its quorum. If there is no such event either, the reason is the first election timeout. All members run on
+// one machine, so their clocks agree, and the events can be sorted by time.
 //
 // A picture shows a range of `CausalHistory.order`, which sorts events by cause and effect, not by time. In that order,
 // the crash of a busy leader can come after the election that it causes, because no message connects the two. `window`
@@ -23,6 +24,7 @@ struct LastElection {
     private var leader: (member: MemberID, term: Term)?
     /// Positions in `events`.
     private var reason = 0
+    private var first: Int?
     private var elected = 0
     private var firstWrite: Int?
     /// All events, sorted by time.
@@ -32,10 +34,13 @@ struct LastElection {
     init?(in history: CausalHistory) {
         events = history.shown()
         var (fault, timeout): (Int?, Int?)
+        /// The events that gave up a leader, since the last election and before it.
+        var (steps, lastSteps): ([Int], [Int]) = ([], [])
         var writes: [TraceOrigin: Set<EventSequence>] = [:]
         for (place, event) in events.enumerated() {
             let record = history.record(at: event.event)
             let origin = TraceOrigin(member: record.member, epoch: record.epoch)
+            if Self.givesUp(on: leader, record) { steps.append(event.event) }
             switch record.event {
             case .faultInjected, .transferChanged, .quorumLost: if record.member == leader?.member { fault = place }
             // A timeout in an earlier term belongs to the previous election, whose candidates may time out again.
@@ -43,7 +48,7 @@ struct LastElection {
             case .roleChanged(let change) where change.isElection:
                 (oldLeader, leader) = (leader, (record.member, change.term))
                 (reason, elected, firstWrite) = (fault ?? timeout ?? place, place, nil)
-                (fault, timeout) = (nil, nil)
+                (fault, timeout, steps, lastSteps) = (nil, nil, [], steps)
             // The part that was read may begin during a leadership.
             case .roleChanged(let change) where change.role == .leader && change.term > leader?.term ?? .zero:
                 leader = (record.member, change.term)
@@ -55,11 +60,28 @@ struct LastElection {
             }
         }
         if elected == 0 { return nil }
+        // The old leader's last fault may be a `heal`, or came after the one that ended its leadership.
+        let faults = Set(lastSteps.suffix(20).compactMap(history.fault(behind:)))
+        reason = min(reason, events.firstIndex { faults.contains($0.event) } ?? reason)
+        // The members report one partition one after the other. The picture needs all of these reports.
+        let begin = events[reason].moment
+        first = events.firstIndex { $0.moment > begin - 500_000_000 && history.isAny(of: Self.faults, $0.event) }
+    }
+
+    private static let faults = EventKinds(FaultInjected.kind)
+
+    /// Whether an event is a step from the leadership of `leader` towards the next election.
+    private static func givesUp(on leader: (member: MemberID, term: Term)?, _ record: TraceRecord) -> Bool {
+        switch record.event {
+        case .timeoutFired(let fired): fired.term >= leader?.term ?? .zero
+        case .diskOverdue: true
+        default: false
+        }
     }
 
     /// The part of `CausalHistory.order` to draw.
     var window: ClosedRange<Int> {
-        let positions = events[reason...(firstWrite ?? events.count - 1)].map(\.position)
+        let positions = events[min(reason, first ?? reason)...(firstWrite ?? events.count - 1)].map(\.position)
         return (positions.min() ?? 0)...(positions.max() ?? 0)
     }
 

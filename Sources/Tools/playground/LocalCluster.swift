@@ -96,7 +96,9 @@ struct Cluster: Sendable {
         let port = try Ports.choose(for: directory, members: options.size)
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
         // A forgotten `load` must not fill the disk with traces.
-        flags += ["--trace-total-bytes", "200000000", "--trace-file-bytes", "10000000"]
+        flags += ["--trace-total-bytes", "200000000", "--trace-file-bytes", "2000000"]
+        // A member reserves two files of its log in advance, which would take 128 MB.
+        flags += ["--wal-file-bytes", "1048576"]
         flags += ["--enable-fault-injection"]
         if options.isSlow { flags += Self.slowMotion }
         if options.hasTLS { flags += try createCertificate(in: directory) }
@@ -144,6 +146,9 @@ struct Cluster: Sendable {
             return disk.contains(member.commandFile) ? member : nil
         }.sorted { $0.number < $1.number }
     }
+
+    /// The names of the members that have a process.
+    var running: Set<String> { Set(members.filter { $0.process != nil }.map(\.name)) }
 
     /// The number of the next member to add. Numbers of removed members are not used again, because their logs remain.
     var nextNumber: Int {

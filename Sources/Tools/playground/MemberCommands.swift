@@ -16,7 +16,7 @@ import Identifiers
 
 extension Session {
     func status(_ words: [String]) throws(Problem) {
-        for line in MemberStatus.table(statuses(), isColored: Self.isColored) { say(line) }
+        for line in MemberStatus.table(client.health(of: cluster.members), isColored: Self.isColored) { say(line) }
         if let load { say(load.report.line) }
         for (member, effect) in faults() { say("\(member.name): \(effect)") }
     }
@@ -61,7 +61,7 @@ extension Session {
     func kill(_ words: [String]) throws(Problem) {
         let member = try member(words[0])
         guard member.process != nil else { throw Problem("\(member.name) is not running") }
-        CrashReport.add(to: cluster, about: client.statuses(of: [member])[0].id) { member.kill() }
+        CrashReport.add(to: cluster, about: member.name) { member.kill() }
         say("\(member.name) was killed.")
     }
 

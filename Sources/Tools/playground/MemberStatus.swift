@@ -10,10 +10,13 @@
 // Each member reports only what it knows itself, so the members can disagree. For a moment after an election, two of
 // them may call themselves leader, in different terms.
 //
+// A member is `lagging` if it still lacks a revision that another member had a moment earlier.
+//
 // READ NEXT  Session.swift
 
 import EtcdAPI
 import EtcdClient
+import Files
 import GRPC
 import Identifiers
 
@@ -23,11 +26,13 @@ struct MemberStatus {
     let reply: StatusResponse?
     /// If the member did not reply: whether it accepted the connection.
     let isConnected: Bool
+    fileprivate(set) var isLagging = false
 
     var id: MemberID { reply?.header?.memberID ?? .none }
     var isLeader: Bool { reply.map { $0.leader == id && id != .none } ?? false }
     var hasLeader: Bool { reply.map { $0.leader != .none } ?? false }
     var term: Term { reply?.raftTerm ?? .zero }
+    var revision: Revision { reply?.header?.revision ?? .zero }
 
     private var role: String {
         guard let reply else { return "-" }
@@ -37,7 +42,7 @@ struct MemberStatus {
     private var health: String {
         guard let reply else { return isConnected ? "no reply" : "stopped" }
         if reply.leader == .none { return "no leader" }
-        return reply.errors.isEmpty ? "ok" : "alarm"
+        return !reply.errors.isEmpty ? "alarm" : isLagging ? "lagging" : "ok"
     }
 
     // MARK: The table
@@ -51,7 +56,7 @@ struct MemberStatus {
                 let reply = status.reply
                 let cells = [
                     status.member.name, status.role, reply.map { "\($0.raftTerm)" } ?? "-",
-                    reply.map { "\($0.header?.revision ?? .zero)" } ?? "-", reply.map { size($0.dbSize) } ?? "-",
+                    reply == nil ? "-" : "\(status.revision)", reply.map { size($0.dbSize) } ?? "-",
                     status.health, status.member.clientURL,
                 ]
                 let color = status.isLeader ? 32 : status.health == "ok" ? 0 : 31
@@ -73,6 +78,20 @@ struct MemberStatus {
 }
 
 extension EtcdClient {
+    /// The rows of the table. While clients write, some member is always a few milliseconds behind, so it is asked again.
+    func health(of members: [Member]) -> [MemberStatus] {
+        let first = statuses(of: members)
+        let newest = first.map(\.revision).max() ?? .zero
+        let isBehind = { (status: MemberStatus) in status.reply != nil && status.revision < newest }
+        guard first.contains(where: isBehind) else { return first }
+        _ = BinarySemaphore().wait(upTo: 100_000_000)
+        return statuses(of: members).map { status in
+            var status = status
+            status.isLagging = isBehind(status)
+            return status
+        }
+    }
+
     /// Asks all members at the same time. A member that does not reply within 300 milliseconds counts as silent.
     func statuses(of members: [Member]) -> [MemberStatus] {
         guard !members.isEmpty else { return [] }

@@ -57,7 +57,7 @@ final class Panel: Sendable {
         defer { client.close() }
         var (shown, height, rows): ([String], Int, Int) = ([], 0, 0)
         while !shared.isStopping.load(ordering: .acquiring) {
-            var lines = MemberStatus.table(client.statuses(of: cluster.members), isColored: Session.isColored)
+            var lines = MemberStatus.table(client.health(of: cluster.members), isColored: Session.isColored)
             if let load = shared.load.withLock({ $0 }) { lines.append(load.report.line) }
             let current = StandardStream.output.rows ?? rows
             if lines.count != height || current != rows {

@@ -58,6 +58,7 @@ extension Session {
         while true {
             _ = wait(upTo: 60_000_000) { false }
             var loader = HistoryLoader()
+            loader.running = cluster.running
             do {
                 if kind == .mvcc {
                     try loader.loadKeys(of: cluster.traceDirectory, except: Load.prefix, on: FileSystem())

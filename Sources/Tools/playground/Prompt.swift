@@ -9,6 +9,7 @@
 // READ NEXT  Panel.swift
 
 import Files
+import Synchronization
 
 struct Prompt {
     private let session: Session
@@ -19,12 +20,23 @@ struct Prompt {
     private var script: [UInt8] = []
     private var hasFailed = false
 
+    /// What the terminal shows of the line that is being typed. Empty while a command runs.
+    private static let typed = Mutex("")
+
+    /// Prints a line from another thread, above the one that is being typed.
+    static func interject(_ line: String) {
+        typed.withLock { _ = StandardStream.output.write(($0.isEmpty ? "" : "\r\u{1B}[K") + line + "\n" + $0) }
+    }
+
     init(_ session: Session) { self.session = session }
 
     /// Returns false if a command of a script has failed.
     mutating func run() -> Bool {
         if isTerminal { panel = Panel(of: session.cluster) }
-        defer { panel?.close() }
+        defer {
+            session.stopWatches()
+            panel?.close()
+        }
         while let line = isTerminal ? readLine() : readScript() {
             let words = Self.words(of: line)
             if words == ["exit"] || words == ["quit"] { break }
@@ -46,12 +58,17 @@ struct Prompt {
         let (output, prompt) = (StandardStream.output, "playground> ")
         let members = session.cluster.members.map(\.name)
         var editor = editor
-        defer { self.editor = editor }
+        defer {
+            self.editor = editor
+            Self.typed.withLock { $0 = "" }
+        }
         return Keyboard.raw {
             var bytes: [UInt8] = []
             while true {
                 let outcome = editor.take(bytes) { Command.completions(of: $0, members: members) }
-                output.write(editor.display(after: prompt, columns: output.columns ?? 80))
+                let display = editor.display(after: prompt, columns: output.columns ?? 80)
+                Self.typed.withLock { $0 = display }
+                output.write(display)
                 switch outcome {
                 case .editing: break
                 case .choices(let words): output.write("\n\(words.joined(separator: "  "))\n")

@@ -22,6 +22,8 @@ final class Session {
     let client: EtcdClient
     /// The load that runs in the background of the prompt.
     var load: Load?
+    /// The watches that run in the background of the prompt.
+    var watches: [BackgroundWatch] = []
     /// The output of a command, for the live page. Nil if this session prints to the terminal.
     var pageLines: [String]?
 
@@ -92,7 +94,8 @@ final class Session {
         let members = cluster.members
         guard let member = members.first(where: { $0.name == word }) else {
             let names = (members.map(\.name) + ["leader", "follower"]).joined(separator: ", ")
-            throw Problem("there is no member `\(word)`; use one of \(names)")
+            let question = Command.suggestion(for: word, among: ["leader", "follower"])
+            throw Problem("there is no member `\(word)`; \(question)use one of \(names)")
         }
         return member
     }

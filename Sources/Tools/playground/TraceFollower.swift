@@ -6,7 +6,7 @@
 //     ...s....r.v.r......f....k....[..............]
 //        landmarks                  the newest events, all of them
 //
-// LANDMARKS are the last few starts, roles, votes, faults and changes of keys. They say who leads and which member is
+// LANDMARKS are the last few starts, roles, votes, faults, entries and changes of keys. They say who leads and which member is
 // down, and they keep an election on the page when the writes after it have replaced everything else.
 //
 // This compares the clocks of the members, which run on one machine.
@@ -27,7 +27,8 @@ struct TraceFollower {
         let text: ByteSlice
     }
 
-    private let directory: String
+    private let cluster: Cluster
+    private var directory: String { cluster.traceDirectory }
     private let limit: Int
     /// For each file, where its first unread line begins.
     private var offsets: [String: Int] = [:]
@@ -38,7 +39,7 @@ struct TraceFollower {
     private var hasDropped = false
 
     /// `limit` is the number of the newest events to keep.
-    init(_ cluster: Cluster, keeping limit: Int) { (directory, self.limit) = (cluster.traceDirectory, limit) }
+    init(_ cluster: Cluster, keeping limit: Int) { (self.cluster, self.limit) = (cluster, limit) }
 
     /// Reads what the members have added. A file that cannot be read is skipped: members delete their oldest ones.
     mutating func update() {
@@ -50,7 +51,7 @@ struct TraceFollower {
     /// What has been read. The keys of `load` are hidden, because they would displace all others.
     func request(titled title: String) -> PictureRequest {
         var loader = HistoryLoader()
-        loader.isExcerpt = hasDropped
+        (loader.isExcerpt, loader.running) = (hasDropped, cluster.running)
         for text in landmarks.values.flatMap(\.values).joined() + newest.map(\.text) {
             do { try loader.add(line: text.view) } catch { loader.note("a line cannot be read: \(error)") }
         }
@@ -88,12 +89,11 @@ struct TraceFollower {
     private static let storyKinds = [
         MemberStarted.kind, MemberStopped.kind, MemberNamed.kind, FaultInjected.kind, RaftStarted.kind,
         RoleChanged.kind, LeaderKnown.kind, TimeoutFired.kind, QuorumLost.kind, VoteDecided.kind, VoteCounted.kind,
-        ConfigurationChanged.kind, StoreRestored.kind, RevisionWritten.kind,
+        ConfigurationChanged.kind, StoreRestored.kind, RevisionWritten.kind, DiskOverdue.kind, TransferChanged.kind,
+        EntriesAppended.kind, EntriesTruncated.kind, SnapshotRestored.kind,
     ]
-    /// Without these, a member that is down would seem to have the log with which it started.
-    private static let progressKinds = [
-        EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind,
-    ]
+    /// Without these, a member that is down would seem to have the indexes with which it started.
+    private static let progressKinds = [WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind]
     private static let (eventField, keyField) = (ByteSlice(utf8: #""event":""#), ByteSlice(utf8: #""key":""#))
     private static let loadPrefix = ByteSlice(utf8: Load.prefix)
 

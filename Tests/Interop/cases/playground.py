@@ -7,6 +7,7 @@ Some scenarios run single commands from a shell, others type at the prompt in a 
 clusters, so they run at the same time. `PLAYGROUND` names another program than the one in .build/release.
 """
 import fcntl
+import glob
 import json
 import os
 import pty
@@ -264,6 +265,53 @@ def faults():
     desk.run("clean")
 
 
+def lesson():
+    """`watch`, `del` and `partition` at the prompt, and what follows a typo."""
+    desk = Desk("lesson")
+    terminal = Terminal(desk, "--members 5")
+    terminal.expect("playground> ")
+    for command, *replies in [
+        ("watch /pets/*", "Watching /pets/*"), ("put /pets/cat Tom", "watch: /pets/cat = Tom, revision 2"),
+        ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5. `heal`"), ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
+        ("heal", "All faults"), ("del /pets/*", "1 key deleted", "watch: /pets/cat was deleted"), ("get /pets/cat", "no such key"),
+        ("partition n1|n1", "only one group"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have ended"),
+        ("stauts", "did you mean `status`?"), ("draw elction", "did you mean `election`?"), ("kill leeder", "did you mean `leader`?"),
+    ]:
+        terminal.type(command + "\r")
+        terminal.expect(*replies)
+        if command == "heal":
+            wait_for(lambda: desk.run("status").count(" ok ") == 5, "five healthy members")
+    terminal.type("exit\r")
+    expect(terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster")
+
+
+def small():
+    """An idle cluster takes little space: --wal-file-bytes keeps its logs small, and the prompt thins its old traces."""
+    desk = Desk("small")
+    desk.run("start --tag small")
+    paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
+    size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
+    expect(size < 10e6, f"without traces, the cluster takes {size} bytes")
+    desk.run("put color blue")
+    desk.run("stop")
+    # Ten minutes of heartbeats would take too long, so the last ones of a member are repeated in three more files.
+    first = min(glob.glob(f"{desk.directory}/small/trace/*.ndjson"))
+    with open(first, encoding="utf-8") as file:
+        lines = file.readlines()
+    heartbeat = next(line for line in lines if '"type":"heartbeat' in line)
+    for number in (2, 3, 4):
+        with open(first.replace("-000001.ndjson", f"-00000{number}.ndjson"), "w", encoding="utf-8") as file:
+            file.writelines([lines[0], *[heartbeat] * 3000, lines[-1], *[heartbeat] * 3000])
+    desk.run("--tag small", script="status\n")
+    with open(first.replace("-000001.ndjson", "-000002.ndjson"), encoding="utf-8") as file:
+        kept = file.readlines()
+    expect(len(kept) < 400 and kept[0] == lines[0] and lines[-1] in kept, f"{len(kept)} lines remain of an idle time")
+    expect(os.path.getsize(first.replace("-000001.ndjson", "-000004.ndjson")) > 6000 * len(heartbeat), "the newest file should stay complete")
+    expect("color = blue" in desk.run("draw write color"), "the write should still be drawn")
+    desk.run("clean")
+    return f"{size / 1e6:.1f} MB without traces"
+
+
 def election():
     """A leader is killed under load: no write is lost, and the pictures show the same election that the client has noticed."""
     desk = Desk("election")
@@ -490,7 +538,8 @@ def ports():
 
 
 SCENARIOS = {scenario.__name__: scenario
-             for scenario in (page, operating, membership, faults, election, slow_motion, prompt, typed, ctrl_c, no_majority, killed, ports, busy)}
+             for scenario in (page, operating, membership, faults, lesson, small, election, slow_motion, prompt, typed, ctrl_c, no_majority, killed,
+                              ports, busy)}
 
 
 def main():
