@@ -61,8 +61,8 @@ func module(
 func tests(
     of name: String, in layer: String, imports: [Target.Dependency] = [], excluding files: [String] = []
 ) -> Target {
-    var shared: [Target.Dependency] = ["Bytes", "Containers", "Identifiers"]
-    if !["Bytes", "Containers", "Identifiers"].contains(name) { shared.append(.init(stringLiteral: name)) }
+    let always = ["Bytes", "Containers", "Identifiers", "RandomGenerator"]
+    let shared = (always.contains(name) ? always : always + [name]).map(Target.Dependency.init(stringLiteral:))
     // The tests of Diagrams examine every pixel of 600 images.
     let speed = name == "Diagrams" ? [] : unhurried
     return .testTarget(
@@ -101,6 +101,8 @@ let base: [Target] = [
     tests(of: "JSON", in: "Base"),
     module("GoText", in: "Base", imports: ["Bytes", "JSON"]),
     tests(of: "GoText", in: "Base"),
+    module("RandomGenerator", in: "Base", imports: ["Bytes"]),
+    tests(of: "RandomGenerator", in: "Base"),
     module("Disk", in: "Base", imports: ["Bytes"]),
     module(
         "Trace", in: "Base", imports: ["Bytes", "Identifiers", "JSON"], excluding: ["Protos", "Generated/Events.md"]),
@@ -118,7 +120,7 @@ let wire: [Target] = [
 ]
 
 let consensus: [Target] = [
-    module("Raft", in: "Consensus", imports: ["RaftMessages", "Protobuf", "Trace"]),
+    module("Raft", in: "Consensus", imports: ["RaftMessages", "RandomGenerator", "Protobuf", "Trace"]),
     tests(of: "Raft", in: "Consensus", imports: ["RaftMessages", "Trace"], excluding: ["Scripts"]),
 ]
 
@@ -190,9 +192,9 @@ let simulation: [Target] = [
         "Simulation", in: "Simulation",
         imports: [
             "Backend", "BoltFile", "Disk", "EtcdAPI", "Member", "MemberStorage", "Membership", "MVCC", "Protobuf",
-            "Raft", "RaftMessages", "StateMachine", "Trace", "Watch",
+            "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch",
         ]),
-    module("Course", in: "Simulation", imports: ["JSON", "Raft", "Simulation", "Trace"]),
+    module("Course", in: "Simulation", imports: ["JSON", "Raft", "RandomGenerator", "Simulation", "Trace"]),
     tests(
         of: "Simulation", in: "Simulation", imports: ["Disk", "Raft", "RaftMessages", "Trace"],
         excluding: ["Scenarios"]),
@@ -200,8 +202,7 @@ let simulation: [Target] = [
         "Disasters", in: "Simulation",
         imports: [
             "Backend", "BoltFile", "EtcdAPI", "Member", "Membership", "MVCC", "Protobuf", "Raft", "RaftMessages",
-            "Simulation",
-            "Trace", "Watch",
+            "RandomGenerator", "Simulation", "Trace", "Watch",
         ]),
 ]
 
@@ -269,7 +270,7 @@ let net: [Target] = [
         linkerSettings: [.unsafeFlags(["-static-stdlib"], .when(configuration: .release))]),
     program(
         "netserver", in: "Tests/Interop/lib",
-        imports: ["GRPC", "HTTP", "EventLoop", "HTTP2Session", "TLS", "EtcdAPI", "Protobuf"]),
+        imports: ["GRPC", "HTTP", "EventLoop", "HTTP2Session", "TLS", "EtcdAPI", "OptionReader", "Protobuf"]),
 ]
 
 let server: [Target] = [
@@ -343,6 +344,8 @@ let tools: [Target] = [
             "CommandTree", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
             "HTTP2Session", "JSON", "Protobuf", "TLS",
         ]),
+    module("OptionReader", in: "Tools"),
+    tests(of: "OptionReader", in: "Tools"),
     module("CommandTree", in: "Tools", imports: ["Files", "GoText"]),
     module(
         "ToolConnection", in: "Tools",
@@ -368,13 +371,14 @@ let tools: [Target] = [
             "CommandTree", "EtcdAPI", "EtcdClient", "Files", "GRPC", "GoText", "OfflineData", "Protobuf",
             "ToolConnection",
         ]),
-    program("examiner", in: "Sources/Tools", imports: ["Course", "Disk", "Files"]),
+    program("examiner", in: "Sources/Tools", imports: ["Course", "Disk", "Files", "OptionReader"]),
     // It starts `etcd`, and suggests commands of `etcdctl`, so building it builds all three.
     program(
         "playground", in: "Sources/Tools",
         imports: [
             "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz",
-            "HTTP", "JSON", "HTTP2Session", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
+            "HTTP", "JSON", "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles",
+            "TraceModel", "etcd",
             "etcdctl",
         ]),
     program(
@@ -394,7 +398,9 @@ let benchmarks: [Target] = [
     program(
         "MessageBenchmarks", in: "Tests/Benchmarks",
         imports: ["AllocationCounter", "EtcdAPI", "Protobuf", "RaftMessages"]),
-    program("loader", in: "Tests/Benchmarks", imports: ["EtcdAPI", "EventLoop", "GRPC", "HTTP2Session", "Protobuf"]),
+    program(
+        "loader", in: "Tests/Benchmarks",
+        imports: ["EtcdAPI", "EventLoop", "GRPC", "HTTP2Session", "Protobuf", "RandomGenerator"]),
     .testTarget(
         name: "StoreBenchmarks",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf"],
@@ -405,7 +411,9 @@ let benchmarks: [Target] = [
         linkerSettings: [.linkedLibrary("lmdb")]),
     .testTarget(
         name: "TreeBenchmarks",
-        dependencies: ["BoltFile", "Bytes", "Disk", "Files", "LMDBReference", "MemberStorage", "StorageThreads"],
+        dependencies: [
+            "BoltFile", "Bytes", "Disk", "Files", "LMDBReference", "MemberStorage", "RandomGenerator", "StorageThreads",
+        ],
         path: "Tests/Benchmarks/TreeBenchmarks", swiftSettings: strict),
 ]
 
@@ -421,14 +429,18 @@ let visualizer: [Target] = [
     module("Exports", in: "Visualizer", imports: ["Diagrams", "JSON", "Trace", "TraceModel"]),
     module("TLAExport", in: "Visualizer", imports: ["JSON", "Trace", "TraceModel"]),
     module("Replay", in: "Visualizer", imports: ["Diagrams", "JSON", "ReplayPage", "Trace", "TraceModel"]),
+    .target(
+        name: "Catalogue", dependencies: ["Bytes", "Containers", "Identifiers"], path: "Visualizer/Catalogue",
+        resources: [.embedInCode("Messages.txt")], swiftSettings: strict),
     module(
         "Evidence", in: "Visualizer",
         imports: [
-            "Backend", "BoltFile", "CommandTree", "Disk", "EtcdAPI", "EtcdClient", "Files", "GRPC", "GoText", "HTTP",
+            "Backend", "BoltFile", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdClient", "Files", "GRPC",
+            "GoText", "HTTP",
             "JSON", "MVCC", "Membership", "OfflineData", "Protobuf", "RaftMessages", "TLS", "Trace", "TraceModel",
             "WriteAheadLog", "Zlib",
         ]),
-    module("Diagnosis", in: "Visualizer", imports: ["Diagrams", "Evidence", "GoText"]),
+    module("Diagnosis", in: "Visualizer", imports: ["Catalogue", "Diagrams", "Evidence", "GoText"]),
     // The files of the page become arrays of bytes, so a program stays a single file.
     .target(
         name: "ReplayPage", path: "Visualizer/ReplayPage",
@@ -440,8 +452,8 @@ let visualizer: [Target] = [
     program(
         "visualizer", in: "Visualizer",
         imports: [
-            "Diagnosis", "Diagrams", "Disasters", "Disk", "Evidence", "Exports", "Files", "Graphviz", "JSON", "Replay",
-            "Simulation", "TLAExport", "Trace", "TraceModel",
+            "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "Evidence", "Exports", "Files", "Graphviz",
+            "JSON", "OptionReader", "Replay", "Simulation", "TLAExport", "Trace", "TraceModel",
         ]),
     .testTarget(
         name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests",
@@ -467,14 +479,15 @@ let wholeServer: [Target] = {
         "whole-server", in: "Tests/WholeServer",
         imports: [
             "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "JSON", "MVCC", "Member", "Membership", "Protobuf", "Raft", "RaftMessages", "ServerSettings",
-            "SimulatedKernel", "Simulation", "TLS", "WriteAheadLog",
+            "JSON", "MVCC", "Member", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
+            "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "TLS", "WriteAheadLog",
         ])
     simulator.linkerSettings?.append(.unsafeFlags(replaced.flatMap { ["-Xlinker", "--wrap=\($0)"] }))
     return [
         .target(name: "SystemCalls", path: "Tests/WholeServer/SystemCalls", swiftSettings: strict),
         .target(
-            name: "SimulatedKernel", dependencies: ["Bytes", "Disk", "EventLoop", "Simulation", "SystemCalls"],
+            name: "SimulatedKernel",
+            dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"],
             path: "Tests/WholeServer/SimulatedKernel", swiftSettings: strict + hot),
         simulator,
     ]
@@ -487,8 +500,8 @@ let fuzz: [Target] =
             name: "fuzz",
             dependencies: [
                 "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers",
-                "JSON", "Peers", "Protobuf", "RaftMessages", "Simulation", "StateMachine", "Trace", "WriteAheadLog",
-                "YAML", "Zlib",
+                "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace",
+                "WriteAheadLog", "YAML", "Zlib",
             ] + (fuzzing.isEmpty ? [] : ["CLibFuzzer"]),
             path: "Tests/Fuzzing", exclude: ["CLibFuzzer", "fuzz.sh", "replay.sh", "floors.txt"],
             swiftSettings: strict + (fuzzing.isEmpty ? [] : [.define("LIBFUZZER")]),

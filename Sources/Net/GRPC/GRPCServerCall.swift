@@ -49,6 +49,8 @@ package final class GRPCServerCall {
     package var trailingMetadata: HeaderList?
     /// Whether the call has ended (GRPC-G1).
     package private(set) var isEnded = false
+    /// The size of the latest message of the response.
+    package private(set) var responseBytes = 0
 
     private let server: GRPCServer
     /// The handler of this call, until it ends. Nil if the method has a shared handler.
@@ -88,7 +90,7 @@ package final class GRPCServerCall {
     package var metadata: HeaderList { exchange.head }
 
     /// The common name of the client's certificate. Nil without a verified certificate.
-    package var clientCommonName: String? { exchange.connection.clientCommonName }
+    package var clientCommonName: ByteSlice? { exchange.connection.clientCommonName }
 
     /// While this is set, the client can send only as much as its flow-control window allows. Used by handlers that
     /// cannot process more messages for now.
@@ -130,7 +132,7 @@ package final class GRPCServerCall {
             }
         }
         if encoding == .gzip { exchange.connection.loop.count(work: 10 + length / 256) }
-        if let failure { finish(failure) }
+        if let failure { finish(failure) } else { responseBytes = length }
     }
 
     private static func tooLarge(_ length: Int, _ limit: Int) -> GRPCStatus {
@@ -147,6 +149,7 @@ package final class GRPCServerCall {
             if length > limit { throw Self.tooLarge(length, limit) }
             let prefix = try GRPCFramer.prefixLength(length)
             method.sent += 1
+            responseBytes = length
             exchange.send {
                 $0.append(0)
                 $0.append(bigEndian: prefix)

@@ -16,8 +16,10 @@
 // both runs.
 //
 // SHOWN BY  skipped_events.py
+// READ NEXT  Shrinker.swift
 
 import Identifiers
+import RandomGenerator
 
 /// What one run of a scenario passes on to another one.
 package final class WhatIf {

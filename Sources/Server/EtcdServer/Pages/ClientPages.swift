@@ -42,7 +42,6 @@ internal import V2API
 final class ClientPages: HTTPService {
     /// Set during startup, before the first request is served.
     unowned var server: EtcdServer!
-    private lazy var faults = FaultPage(of: server)
     /// Whether only health checks and metrics are served.
     private let isForMonitoring: Bool
 
@@ -58,8 +57,10 @@ final class ClientPages: HTTPService {
         if exchange.method.equals("OPTIONS"), !isForMonitoring {
             return exchange.respond(200, crossOrigin(exchange))
         }
-        if server.faults != nil, FaultPage.contains(exchange.path) { return faults.serve(exchange) }
-        if let page = server.trace.page, TracePage.contains(exchange.path) { return page.serve(exchange) }
+        if let page = debugPage(at: exchange.path) {
+            if DebugAccess(server: server).admits(exchange) { page.serve(exchange) }
+            return
+        }
         if exchange.path.starts(with: "/v2/") { return serveV2(exchange) }
         guard let page = Page(exchange.path) else { return missing(exchange) }
         if case .call(let call) = page {
@@ -78,12 +79,19 @@ final class ClientPages: HTTPService {
         server.loop.count(work: page.work)
         switch page {
         case .call: break
-        case .metrics: respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", server.metricsText)
+        case .metrics: respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", Metrics.text(of: server))
         case .health: health(exchange)
-        case .version: respond(exchange, 200, "application/json", server.versionText)
-        case .variables: respond(exchange, 200, "application/json; charset=utf-8", server.variablesText)
+        case .version:
+            respond(exchange, 200, "application/json", ServerVersion.page(cluster: server.member.membership.version))
+        case .variables: respond(exchange, 200, "application/json; charset=utf-8", variablesText)
         case .probe(let probe): reply(probe, exchange)
         }
+    }
+
+    /// Nil if the path is another one, or if the operator has not enabled its page.
+    private func debugPage(at path: ByteView) -> (any HTTPService)? {
+        if FaultPage.contains(path) { return server.faultPage }
+        return TracePage.contains(path) ? server.trace.page : nil
     }
 
     private func serveV2(_ exchange: HTTPExchange) {
@@ -160,11 +168,7 @@ final class ClientPages: HTTPService {
     private func foreignHost(of exchange: HTTPExchange) -> String? {
         let allowed = server.settings.allowedHosts
         if allowed.isEmpty || allowed.contains("*") { return nil }
-        let authority = exchange.authority.lossyText
-        // An IPv6 address is in brackets, because it contains colons.
-        let end = authority.hasPrefix("[") ? authority.firstIndex(of: "]") : authority.lastIndex(of: ":")
-        let host = String(authority[..<(end ?? authority.endIndex)].drop { $0 == "[" })
-        return allowed.contains(host) ? nil : host
+        return allowed.exact.contains(exchange.host.exact) ? nil : exchange.host
     }
 
     private func log(rejected host: String) {
@@ -191,8 +195,7 @@ final class ClientPages: HTTPService {
 
     private func allowsOrigin(_ exchange: HTTPExchange) -> String? {
         if server.settings.cors.isEmpty || server.settings.cors.contains("*") { return "*" }
-        guard let origin = exchange.head["origin"]?.lossyText, server.settings.cors.contains(origin) else { return nil }
-        return origin
+        return server.settings.cors.first { exchange.head["origin"].map(ByteSlice.init(copying:)) == $0.exact }
     }
 
     private func respond(
@@ -225,7 +228,7 @@ final class ClientPages: HTTPService {
         if !isSerializable, server.member.leader == .none {
             return respondHealth(exchange, because: "RAFT NO LEADER")
         }
-        server.probe(isSerializable ? .serializableRead : .linearizableRead, for: exchange) { [self] error in
+        perform(isSerializable ? .serializableRead : .linearizableRead, for: exchange) { [self] error in
             respondHealth(exchange, because: error.map { "RANGE ERROR:\($0)" })
         }
     }
@@ -272,7 +275,7 @@ final class ClientPages: HTTPService {
         _ finish: @escaping ([Outcome]) -> Void
     ) {
         guard let check = checks.first else { return finish(done) }
-        server.probe(check, for: exchange) { [self] error in
+        perform(check, for: exchange) { [self] error in
             run(
                 checks.dropFirst(), for: exchange, done + [(check.rawValue, error.map { (check.rawValue, $0) })], finish
             )
@@ -359,13 +362,9 @@ enum ServerCheck: String {
     static let ready: [ServerCheck] = [.dataCorruption, .serializableRead, .linearizableRead, .nonLearner]
 }
 
-extension EtcdServer {
-    /// The text of the `/version` page.
-    var versionText: String {
-        let cluster = member.membership.version?.description ?? "not_decided"
-        return "{\"etcdserver\":\"\(ServerVersion.text)\",\"etcdcluster\":\"\(cluster)\"}"
-    }
+// MARK: What the pages read from the member
 
+extension ClientPages {
     /// The text of the page `/debug/vars`, with the names that Go programs use there.
     fileprivate var variablesText: String {
         let usage = ThisProcess.usage
@@ -374,7 +373,7 @@ extension EtcdServer {
         for argument in CommandLine.arguments { json.string(argument) }
         json.endArray()
         let written = json.finish()
-        let raft = member.raft
+        let raft = server.member.raft
         let state =
             switch raft.role {
             case .follower: "StateFollower"
@@ -398,24 +397,24 @@ extension EtcdServer {
             "cmdline": \(written.view.lossyText),
             "file_descriptor_limit": \(usage.fileLimit),
             "memstats": {"Alloc":\(usage.residentBytes),"Sys":\(usage.virtualBytes)},
-            "raft.status": {"id":"\(member.id)","term":\(member.term),"vote":"\(raft.vote)","commit":\(member.committed),\
-            "lead":"\(member.leader)","raftState":"\(state)","applied":\(member.applied),\
-            "progress":{\(member.isLeader ? progress.joined(separator: ",") : "")},"leadtransferee":"\(raft.transferee)"}
+            "raft.status": {"id":"\(server.member.id)","term":\(server.member.term),"vote":"\(raft.vote)","commit":\(server.member.committed),\
+            "lead":"\(server.member.leader)","raftState":"\(state)","applied":\(server.member.applied),\
+            "progress":{\(server.member.isLeader ? progress.joined(separator: ",") : "")},"leadtransferee":"\(raft.transferee)"}
             }
 
             """
     }
 
     /// Performs one check. `done` receives the reason for a failure, or nil.
-    func probe(_ check: ServerCheck, for exchange: HTTPExchange, _ done: @escaping (String?) -> Void) {
+    fileprivate func perform(_ check: ServerCheck, for exchange: HTTPExchange, _ done: @escaping (String?) -> Void) {
         switch check {
         case .serializableRead: read(isSerializable: true, for: exchange, done)
         case .linearizableRead: read(isSerializable: false, for: exchange, done)
         case .nonLearner:
-            let isLearner = member.membership.own?.isLearner ?? false
+            let isLearner = server.member.membership.own?.isLearner ?? false
             done(isLearner ? "not supported for learner" : nil)
         case .dataCorruption:
-            done(member.alarms.contains { $0.alarm == .corrupt } ? "alarm activated: CORRUPT" : nil)
+            done(server.member.alarms.contains { $0.alarm == .corrupt } ? "alarm activated: CORRUPT" : nil)
         }
     }
 
@@ -424,7 +423,7 @@ extension EtcdServer {
         let request = RangeRequest(key: [0], limit: 1, serializable: isSerializable, keysOnly: true)
         let message = request.encoded()
         let call = LocalCall(
-            "/etcdserverpb.KV/Range", of: grpc, for: exchange, metadata: [("token", logIns.ownToken)],
+            "/etcdserverpb.KV/Range", of: server.grpc, for: exchange, metadata: [("token", server.logIns.ownToken)],
             ended: { status in
                 done(status.code == .ok ? nil : status.message)
             })

@@ -19,7 +19,7 @@
 // `peers` contains names or IDs of other members, by default all of them. Network faults affect only Raft's messages:
 // members still request each other's versions, and their connections stay open.
 //
-// WITHOUT `--enable-fault-injection` this page does not exist (404).
+// WITHOUT `--enable-fault-injection` this page does not exist (404). DebugAccess.swift says who may use it.
 //
 // READ NEXT  TracePage.swift
 // SHOWN BY  Tests/Interop/cases/fault_injection.py
@@ -39,8 +39,12 @@ internal import Trace
 final class FaultPage: HTTPService {
     private static let path = "/debug/faults"
     private unowned let server: EtcdServer
+    private let faults: Faults
 
-    init(of server: EtcdServer) { self.server = server }
+    init(_ faults: Faults, of server: EtcdServer) {
+        self.faults = faults
+        self.server = server
+    }
 
     static func contains(_ path: ByteView) -> Bool {
         let text = path.lossyText
@@ -48,23 +52,19 @@ final class FaultPage: HTTPService {
     }
 
     func serve(_ exchange: HTTPExchange) {
-        // Without this check, any site that is open in a browser could inject faults into a server on the same machine.
-        guard exchange.head["origin"] == nil else {
-            return reject(exchange, 403, "scripts of web sites may not inject faults")
-        }
         let number = exchange.path.lossyText.dropFirst(Self.path.count + 1)
         switch exchange.method.lossyText {
-        case "GET" where number.isEmpty: respond(exchange, server.faults?.active ?? [:])
+        case "GET" where number.isEmpty: respond(exchange, faults.active)
         case "POST" where number.isEmpty:
             exchange.receiver = WholeBody(upTo: 64 * 1024) { [unowned self] body in
                 do throws(Mistake) {
                     let fault = try read(body)
-                    respond(exchange, [server.begin(fault): fault])
+                    respond(exchange, [begin(fault): fault])
                 } catch { reject(exchange, 400, error.description) }
             }
-        case "DELETE" where number.isEmpty: respond(exchange, server.endFaults())
+        case "DELETE" where number.isEmpty: respond(exchange, endAll())
         case "DELETE":
-            guard let number = Int(number), let fault = server.endFault(number) else {
+            guard let number = Int(number), let fault = end(number) else {
                 return reject(exchange, 404, "there is no active fault \(number): GET \(Self.path) lists them")
             }
             respond(exchange, [number: fault])
@@ -105,7 +105,7 @@ final class FaultPage: HTTPService {
                 json.string(fault.direction.rawValue)
             }
             json.key("effect")
-            json.string(server.effect(of: fault))
+            json.string(effect(of: fault))
         }
     }
 
@@ -168,7 +168,7 @@ final class FaultPage: HTTPService {
         }
         var peers: [MemberID] = []
         for name in names {
-            guard let peer = others.first(where: { $0.name == name || "\($0.id)" == name }) else {
+            guard let peer = others.first(where: { $0.name.exact == name.exact || "\($0.id)" == name }) else {
                 let names = Self.list(others.map { server.name(of: $0.id) })
                 let known = others.isEmpty ? "it has no others" : "use \(names)"
                 throw Mistake("\"\(name)\" is not another member of this cluster: \(known)")
@@ -179,50 +179,45 @@ final class FaultPage: HTTPService {
     }
 
     private static func list(_ words: [String]) -> String { words.joined(separator: ", ") }
-}
 
-extension EtcdServer {
+    // MARK: Beginning and ending faults
+
     /// Whether a fault prevents this member from doing anything.
     ///
     /// A pause stops the member, but not the event loop: the member receives input, but none of its effects are
     /// executed, and Raft's clock stops. Requests can still time out. The page still responds, because otherwise no
     /// request could end the pause.
-    var isPaused: Bool { faults?.isPaused ?? false }
+    var isPaused: Bool { faults.isPaused }
 
     /// Returns the number of the fault.
-    fileprivate func begin(_ fault: Fault) -> Int {
-        let number = faults?.begin(fault) ?? 0
-        log.warn("a client has injected a fault") { $0.text("effect", effect(of: fault)) }
-        member.trace.emit(event(fault, hasBegun: true))
+    private func begin(_ fault: Fault) -> Int {
+        let number = faults.begin(fault)
+        server.log.warn("a client has injected a fault") { $0.text("effect", effect(of: fault)) }
+        server.member.trace.emit(event(fault, hasBegun: true))
         return number
     }
 
-    fileprivate func endFault(_ number: Int) -> Fault? {
-        guard let fault = faults?.end(number) else { return nil }
-        log.info("an injected fault has ended") { $0.text("effect", effect(of: fault)) }
-        member.trace.emit(event(fault, hasBegun: false))
+    private func end(_ number: Int) -> Fault? {
+        guard let fault = faults.end(number) else { return nil }
+        server.log.info("an injected fault has ended") { $0.text("effect", effect(of: fault)) }
+        server.member.trace.emit(event(fault, hasBegun: false))
         // Now this turn can end, with all effects since the beginning of the pause.
-        enter()
+        server.enter()
         return fault
     }
 
     /// Returns the faults that have ended.
     @discardableResult
-    func endFaults() -> [Int: Fault] {
-        let active = faults?.active ?? [:]
-        for number in active.keys.sorted() { _ = endFault(number) }
+    func endAll() -> [Int: Fault] {
+        let active = faults.active
+        for number in active.keys.sorted() { _ = end(number) }
         return active
     }
 
-    func name(of peer: MemberID) -> String {
-        let name = member.membership[peer]?.name ?? ""
-        return name.isEmpty ? "\(peer)" : name
-    }
-
     /// What a fault does, in words.
-    fileprivate func effect(of fault: Fault) -> String {
+    private func effect(of fault: Fault) -> String {
         let ways = [Fault.Direction.to: "to", .from: "from", .both: "to and from"]
-        let messages = "messages \(ways[fault.direction] ?? "") \(fault.peers.map(name).joined(separator: ", "))"
+        let messages = "messages \(ways[fault.direction] ?? "") \(fault.peers.map(server.name).joined(separator: ", "))"
         return switch fault.kind {
         case .cut: "\(messages) are lost"
         case .drop: "\(fault.amount)% of \(messages) are lost"
@@ -238,7 +233,7 @@ extension EtcdServer {
     private func event(_ fault: Fault, hasBegun: Bool) -> FaultInjected {
         switch fault.kind {
         case .cut where fault.direction != .from:
-            let unreachable = faults?.unreachable ?? []
+            let unreachable = faults.unreachable
             return FaultInjected(unreachable.isEmpty ? .linksHealed : .linksCut, unreachable: unreachable)
         case .cut, .drop, .delay:
             return FaultInjected(hasBegun ? .messagesDisturbed : .messagesNormal, what: effect(of: fault))

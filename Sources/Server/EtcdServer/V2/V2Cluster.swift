@@ -24,7 +24,7 @@ extension V2Call {
         let (peers, leader) = (server.member.membership.peers, server.member.leader)
         switch (resource, names) {
         case ("machines", []):
-            return V2Response(200, text: peers.flatMap(\.clientURLs).sorted().joined(separator: ", "))
+            return V2Response(200, text: peers.flatMap(\.clientURLs).sortedExactly().joined(separator: ", "))
         case ("members", []): return V2Response(members: peers.map(\.message))
         case ("members", ["leader"]):
             guard let peer = server.member.membership[leader] else {
@@ -38,7 +38,7 @@ extension V2Call {
             return service.traffic.response(
                 of: ClusterMember(id: server.member.id, name: server.settings.name),
                 startedAt: server.metrics.startedAt,
-                leader: leader, since: now - Int64(EventLoop.preciseNow - server.leaderSince), now: now)
+                leader: leader, since: now - Int64(EventLoop.preciseNow - server.metrics.leaderSince), now: now)
         case ("stats", ["leader"]):
             guard server.member.isLeader else { return V2Response(403, message: "not current leader") }
             let failures = server.peers.members.map { ($0, server.peers.counters(of: $0).sendFailures) }

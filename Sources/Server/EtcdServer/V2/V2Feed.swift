@@ -9,9 +9,8 @@
 //
 // READ NEXT  V2Watchers.swift
 
-import Containers
-
 internal import Bytes
+import Containers
 internal import EtcdAPI
 internal import EventLoop
 internal import Files
@@ -38,6 +37,8 @@ final class V2Feed {
     private lazy var pause = Timer(on: server.loop) { [unowned self] in resume() }
     /// Earlier events happened before this process started, so the statistics do not count them.
     private let firstRevision: Revision
+    /// A compaction up to this revision takes nothing that the feed still needs.
+    private(set) var position = Revision.zero
 
     init(of server: EtcdServer, _ watchers: V2Watchers) {
         (self.server, self.watchers) = (server, watchers)
@@ -52,12 +53,21 @@ final class V2Feed {
         watchers.restart(from: start)
         server.enter()
         if stream.rawValue != 0 { server.member.closeWatch(stream) }
-        server.lastStream += 1
-        stream = WatchStreamID(rawValue: server.lastStream)
+        stream = server.handlers.newWatchStream()
         let create = WatchCreateRequest(
             key: V2Keys.watched.lowerBound, rangeEnd: V2Keys.watched.upperBound, startRevision: start)
-        let message = WatchRequest(requestUnion: .createRequest(create)).encoded()
         server.member.openWatch(stream)
+        send(WatchRequest(requestUnion: .createRequest(create)))
+    }
+
+    /// Advances `position` over revisions without events. The member responds only if it has sent all events.
+    func requestProgress() {
+        server.enter()
+        send(WatchRequest(requestUnion: .progressRequest(WatchProgressRequest())))
+    }
+
+    private func send(_ request: WatchRequest) {
+        let message = request.encoded()
         withExtendedLifetime(message) {
             server.member.watchRequest(stream, message.view, from: .server, into: &server.output)
         }
@@ -90,9 +100,10 @@ final class V2Feed {
     private func read(_ message: OwnReply) {
         server.convert(isLong: message.isLong, for: self) {
             let response = message.decoded(as: WatchResponse.self)
-            return (NodeEvent.all(in: response), response.compactRevision)
-        } then: { [self] found, compacted in
-            events = found[...]
+            let progress = response.watchID == -1 ? response.header?.revision : nil
+            return (NodeEvent.all(in: response), response.compactRevision, progress)
+        } then: { [self] found, compacted, progress in
+            (events, position) = (found[...], progress ?? position)
             if compacted > .zero { open(from: compacted) }
             if events.isEmpty { pause.start(after: 0) } else { step() }
         }
@@ -100,6 +111,7 @@ final class V2Feed {
 
     private func complete(_ event: NodeEvent) {
         let path = event.node.path
+        position = event.index.previous
         server.ask(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) { [self] result in
             guard case .success(let reply) = result else {
                 // A compaction was faster than the feed.
