@@ -18,7 +18,7 @@ extension ElectionScene {
         defer { if let slot = slots.last(of: lane), slot != previous { noted.append((event, lane, slot)) } }
         switch record.event {
         case .raftStarted(let started): describeStart(started, sentence, event, lane)
-        case .memberStopped: describeEnd(sentence.words, lane)
+        case .memberStopped: describeEnd(sentence.label, lane)
         case .faultInjected(let fault): describe(fault, sentence, event, lane)
         case .timeoutFired(let fired):
             // A candidate without a majority times out again and again. Only the first timeout of a term is drawn.
@@ -29,7 +29,7 @@ extension ElectionScene {
             let y = place(lane, gap: 27)
             actors[lane].campaign = slots.last(of: lane)
             exchange.board.mark(lane, y, .diamond, Palette.vote, tooltip: "\(names[record.member]): election timeout")
-            note(lane, y, sentence.words, Palette.voteInk, isNumbered: true, symbol: "◆")
+            note(lane, y, sentence.label, Palette.voteInk, isNumbered: true, symbol: "◆")
         case .roleChanged(let changed): describe(changed, lane, before)
         case .voteDecided(let reply): if reply.candidate != record.member { describe(reply, sentence, lane) }
         case .voteCounted(let counted): count(counted, event, lane)
@@ -67,13 +67,13 @@ extension ElectionScene {
     /// Adds a note with the same words as in the timeline.
     private mutating func note(_ lane: Int, gap: Double, _ sentence: Sentence, isNumbered: Bool = false) {
         let (y, color) = (place(lane, gap: gap), sentence.ink.color)
-        note(lane, y, sentence.words, color, isNumbered: isNumbered, symbol: "\(sentence.sign)")
+        note(lane, y, sentence.label, color, isNumbered: isNumbered, symbol: "\(sentence.sign)")
     }
 
     // MARK: Faults and their effects
 
-    /// No message connects a fault with the timeouts and roles of other members, so causality allows any order. Readers expect the
-    /// one in which they happened.
+    /// No message connects a fault with the timeouts and roles of other members, so causality allows any order.
+    /// Readers expect the one in which they happened.
     mutating func orderAroundFaults() {
         guard history.hasTimes else { return }
         let lanes = Dictionary(grouping: noted.filter { history.isAny(of: Self.turningPoints, $0.event) }, by: \.lane)
@@ -114,7 +114,10 @@ extension ElectionScene {
             guard let effect, let reason = reasons.reason(for: event), history.isAny(of: Self.faultKinds, reason.cause),
                 named.insert(reason.cause).inserted
             else { continue }
-            footnotes.hint("\(names[members[lane]]) \(effect) because \(reason.clause).")
+            let name = names[members[lane]]
+            let clause =
+                reason.clause.hasPrefix("\(name) ") ? "it" + reason.clause.dropFirst(name.count) : reason.clause
+            footnotes.hint("\(name) \(effect) because \(clause).")
         }
     }
 
@@ -136,7 +139,7 @@ extension ElectionScene {
         } else {
             if !actors[lane].isDown { describeEnd("the trace of this run ends here", lane) }
             actors[lane].isDown = false
-            actors[lane].restart = "restarts: \(sentence.words)"
+            actors[lane].restart = "restarts: \(sentence.label)"
         }
         actors[lane].shownTerm = started.term
         actors[lane].shownLeader = .none
@@ -158,7 +161,7 @@ extension ElectionScene {
     }
 
     private mutating func describe(_ fault: FaultInjected, _ sentence: Sentence, _ event: Int, _ lane: Int) {
-        if fault.fault.isCrash { return describeEnd(sentence.words, lane) }
+        if fault.fault.isCrash { return describeEnd(sentence.label, lane) }
         let isProcess = fault.fault == .pause || fault.fault == .resume
         let y = place(lane, gap: isProcess ? 20 : 18)
         switch fault.fault {
@@ -170,7 +173,7 @@ extension ElectionScene {
             if let moment = linkMoments[event] { linkSlots[moment, default: []].append(slots.last(of: lane)!) }
         default: break
         }
-        note(lane, y, sentence.words, sentence.ink.color, symbol: "\(sentence.sign)")
+        note(lane, y, sentence.label, sentence.ink.color, symbol: "\(sentence.sign)")
     }
 
     /// Finds the sides of a network partition. Members that can still reach each other form a group. The largest
@@ -355,7 +358,7 @@ extension ElectionScene {
         }
         let sentence = words.sentence(record)
         let color = sentence.ink == .read ? Palette.read : sentence.ink == .failure ? Palette.failure : Palette.entry
-        note(lane, place(lane, gap: 14), sentence.words, color, symbol: "\(sentence.sign)")
+        note(lane, place(lane, gap: 14), sentence.label, color, symbol: "\(sentence.sign)")
     }
 
     // MARK: Summary

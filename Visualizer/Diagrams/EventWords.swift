@@ -20,13 +20,16 @@ struct Sentence: Hashable, Sendable {
     var sign: Character
     /// What happened, without the name of the member.
     var words: String
+    /// The same as a note beside the member's column, where a verb may be left out.
+    var label: String
     var ink: TextInk
     /// Whether the event gets a line of its own in the timeline. Minor events are only counted.
     var isMajor = true
 
-    init(_ sign: Character, _ words: String, _ ink: TextInk = .plain) {
+    init(_ sign: Character, _ words: String, _ ink: TextInk = .plain, label: String? = nil) {
         self.sign = sign
         self.words = words
+        self.label = label ?? words
         self.ink = ink
     }
 
@@ -49,8 +52,7 @@ struct EventWords: Sendable {
         case .memberStarted(let started):
             Sentence("▸", "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .quiet)
         case .memberStopped(let stopped): Sentence("✕", "stops: \(stopped.reason)", .failure)
-        case .faultInjected(let fault):
-            Sentence(fault.fault.isEnd ? "▸" : "✕", self.fault(fault), fault.fault.isEnd ? .success : .failure)
+        case .faultInjected(let injected): fault(injected)
         case .raftStarted(let started):
             Sentence("▸", "restores term \(started.term), log up to \(started.last), commit \(started.commit)", .quiet)
         case .roleChanged(let changed): role(changed)
@@ -59,8 +61,14 @@ struct EventWords: Sendable {
                 ? .minor("has no leader")
                 : Sentence("·", "follows \(names[known.leader]) in term \(known.term)", .entry)
         case .timeoutDrawn(let drawn): .minor("sets its election timeout to \(drawn.ticks) ticks")
-        case .timeoutFired(let fired): Sentence("◆", "election timeout in term \(fired.term)", .vote)
-        case .quorumLost: Sentence("✕", "no contact with a majority for an election timeout", .failure)
+        case .timeoutFired(let fired):
+            Sentence(
+                "◆", "reaches its election timeout in term \(fired.term)", .vote,
+                label: "election timeout in term \(fired.term)")
+        case .quorumLost:
+            Sentence(
+                "✕", "has not heard from a majority for an election timeout", .failure,
+                label: "no contact with a majority for an election timeout")
         case .diskOverdue: Sentence("✕", "has waited too long for its disk", .failure)
         default:
             voting(record, replica) ?? log(record) ?? cluster(record) ?? watching(record) ?? reading(record)
@@ -68,21 +76,25 @@ struct EventWords: Sendable {
         }
     }
 
-    private func fault(_ fault: FaultInjected) -> String {
-        switch fault.fault {
-        case .crash: "crash"
-        case .tornWrite: "crash in the middle of a write"
-        case .pause: "process paused"
-        case .resume: "process resumed"
-        case .linksCut: "cut off from \(names.list(fault.unreachable))"
-        case .linksHealed: "reaches all members again"
-        case .diskSlow: "slow disk: \(fault.syncTime) ms per sync"
-        case .diskNormal: "disk back to normal speed"
-        case .diskHangs: "disk hangs: no sync ends"
-        case .diskFails: "disk fails at the next sync"
-        case .messagesDisturbed: fault.what
-        case .messagesNormal: "no longer: \(fault.what)"
-        }
+    private func fault(_ fault: FaultInjected) -> Sentence {
+        let others = names.list(fault.unreachable)
+        let (words, label): (String, String?) =
+            switch fault.fault {
+            case .crash: ("crashes", "crash")
+            case .tornWrite: ("crashes in the middle of a write", "crash in the middle of a write")
+            case .pause: ("is paused", "process paused")
+            case .resume: ("continues after its pause", "process resumed")
+            case .linksCut: ("is cut off from \(others)", "cut off from \(others)")
+            case .linksHealed: ("reaches all members again", nil)
+            case .diskSlow:
+                ("gets a slow disk: \(fault.syncTime) ms per sync", "slow disk: \(fault.syncTime) ms per sync")
+            case .diskNormal: ("has a working disk again", "disk back to normal speed")
+            case .diskHangs: ("gets a hanging disk: no sync ends", "disk hangs: no sync ends")
+            case .diskFails: ("gets a disk that fails at the next sync", "disk fails at the next sync")
+            case .messagesDisturbed: ("gets a bad network: \(fault.what)", fault.what)
+            case .messagesNormal: ("no longer has this fault: \(fault.what)", "no longer: \(fault.what)")
+            }
+        return Sentence(fault.fault.isEnd ? "▸" : "✕", words, fault.fault.isEnd ? .success : .failure, label: label)
     }
 
     private func role(_ changed: RoleChanged) -> Sentence {
@@ -112,10 +124,14 @@ struct EventWords: Sendable {
         case .voteCounted(let counted):
             Sentence(
                 "·",
-                "counts the \(counted.granted ? "vote" : "rejection") of \(names[counted.peer]): "
-                    + "\(counted.yes) granted, \(counted.no) rejected", .vote)
+                "counts \(ballot(counted, at: record.member)): \(counted.yes) granted, \(counted.no) rejected", .vote)
         default: nil
         }
+    }
+
+    private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
+        let kind = !counted.granted ? "rejection" : counted.pre ? "pre-vote" : "vote"
+        return counted.peer == candidate ? "its own \(kind)" : "the \(kind) of \(names[counted.peer])"
     }
 
     /// Why a member does not vote for a candidate. If the candidate's log is up to date, the member has already voted
@@ -143,9 +159,10 @@ struct EventWords: Sendable {
         case .writeIssued(let write):
             let what = write.first == .zero ? "its term and vote" : range(write.first, write.last)
             return .minor("writes \(what)", sign: "▪")
-        case .writeDurable(let write): return .minor("disk: durable up to \(write.index)", .vote, sign: "▪")
+        case .writeDurable(let write):
+            return .minor("learns that its log is durable up to \(write.index)", .vote, sign: "▪")
         case .logSynced(let synced):
-            return .minor("disk: synced \(synced.sizeBytes) bytes, up to \(synced.index)", .vote, sign: "▪")
+            return .minor("has synced its log up to \(synced.index)", .vote, sign: "▪")
         case .applyIssued: return .minor("passes entries to the state machine")
         case .entriesApplied(let applied): return .minor("has applied up to \(applied.applied)")
         case .snapshotRestored(let snapshot):
@@ -161,7 +178,7 @@ struct EventWords: Sendable {
         case .changeProposed(let change):
             Sentence("+", "proposes entry \(change.index): \(changes(change))", .entry)
         case .configurationChanged(let changed):
-            Sentence("✓", "members: \(configuration(changed.configuration))", .success)
+            Sentence("✓", "has the configuration: \(configuration(changed.configuration))", .success)
         case .progressChanged(let progress):
             .minor(
                 "notes for \(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)")
@@ -176,7 +193,10 @@ struct EventWords: Sendable {
             Sentence("✓", "is still the leader: a majority replied to round \(round.round)", .read)
         case .readConfirmed(let read):
             Sentence(
-                "✓", "read index \(read.index)" + (read.peer == record.member ? "" : " for \(names[read.peer])"), .read)
+                "✓",
+                read.peer == record.member
+                    ? "has the read index \(read.index)" : "gives \(names[read.peer]) the read index \(read.index)",
+                .read)
         case .transferChanged(let transfer):
             transfer.target == .none
                 ? .minor("ends the leadership transfer")
@@ -264,7 +284,7 @@ struct EventWords: Sendable {
         case .requestProposed(let proposed) where proposed.index == .zero:
             .minor("forwards request \(proposed.request.rawValue) to the leader", .entry)
         case .requestProposed(let proposed):
-            .minor("request \(proposed.request.rawValue) is entry \(proposed.term)/\(proposed.index)", .entry)
+            .minor("proposes request \(proposed.request.rawValue) as entry \(proposed.term)/\(proposed.index)", .entry)
         case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
         case .responsesSent(let sent): .minor("sends \(Lettering.counted(sent.responses, "response"))")
         case .requestCompleted(let replied) where replied.code != 0:

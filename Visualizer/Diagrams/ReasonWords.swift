@@ -1,10 +1,10 @@
 // ReasonWords.swift: why something happened, as a teacher would say it.
 //
-//     n2 election timeout in term 2      Because n2 heard nothing from its leader for 1.2 s: n1 was paused
+//     n2 reaches its election timeout    Because n2 heard nothing from its leader n1 for 1.2 s: n1 was paused
 //     n2 -> n3  PreVote t3               Because n2 becomes pre-candidate, still in term 2
 //
-// `TraceModel` decides what the cause is (Causes.swift). The lines of a timeline are too short to follow "because", so
-// this file has a whole clause for each event whose line is not one already.
+// `TraceModel` decides what the cause is (Causes.swift). A line of the timeline names a message or a write, but a reason
+// must say what it means to the member. This file has those clauses, and uses the line for all other events.
 //
 // READ NEXT  RequestWords.swift
 
@@ -32,13 +32,7 @@ struct ReasonWords {
         guard let cause = history.cause(of: event) else { return nil }
         var (opening, clause) = ("Because", clause(cause.event))
         switch cause.link {
-        case .recorded, .inferred:
-            // Of a leader's message, only the commit index explains why a follower commits.
-            guard history.payload(CommitAdvanced.self, at: event) != nil, let message = history.content(cause.event),
-                message.type != .appResp
-            else { break }
-            clause =
-                "\(names[message.from]) tells \(name(event)) that the log is committed up to entry \(message.commit)"
+        case .recorded, .inferred: clause = rule(behind: event, after: cause.event) ?? clause
         case .loss: opening = "It is lost because"
         case .delay: opening = "It took long because"
         case .recovery: opening = "It gets through because"
@@ -52,6 +46,24 @@ struct ReasonWords {
         return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
     }
 
+    /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.
+    private func rule(behind event: Int, after cause: Int) -> String? {
+        guard let message = history.payload(RaftMessageReceived.self, at: cause)?.message else { return nil }
+        let (sender, name) = (names[message.from], name(event))
+        switch history.record(at: event).event {
+        case .commitAdvanced(let advanced) where message.type == .appResp:
+            return "with the confirmation of \(sender), a majority has stored entry \(advanced.commit)"
+        case .commitAdvanced: return "\(sender) tells \(name) that the log is committed up to entry \(message.commit)"
+        case .voteDecided(let vote) where vote.granted:
+            return "\(clause(cause)), and the log of \(sender) is at least as up to date as that of \(name)"
+        case .roleChanged(let changed) where changed.role == .follower && changed.leader == .none:
+            return "a message of \(sender) shows \(name) that term \(message.term) has begun"
+        case .entriesTruncated(let cut):
+            return "the leader \(sender) has another entry at index \(cut.first)"
+        default: return nil
+        }
+    }
+
     private func name(_ event: Int) -> String { names[history.lanes[history.lane(of: event)].member] }
 
     /// An event as a clause with a subject and a verb.
@@ -62,7 +74,6 @@ struct ReasonWords {
         case .memberStarted: "\(name) was started"
         case .memberStopped: "\(name) was stopped"
         case .timeoutFired: "the election timeout of \(name) has passed"
-        case .quorumLost: "\(name) has not heard from a majority for an election timeout"
         case .writeDurable(let write): "the disk of \(name) has stored \(stored(upTo: write.index))"
         case .logSynced(let sync): "the disk of \(name) has stored \(stored(upTo: sync.index))"
         case .commitAdvanced(let advanced): "\(name) knows that its log is committed up to entry \(advanced.commit)"
@@ -107,7 +118,7 @@ struct ReasonWords {
         case .appResp:
             message.reject
                 ? "tells \(name) that their logs differ at entry \(message.index)"
-                : "tells \(name) that it is in term \(message.term) and has the log up to entry \(message.index)"
+                : "has confirmed the log of \(name) up to entry \(message.index)"
         case .heartbeat: "tells \(name) with a heartbeat that it leads term \(message.term)"
         case .heartbeatResp: "has answered a heartbeat of \(name)"
         case .snap: "has sent \(name) a snapshot up to entry \(message.snapshotIndex)"

@@ -118,7 +118,7 @@ package struct WritePicture {
     /// The faults that could affect the request when it arrived. Of the cut links, those of its own member are enough.
     private var faults: [String] {
         let (all, own) = (history.faults(at: path.received), history.lanes[path.lane].member)
-        let isLink = { (fault: Fault) in fault.target != .process && fault.target != .disk }
+        let isLink = { (fault: Fault) in fault.target != .process && !fault.target.isDisk }
         let links = all.filter { isLink($0) && $0.member == own }
         return (links.suffix(1) + all.filter { !isLink($0) }).map {
             ReasonWords(history: history, names: request.names).clause($0.begin)

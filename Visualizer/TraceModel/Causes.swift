@@ -49,7 +49,7 @@ extension CausalHistory {
         // The person or the program that did these things is not in the traces.
         case .faultInjected, .memberStarted, .memberStopped, .requestReceived, .requestCancelled: nil
         // These continue or repeat the previous event, or contain their reason.
-        case .raftMessageTransmitted, .writeIssued, .writeDurable, .entriesApplied, .requestRejected: nil
+        case .raftMessageTransmitted, .writeIssued, .writeDurable, .pagesDurable, .entriesApplied, .requestRejected: nil
         case .raftMessageReceived(let received):
             recovery(before: event, received.message) ?? partner(of: event).flatMap(input)
         case .raftMessageSent(let sent): loss(of: event, sent.message) ?? input(of: event)
@@ -61,6 +61,7 @@ extension CausalHistory {
         case .watchEventsSent: writes(reportedBy: event).first.map { Cause(event: $0, link: .recorded) }
         // It names the question for the read index, but the answer explains more.
         case .readIndexKnown: inferredCause(of: event) ?? namedCause(of: event)
+        case .entriesAppended(let appended): request(for: appended, at: event) ?? input(of: event)
         case .applyIssued(let entries): commit(of: entries.last, before: event)
         case .entryApplied(let entry): commit(of: entry.index, before: event)
         case .revisionWritten, .comparisonEvaluated, .txnDecided, .leaseGranted, .leaseRevoked, .compactionScheduled,
@@ -101,12 +102,13 @@ extension CausalHistory {
         )
     }
 
-    /// The newest fault that separates a leader from another member, preferably one of the leader itself.
+    /// The newest of the faults that separate a leader from a majority, preferably one of the leader itself.
     private func isolation(at event: Int) -> Cause? {
         let leader = lanes[lane(of: event)].member
-        let faults = faults(at: event).filter { fault in
-            lanes.contains { $0.member != leader && fault.separates(leader, from: $0.member) }
-        }
+        let others = Set(lanes.map(\.member)).subtracting([leader])
+        let faults = faults(at: event).filter { fault in others.contains { fault.separates(leader, from: $0) } }
+        let missing = others.count { other in faults.contains { $0.separates(leader, from: other) } }
+        guard 2 * missing > others.count else { return nil }
         return (faults.last { $0.member == leader } ?? faults.last).map { Cause(event: $0.begin, link: .inferred) }
     }
 
@@ -131,12 +133,12 @@ extension CausalHistory {
         return previous.flatMap { moments[$0] < moments[end] ? Cause(event: end, link: .recovery) : nil }
     }
 
-    /// The fault of a member's disk that was active when a write began that ended at an event.
+    /// The fault of a member's disk that was active when a write began that ended at an event. A hanging disk explains
+    /// more than a slow one.
     private func diskFault(at event: Int, during nanoseconds: Int64) -> Int? {
         let member = lanes[lane(of: event)].member
-        return faults.last {
-            $0.member == member && $0.target == .disk && isActive($0, at: moments[event] &- nanoseconds)
-        }?.begin
+        let own = faults.filter { $0.member == member && isActive($0, at: moments[event] &- nanoseconds) }
+        return (own.last { $0.target == .hangingDisk } ?? own.last { $0.target.isDisk })?.begin
     }
 
     // MARK: The state machine
@@ -163,6 +165,14 @@ extension CausalHistory {
 
     // MARK: Inputs
 
+    /// A leader appends an entry first, and then reports for which request.
+    private func request(for appended: EntriesAppended, at event: Int) -> Cause? {
+        let later = (event..<lanes[lane(of: event)].events.upperBound).dropFirst().prefix(50)
+        let proposal = later.prefix { payload(EntriesAppended.self, at: $0) == nil }
+            .first { payload(RequestProposed.self, at: $0)?.index == appended.first }
+        return proposal.flatMap(namedCause).flatMap { $0.event < event ? $0 : nil }
+    }
+
     private func input(of event: Int) -> Cause? { namedCause(of: event) ?? inferredCause(of: event) }
 
     private func namedCause(of event: Int) -> Cause? {
@@ -172,10 +182,8 @@ extension CausalHistory {
 
     /// The input that the member was handling. A step after that input explains more: the last vote elects a leader.
     private func inferredCause(of event: Int) -> Cause? {
-        guard let input = earlier(than: event, within: 200).first(where: { isAny(of: Self.inputs, $0) }) else {
-            return nil
-        }
-        let (effect, since) = (record(at: event), earlier(than: event, within: event - input))
+        let input = earlier(than: event, within: 200).first { isAny(of: Self.inputs, $0) }
+        let (effect, since) = (record(at: event), earlier(than: event, within: input.map { event - $0 } ?? 200))
         let cause = since.first { ($0 == input || isAny(of: Self.steps, $0)) && leads($0, to: effect) }
         return cause.map { Cause(event: $0, link: .inferred) }
     }
@@ -193,9 +201,8 @@ extension CausalHistory {
     /// Whether Raft reacts to an earlier event in this way.
     private func leads(_ earlier: Int, to effect: TraceRecord) -> Bool {
         switch (record(at: earlier).event, effect.event) {
-        case (.timeoutFired, .roleChanged), (.quorumLost, .roleChanged), (.voteCounted, .roleChanged): true
-        case (.diskOverdue, .roleChanged), (.diskOverdue, .transferChanged): true
-        case (.raftMessageReceived, .roleChanged), (.writeDurable, .commitAdvanced): true
+        case (let cause, .roleChanged(let changed)): leads(cause, toRole: changed)
+        case (.diskOverdue, .transferChanged), (.writeDurable, .commitAdvanced): true
         case (.roleChanged(let changed), .entriesAppended): changed.role == .leader
         case (.roleChanged, .voteCounted(let vote)), (.writeDurable, .voteCounted(let vote)): vote.peer == effect.member
         case (_, .voteCounted): isReceipt(earlier, of: [.voteResp, .preVoteResp])
@@ -206,6 +213,21 @@ extension CausalHistory {
         case (_, .readRoundConfirmed), (_, .readIndexKnown): isReceipt(earlier, of: [.heartbeatResp, .readIndexResp])
         case (_, .snapshotRestored): isReceipt(earlier, of: [.snap])
         case (let cause, .raftMessageSent(let sent)): leads(cause, toSending: sent.message)
+        default: false
+        }
+    }
+
+    private func leads(_ cause: Event, toRole changed: RoleChanged) -> Bool {
+        switch (cause, changed.role) {
+        case (.timeoutFired, .preCandidate), (.timeoutFired, .candidate): true
+        case (.quorumLost, .follower), (.diskOverdue, .follower): true
+        case (.voteCounted(let vote), .candidate): vote.granted && vote.pre
+        case (.voteCounted(let vote), .leader): vote.granted && !vote.pre
+        case (.voteCounted(let vote), .follower): !vote.granted
+        case (.raftMessageReceived(let received), .candidate): received.message.type == .timeoutNow
+        // A member that steps down on its own stays in the term of the last reply, too. That reply is not the cause.
+        case (.raftMessageReceived(let received), .follower):
+            received.message.term == changed.term && (changed.leader != .none || changed.vote == .none)
         default: false
         }
     }

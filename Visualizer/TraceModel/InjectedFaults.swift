@@ -20,8 +20,17 @@ package struct Fault: Hashable, Sendable {
         case process
         /// Messages to this member are lost.
         case link(to: MemberID)
-        /// The disk is slow or hangs.
-        case disk
+        /// Each sync takes this many milliseconds longer.
+        case slowDisk(Int)
+        /// No sync ends.
+        case hangingDisk
+
+        package var isDisk: Bool {
+            switch self {
+            case .slowDisk, .hangingDisk: true
+            case .process, .link: false
+            }
+        }
     }
 
     package let member: MemberID
@@ -96,10 +105,11 @@ extension CausalHistory {
         switch injected.fault {
         case .pause: return before + [.process]
         case .resume: return before.filter { $0 != .process }
-        case .diskSlow, .diskHangs: return before + [.disk]
-        case .diskNormal: return before.filter { $0 != .disk }
+        case .diskSlow: return before + [.slowDisk(injected.syncTime)]
+        case .diskHangs: return before + [.hangingDisk]
+        case .diskNormal: return before.filter { !$0.isDisk }
         case .linksCut, .linksHealed:
-            return before.filter { $0 == .process || $0 == .disk } + injected.unreachable.map { .link(to: $0) }
+            return before.filter { $0 == .process || $0.isDisk } + injected.unreachable.map { .link(to: $0) }
         default: return before
         }
     }

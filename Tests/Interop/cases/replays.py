@@ -75,7 +75,7 @@ def moving():
         demo("leader-dies")
         for name, is_back, words in [
             ("step", False, "n2 starts (3.5.33)"), ("back", False, "n1 starts (3.5.33)"), ("commit", False, "n1 commits up to 4"),
-            ("crash", False, "n1 crash"), ("step", False, "n2 election timeout in term 2"),
+            ("crash", False, "n1 crashes"), ("step", False, "n2 reaches its election timeout in term 2"),
             ("election", False, "n3 becomes candidate in term 3 and votes for itself"), ("commit", True, "n1 commits up to 5"),
             ("error", False, "n1 commits up to 5"),
         ]:
@@ -105,11 +105,11 @@ def causes():
     for _ in range(20):
         if "election timeout" not in browser.text(".what"):
             browser.press("w")
-    says("n3 election timeout in term 2")
+    says("n3 reaches its election timeout in term 2")
     why = plain(browser.text(".why"))
     expect(re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}")
     browser.press("w")
-    says("n1 crash")
+    says("n1 crashes")
     expect(not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}")
 
 

@@ -174,7 +174,7 @@ struct DemoPicturesTests {
         func line(_ words: String) throws -> Int {
             try #require(lines.firstIndex { $0.contains(words) }, "no line says \(words)")
         }
-        #expect(try line("n1 crash") < line("n2 election timeout in term 2"))
+        #expect(try line("n1 crashes") < line("n2 reaches its election timeout in term 2"))
         #expect(try line("n3 becomes leader in term 3") < line("n1 restores term 2"))
     }
 
