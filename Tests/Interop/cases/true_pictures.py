@@ -3,11 +3,14 @@
     python3 true_pictures.py                                     all checks, with one random run of each size
     ETCD_RUNS=200 ETCD_SEED=1 python3 true_pictures.py random_runs
 
-A picture is compared with what the test has typed, what the client was told, and the logs and data of the members. On a
+A picture is compared with what the test has typed, what the client was told, and the logs of the members (lib/playground_truth.py). On a
 busy machine, elections happen that no command has caused, and commands fail. The checks therefore judge only what a
 picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to keep the pictures of the random runs.
 """
+import collections
 import contextlib
+import datetime
+import functools
 import glob
 import os
 import pathlib
@@ -20,6 +23,7 @@ import time
 import urllib.request
 
 from lib import results
+from lib.playground_truth import CLOCK_ERROR, Truth
 from lib.replay_facts import Facts, poor_sentences
 from lib.results import expect
 from lib.visualizer import visualizer
@@ -36,9 +40,9 @@ class Prompt:
         self.process = subprocess.Popen([PROGRAM, "--page", "--tag", "run", "--members", str(members)], env=self.desk.environment,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         threading.Thread(target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True).start()
-        self.greeting = self.type("")
         self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
-        self.traces = ["--from", f"{self.directory}/trace"]
+        self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
+        self.greeting = self.type("")
 
     def __enter__(self):
         return self
@@ -51,12 +55,15 @@ class Prompt:
 
     def type(self, command):
         """Returns what the command prints. The prompt repeats each line before it runs it, so a comment marks the end."""
+        typed = time.time()
         print(f"{command}\n# done", file=self.process.stdin, flush=True)
         self.typed.append(command)
         output = ""
         while (line := self.lines.get(timeout=10 * PATIENCE)) != "> # done\n":
             expect(line is not None, f"the playground has ended at `{command}`: {output}")
             output += line * (line != f"> {command}\n")
+        if command:
+            self.truth.learn(command, output, typed, time.time())
         return output
 
     def until(self, command, pattern):
@@ -78,16 +85,16 @@ class Prompt:
         return subprocess.Popen(["etcdctl", endpoint, f"--command-timeout={PATIENCE}s", *words], env=self.desk.environment, text=True,
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
 
-    def last_time(self, text):
-        """The time of day of the last event whose line contains a text."""
-        lines = [line for path in glob.glob(f"{self.directory}/trace/*.ndjson") for line in pathlib.Path(path).read_text().splitlines() if text in line]
-        return max((re.search(r'"wall":"([^"]+)', line)[1] for line in lines), default="")
+    def history(self):
+        return "; ".join(command for command in self.typed if command and not command.startswith("draw"))
 
-    def leaders(self):
-        """Who has led which term, according to the members' own logs."""
-        logs = {name: pathlib.Path(self.directory, name, "log").read_text() for name in self.names}
-        ids = {name: re.search(r'"local-member-id":"(\w+)"', log)[1] for name, log in logs.items()}
-        return {(name, int(term)) for name, log in logs.items() for term in re.findall(rf"{ids[name]} became leader at term (\d+)", log)}
+    def begin(self):
+        """The time of the first event, from which a replay counts. Each file begins with the start of its member."""
+        times = []
+        for path in glob.glob(f"{self.directory}/trace/*.ndjson"):
+            with open(path, encoding="utf-8") as file:
+                times += re.findall(r'"wall":"([^"]+)', file.readline())
+        return datetime.datetime.fromisoformat(min(times)[:26] + "+00:00").timestamp()
 
 
 def flat(text):
@@ -100,18 +107,19 @@ def fault_before_effect():
     """A pause is drawn above the timeout that it causes, and is named as its cause."""
     with Prompt("pause") as prompt:
         prompt.type("load")
-        for _ in range(3):
+        # On a busy machine, the last election can have another reason than the pause. Such a round does not count.
+        rounds = 0
+        for _ in range(20):
             old = prompt.until("pause leader", r"^(n\d) does nothing")[1]
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             time.sleep(1)
             prompt.type("heal")
             picture = prompt.until("draw election", r".*Votes for.*")[0]
-            # On a busy machine, the last election can have another reason than the pause.
-            pause, timeout = prompt.last_time('"fault":"pause"'), prompt.last_time('"timeout-fired"')
-            if "process paused" in picture and "election timeout in" in picture and pause < timeout < prompt.last_time('"fault":"resume"'):
-                expect(picture.index("process paused") < picture.rindex("election timeout in"), f"the pause should come first:\n{picture}")
-                named = re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture))
-                expect(named or not results.JUDGES_TIMES, f"the pause should be named as the cause:\n{picture}")
+            if re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture)):
+                expect(0 < picture.find("process paused") < picture.rfind("election timeout in"), f"the pause should come first:\n{picture}")
+                if (rounds := rounds + 1) == 3:
+                    return
+        expect(False, f"the pause should be named as the cause:\n{picture}")
 
 
 def old_entries():
@@ -120,7 +128,7 @@ def old_entries():
         prompt.type("load")
         wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 300, "300 writes", 3 * PATIENCE)
         prompt.type("load stop")
-        judge_replay(prompt.live(), prompt, Truth())
+        judge_replay(prompt.live(), prompt)
 
 
 def write_after_heal():
@@ -144,15 +152,20 @@ def write_after_heal():
 
 
 def hanging_disk():
-    """The table shows that a member lags, and the election names its disk."""
+    """The table shows that a member lags, and the election names its hanging disk, although that disk was slow before."""
     with Prompt("disk") as prompt:
         prompt.type("load")
-        old = prompt.until("hang-disk leader", r"of (n\d) ends")[1]
-        prompt.until("status", rf"\n{old} [^\n]* lagging ")
-        prompt.until("status", rf"\n(?!{old})n\d +leader")
-        picture = flat(prompt.until("draw election", r".*Votes for.*")[0])
-        if "transfers" in picture and f"{old} led term" in picture:
-            expect(f"because the disk of {old} was made to hang" in picture, f"the disk should be named:\n{picture}")
+        # On a busy machine, the leader can lose an election before it notices its disk.
+        for _ in range(10):
+            old = prompt.until("slow-disk leader 20", r"of (n\d) takes")[1]
+            prompt.until(f"hang-disk {old}", "heal")
+            prompt.until("status", rf"\n{old} [^\n]* lagging ")
+            prompt.until("status", rf"\n(?!{old})n\d +leader")
+            picture = prompt.until("draw election", r".*Votes for.*")[0]
+            if f"{old} gives up the leadership because the disk of {old} was made to hang" in flat(picture):
+                return
+            prompt.type("heal")
+        expect(False, f"the disk should be named:\n{picture}")
 
 
 def transactions():
@@ -192,7 +205,7 @@ def watchers():
         expect(len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}")
         events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
         expect(events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), f"the causes of watch events: {events}")
-        expect(not (poor := poor_sentences(facts)), "\n".join(poor[:10]))
+        expect(not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10]))
 
         table = drawn("mvcc")
         names = re.findall(r"(?m)^(\S+) .*\[1\]", table)
@@ -218,148 +231,174 @@ def sentences():
     count = 0
     for line in visualizer("demo", "--list").stdout.splitlines():
         page = visualizer("demo", line.split()[0], "--format", "html").stdout
-        poor = poor_sentences(facts := Facts(page))
+        poor = poor_sentences(steps := Facts(page)["steps"])
         expect(not poor, f"{line.split()[0]} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10]))
         expect("show%20no%20cause" not in page and "show no cause" not in page, "without a cause, the page should say nothing")
-        count += len(facts["steps"])
+        count += len(steps)
     return f"{count} sentences"
 
 
 # ---- Random commands
 
-class Truth:
-    """What the commands have done, by their own replies."""
-
-    def __init__(self):
-        #: The members that had each fault at some time.
-        self.members = {"crash": set(), "pause": set(), "cut": set(), "slow": set(), "hang": set()}
-        #: The key and the value of each revision that the client was told, and the keys of all its attempts.
-        self.revisions, self.keys = {}, set()
-
-    def learn(self, command, reply, names):
-        verb, *words = command.split()
-        if verb == "put":
-            self.keys.add(words[0])
-            if found := re.search(r"ok, revision (\d+)", reply):
-                self.revisions[int(found[1])] = tuple(words)
-        # A command that fails may have had its effect all the same.
-        fault = {"kill": "crash", "pause": "pause", "slow-disk": "slow", "hang-disk": "hang"}.get(verb)
-        if fault:
-            self.members[fault] |= set(re.findall(r"\bn\d\b", reply))
-        if verb in ("cut", "isolate", "partition"):
-            self.members["cut"] |= set(words if verb == "cut" else names)
-
-    def judge_causes(self, text):
-        for fault, pattern in [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
-                               ("cut", r"(n\d) was cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]:
-            named = set(re.findall(pattern, text))
-            expect(named <= self.members[fault], f"no {fault} was done to {named - self.members[fault]}: {text[-600:]}")
+#: How each fault is named: as an event, and as the reason for another one.
+EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is cut off", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
+REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
+           ("cut", r"(n\d) was cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]
+#: How many claims of each kind were compared with the truth.
+JUDGED = collections.Counter()
 
 
-def judge_election(picture, prompt, truth):
-    claimed = {(name, int(term)) for name, term in re.findall(r"(n\d) (?:leads|led) term (\d+)", flat(picture))}
-    # A leader that is killed at once may not have logged its election.
-    unknown = {(name, term) for name, term in claimed - prompt.leaders() if name not in truth.members["crash"] | truth.members["pause"]}
-    expect(not unknown, f"the logs do not know the leaders {unknown}:\n{picture}")
-    truth.judge_causes(flat(picture))
-    drawing = picture.split("Votes for")[0].split("Pre-votes for")[0]
-    for clause, note in [("was paused", "process"), ("has crashed", "crash"), ("was cut off", "cut")]:
-        if re.search(rf"starts an election because [^:]*: n\d {clause}", flat(picture)) and note in drawing:
-            expect(drawing.index(note) < drawing.rfind("timeout"), f"`{note}` should be above the timeout that it causes:\n{picture}")
+def claim(kind, holds, what):
+    JUDGED[kind] += 1
+    expect(holds, what)
 
 
-def judge_write(key, prompt, truth):
-    path = f"{prompt.desk.directory}.svg"
+def judge_faults(picture, truth):
+    """A picture without times may name only faults that were done at some time."""
+    marks = [("pause", r"(n\d) \(paused\)"), ("crash", r"(n\d) \(down\)"), *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]
+    for kind, pattern in REASONS + marks:
+        for member in set(re.findall(pattern, flat(picture))):
+            claim("faults", truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}")
+
+
+def judge_leader(name, term, truth, leaders):
+    # A leader that is killed or paused at once may not have logged its election.
+    claim("leaders", (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}")
+
+
+def judge_election(picture, truth):
+    judge_faults(picture, truth)
+    for name, term in re.findall(r"(n\d) (?:leads|led) term (\d+)", flat(picture)):
+        judge_leader(name, int(term), truth, truth.leaders())
+    for candidate, term, replies in re.findall(r"Votes for (n\d) in term (\d+): ([^:]*)", flat(picture)):
+        for voter in re.findall(r"(n\d) yes", replies):
+            claim("votes", (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}")
+    for clause, note in [("was paused", "process"), ("has crashed", "crash"), ("was cut off", "cut off")]:
+        if re.search(rf"starts an election because [^:]*: n\d {clause}", flat(picture)):
+            drawing = picture.split("starts an election")[0]
+            claim("orders", drawing.find(note) < drawing.rfind("timeout"), f"`{note}` should be above the timeout that it causes:\n{picture}")
+
+
+def judge_write(key, prompt):
+    truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
     reply = prompt.type(f"draw write {key} {path}")
     if "The picture is" not in reply:
-        # The last events of a killed member are lost, and the oldest ones of a long run.
-        is_whole = not truth.members["crash"] and len(glob.glob(f"{prompt.directory}/trace/*-000001-000001.ndjson")) == len(prompt.names)
-        return expect(not is_whole or key not in [key for key, _ in truth.revisions.values()], f"the write of {key} is missing: {reply}")
+        # The last events of a killed member are lost.
+        is_told = key in [key for key, _ in truth.revisions.values()]
+        return expect(not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}")
     picture = pathlib.Path(path).read_text()
-    truth.judge_causes(flat(picture))
+    judge_faults(picture, truth)
     if found := re.search(r"Applying it gives revision (\d+)", picture):
-        expect(truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}")
+        claim("revisions", truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}")
     if found := re.search(r"durable on (n\d(?: \+ n\d)*)", picture):
         holders = found[1].split(" + ")
-        expect(2 * len(holders) > len(prompt.names), f"{holders} are no majority")
+        expect(2 * len(holders) > len(truth.names), f"{holders} are no majority")
         for name in holders:
-            logs = glob.glob(f"{prompt.directory}/{name}/data/member/wal/*.wal")
-            expect(any(key.encode() in pathlib.Path(log).read_bytes() for log in logs), f"{key} is not in the log of {name}")
+            claim("entries", any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}")
     return None
 
 
-def judge_replay(facts, prompt, truth):
-    leaders, unsure = prompt.leaders(), truth.members["crash"] | truth.members["pause"]
+def judge_times(steps, truth):
+    """Each fault is shown when it was typed, and is a reason only while it lasts."""
+    shown = []
+    for step in steps:
+        member, when, what = step["member"], step["wall"], f"`{step['words']}` because `{step['reason']}`"
+        for kind, words in EVENTS.items():
+            if step["words"].startswith(f"{member} {words}"):
+                shown.append((member, kind, when))
+                claim("faults", truth.had(member, kind, when, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}")
+        if step["reason"] and not step["opening"].startswith("It took long"):
+            silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
+            for kind, culprit in named_faults(step["reason"]):
+                since = when - (float(silence[2]) if silence and kind == "crash" else 0)
+                claim("reasons", truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}")
+                expect(not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members")
+    last = {step["member"]: step["wall"] for step in steps}
+    for fault in truth.faults:
+        if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
+            times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
+            claim("faults", any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}")
+
+
+@functools.cache
+def named_faults(reason):
+    return [(kind, member) for kind, pattern in REASONS for member in re.findall(pattern, reason)]
+
+
+def judge_replay(facts, prompt):
+    truth, steps = prompt.truth, facts["steps"]
+    begin, leaders, stored = prompt.begin(), truth.leaders(), {name: truth.stored(name)[0] for name in truth.names}
+    for step in steps:
+        step["wall"] = begin + step["time"] / 1e6
+    judge_times(steps, truth)
     for row in facts["roles"]:
-        name, role = row["member"], row["role"]
-        expect(role != "leader" or (name, row["term"]) in leaders or name in unsure, f"{name} has not led term {row['term']}")
-        expect(role != "down" or name in truth.members["crash"], f"{name} was never down")
-        expect(role != "paused" or name in truth.members["pause"], f"{name} was never paused")
+        name, role, when = row["member"], row["role"], steps[row["from"]]["wall"]
+        if role == "leader":
+            judge_leader(name, row["term"], truth, leaders)
+        elif kind := {"down": "crash", "paused": "pause"}.get(role):
+            claim("faults", truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}")
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
         expect(not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}")
+    for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
+        # Each member creates the entries of the first term itself, and may apply them before it has stored them.
+        claim("entries", entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}")
     for row in facts["revisions"]:
-        told = truth.revisions.get(row["revision"], (row["key"], row["value"]))
-        expect(told == (row["key"], row["value"]) and row["key"] in truth.keys, f"revision {row['revision']} is {told}, not {row}")
-    truth.judge_causes(" ".join({step.get("reason", "") for step in facts["steps"]}))
-    expect(not (poor := poor_sentences(facts)), "\n".join(poor[:10]))
+        key, value = truth.revisions.get(row["revision"], (row["key"], None))
+        claim("revisions", key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}")
+    expect(not (poor := poor_sentences(steps)), "\n".join(poor[:10]))
 
 
-def random_command(choose, names):
+def judge_pictures(prompt, name):
+    truth = prompt.truth
+    judge_election(prompt.type("draw election"), truth)
+    judge_write(max(truth.keys), prompt)
+    for kind in ("read", "replication", "timeline", "mvcc"):
+        judge_faults(prompt.type(f"draw {kind}"), truth)
+    judge_replay(prompt.live(), prompt)
+    if folder := os.environ.get("ETCD_PICTURES"):
+        pathlib.Path(folder, f"{name}.txt").write_text(prompt.history())
+        for kind in ("election", f"write {max(truth.keys)}", "read", "replication", "mvcc"):
+            prompt.type(f"draw {kind} {folder}/{name}-{kind.split()[0]}.png")
+
+
+def random_fault(choose, names):
     one, other = choose.sample(names, 2)
     member = choose.choice(["leader", "leader", one])
     return choose.choice([f"kill {member}", f"pause {member}", f"isolate {member}", f"cut {one} {other}", f"partition {one} {other}",
                           f"slow-disk {member} 200", f"hang-disk {member}"])
 
 
-def judge_pictures(prompt, truth, name):
-    judge_election(prompt.type("draw election"), prompt, truth)
-    for key in sorted(truth.keys)[-2:]:
-        judge_write(key, prompt, truth)
-    for kind in ("read", "replication", "timeline", "mvcc"):
-        picture = prompt.type(f"draw {kind}")
-        truth.judge_causes(flat(picture))
-        for member in re.findall(r"(n\d) (?:\(paused\)|process paused)", picture):
-            expect(member in truth.members["pause"], f"{member} was never paused:\n{picture}")
-        for member in re.findall(r"(n\d) (?:\(down\)|crash\b)", picture):
-            expect(member in truth.members["crash"], f"{member} was never killed:\n{picture}")
-    judge_replay(prompt.live(), prompt, truth)
-    if folder := os.environ.get("ETCD_PICTURES"):
-        for kind in ("election", "write", "read", "replication", "mvcc"):
-            prompt.type(f"draw {kind} {folder}/{name}-{kind}.png")
-
-
 def random_run(seed):
-    choose, truth = random.Random(seed), Truth()
+    """A few faults under load. The pictures are drawn while the faults last, or after they have ended."""
+    choose = random.Random(seed)
     with Prompt(f"random-{seed}", members=3 + seed % 2 * 2) as prompt:
-        def do(command):
-            truth.learn(command, prompt.type(command), prompt.names)
         try:
+            prompt.type(f"put key1 {choose.randrange(1000)}")
             prompt.type("load")
-            for number in range(2):
-                do(f"put key{number}a {choose.randrange(1000)}")
-                for _ in range(choose.choice([1, 1, 2])):
-                    do(random_command(choose, prompt.names))
-                    time.sleep(choose.uniform(0, 3))
-                do(f"put key{number}b {choose.randrange(1000)}")
-                if choose.random() < 0.5:
-                    judge_pictures(prompt, truth, f"{seed}-{number}")
-                do("heal")
-                do("start")
+            for _ in range(choose.choice([1, 2, 2, 3])):
+                prompt.type(random_fault(choose, prompt.names))
+                time.sleep(choose.uniform(0, 3))
+            prompt.type(choose.choice([f"put key2 {choose.randrange(1000)}", "del key1"]))
+            if is_early := choose.random() < 0.5:
+                judge_pictures(prompt, seed)
+            prompt.type("heal")
+            prompt.type("start")
             expect("LOST" not in prompt.type("load stop"), "confirmed writes were lost")
-            judge_pictures(prompt, truth, f"{seed}-end")
+            if not is_early:
+                judge_pictures(prompt, seed)
             prompt.type(f"replay {prompt.desk.directory}.html")
-            judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt, truth)
+            judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
         except results.Wrong as error:
-            commands = "; ".join(command for command in prompt.typed if command and not command.startswith("draw"))
-            raise results.Wrong(f"seed {seed}, after {commands}:\n{error}") from error
+            raise results.Wrong(f"after {prompt.history()}:\n{error}") from error
 
 
 def random_runs():
     """Random faults under load, with three and five members; then every picture, the live page and the replay."""
+    JUDGED.clear()
     for seed in range(SEED, SEED + RUNS):
-        random_run(seed)
-    return f"{RUNS} runs without a false claim"
+        results.run(random_run, seed, name=f"seed {seed}")
+    return "compared " + ", ".join(f"{count} {kind}" for kind, count in sorted(JUDGED.items()))
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ from lib.servers import CHECKOUT
 
 #: The names of the kinds of events, such as read-index-known.
 KINDS = re.findall(r"(?m)^#+ `?([a-z]+(?:-[a-z]+)+)", pathlib.Path(CHECKOUT, "Sources/Base/Trace/Generated/Events.md").read_text())
+NO_DIGITS = str.maketrans("", "", "0123456789")
 
 
 class Facts:
@@ -23,18 +24,24 @@ class Facts:
         return [{**row, **{column: texts[row[column]] for column in table["textColumns"]}, "member": self.members[row.get("member", 0)]} for row in rows]
 
 
-def poor_sentences(facts):
+def poor_sentences(steps):
     """What a teacher would not say, each with the reason."""
-    steps, found = facts["steps"], []
+    found, seen = [], set()
     for step in steps:
-        words, cause = step["words"], steps[step["cause"]] if step["cause"] >= 0 else None
-        reason = step.get("reason", cause["words"] if cause else "")
+        words, reason, cause = step["words"], step["reason"], steps[step["cause"]] if step["cause"] >= 0 else None
+        if step["cause"] >= step["from"]:
+            found.append(f"`{words}` has a cause that comes later: `{reason}`")
+        # Most sentences differ only in their numbers.
+        if (form := (words + reason).translate(NO_DIGITS)) in seen:
+            continue
+        seen.add(form)
         is_message = step["kind"] and cause and cause["kind"] == step["kind"]
         mistakes = {
             "names a kind of event": any(kind in f"{words} {reason}" for kind in KINDS),
             "repeats the event": reason == words != "" or is_message and " sends to " in cause["words"],
             "is a label, not a clause": re.search(r"->|·|disk: |^n\d (crash|process|election timeout|no contact)\b", reason),
-            "has a cause that comes later": step["cause"] >= step["from"],
+            "has no verb": " -> " not in words and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", words),
+            "blames a message for a campaign": "candidate" in words and re.search("heartbeat|leads term|has sent", reason),
             "has the sign of an error": step["sign"] in "!✕" and step["ink"] == "success",
             "is a watch event without its write": " sends watcher " in words and cause and not re.search("writes|deletes", reason),
             "is a timeout without a silence": " election timeout in " in words and cause and not re.search(r"heard nothing .* for \d", reason),
