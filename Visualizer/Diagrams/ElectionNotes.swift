@@ -117,7 +117,7 @@ extension ElectionScene {
             let name = names[members[lane]]
             let clause =
                 reason.clause.hasPrefix("\(name) ") ? "it" + reason.clause.dropFirst(name.count) : reason.clause
-            footnotes.hint("\(name) \(effect) because \(clause).")
+            footnotes.reasons.append("\(name) \(effect) because \(clause).")
         }
     }
 

@@ -361,6 +361,8 @@ package struct ReadPicture {
 
     static func waterfall(_ path: ReadPath, in history: CausalHistory) -> Waterfall {
         var fall = Waterfall()
+        // A read without a response may still wait, so its times have no total.
+        guard path.replied != nil || path.rejected != nil else { return fall }
         func add(_ name: String, _ from: Int?, _ to: Int?, _ look: BoxLook) {
             if let nanoseconds = history.elapsed(from: from, to: to) { fall.add(name, nanoseconds, look) }
         }
@@ -400,7 +402,9 @@ package struct ReadPicture {
             let corner = Point(0, bottom)
             bottom = fall.add(to: &canvas, &page, at: corner, width: 560, caption: caption, whole: scale) + 14
         }
-        return Picture(canvas, page, Footnotes(history), below: bottom, stating: claims)
+        var footnotes = Footnotes(history)
+        footnotes.reasons = ReasonWords(history: history, names: request.names).faults(before: path.received)
+        return Picture(canvas, page, footnotes, below: bottom, stating: claims)
     }
 
     private var about: String {

@@ -46,6 +46,17 @@ struct ReasonWords {
         return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
     }
 
+    /// A sentence about the faults that last when a picture begins, if there are any. Both ends report a cut link, so
+    /// the member that has lost the most links stands for all.
+    func faults(before event: Int) -> [String] {
+        let all = history.faults(at: event)
+        let links = all.filter { $0.target != .process && !$0.target.isDisk }
+        let counts = Dictionary(grouping: links, by: \.member).mapValues(\.count)
+        let widest = links.last { counts[$0.member] == counts.values.max() }
+        let clauses = all.filter { $0 == widest || !links.contains($0) }.map { clause($0.begin) }
+        return clauses.isEmpty ? [] : ["Before this picture begins, \(clauses.joined(separator: "; "))."]
+    }
+
     /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.
     private func rule(behind event: Int, after cause: Int) -> String? {
         guard let message = history.payload(RaftMessageReceived.self, at: cause)?.message else { return nil }

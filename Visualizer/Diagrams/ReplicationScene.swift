@@ -64,6 +64,8 @@ struct ReplicationScene: ClusterScene {
         let cuts = CutChoice.choose(findMoments(), atMost: frameLimit)
         frame(cuts)
         footnotes.omit("older entry", wantedColumns.count - columns.count)
+        let first = Int(history.order[range.lowerBound])
+        footnotes.reasons = ReasonWords(history: history, names: names).faults(before: first)
     }
 
     private mutating func findMoments() -> [CutCandidate] {

@@ -115,16 +115,6 @@ package struct WritePicture {
             + [RequestWords.branch(decided)]
     }
 
-    /// The faults that could affect the request when it arrived. Of the cut links, those of its own member are enough.
-    private var faults: [String] {
-        let (all, own) = (history.faults(at: path.received), history.lanes[path.lane].member)
-        let isLink = { (fault: Fault) in fault.target != .process && !fault.target.isDisk }
-        let links = all.filter { isLink($0) && $0.member == own }
-        return (links.suffix(1) + all.filter { !isLink($0) }).map {
-            ReasonWords(history: history, names: request.names).clause($0.begin)
-        }
-    }
-
     /// The request with its value, such as `put x = 3`.
     private var requestText: String {
         guard path.request.method == .put, let written = history.payload(RevisionWritten.self, at: path.written.first),
@@ -487,7 +477,7 @@ package struct WritePicture {
         var canvas = Canvas(title: request.title ?? "Write: \(identity)", subtitle: subtitle, about: about)
         var page = TextPage(canvas.title, subtitle, width: width)
         var footnotes = Footnotes(history)
-        if !faults.isEmpty { footnotes.hint("Before this request, \(faults.joined(separator: "; ")).") }
+        footnotes.reasons = ReasonWords(history: history, names: request.names).faults(before: path.received)
         let board = exchange.board
         board.lines(on: &page)
         let (lanes, right) = (exchange.paint(on: &canvas), board.x(of: board.lanes.count - 1) + 50)

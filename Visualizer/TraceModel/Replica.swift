@@ -126,11 +126,11 @@ package struct Replica: Hashable, Sendable {
         leader = changed.leader
         commit = changed.commit
         if changed.role != .leader { progress = [:] }
+        // The log has grown during a gap in the trace.
+        if changed.last > last { truncate(from: changed.last.after) }
     }
 
     private mutating func append(_ appended: EntriesAppended) {
-        // The entries in between are not in the trace, which does not mean that the log lacks them.
-        if appended.first > last.after { (isWhole, baseTerm) = (false, .zero) }
         truncate(from: appended.first)
         if appended.first != last.after { first = appended.first }
         entries += appended.entries
@@ -138,6 +138,8 @@ package struct Replica: Hashable, Sendable {
 
     /// Removes the entries from `index` on. An index before `first` removes all of them.
     private mutating func truncate(from index: LogIndex) {
+        // The entries in between are not in the trace, which does not mean that the log lacks them.
+        if index > last.after { (isWhole, baseTerm) = (false, .zero) }
         let keeps = index.rawValue &- first.rawValue
         if index < first || keeps > UInt64(entries.count) {
             entries = []

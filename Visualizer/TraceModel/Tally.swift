@@ -14,7 +14,7 @@ package struct Tally: Sendable {
     package let candidate: MemberID
     package let term: Term
     package let isPre: Bool
-    /// The groups of voters that each need a majority.
+    /// The groups of voters that each need a majority, in the order of the columns of a picture.
     package let halves: [[MemberID]]
     package private(set) var replies: [MemberID: Bool] = [:]
     /// Whether the candidate may have won later, or may still win.
@@ -31,6 +31,7 @@ package struct Tally: Sendable {
         knowsVoters = !configuration.voters.isEmpty
         halves = [knowsVoters ? configuration.voters : members, configuration.outgoing]
             .filter { !$0.isEmpty }
+            .map { half in members.filter(half.contains) + half.filter { !members.contains($0) } }
     }
 
     /// Adds the vote that an event reports. Returns false if it belongs to another tally.

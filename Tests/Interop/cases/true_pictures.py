@@ -126,7 +126,11 @@ def old_entries():
     """When the live page has forgotten old events, it does not claim that a log lacks their entries."""
     with Prompt("entries") as prompt:
         prompt.type("load")
-        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 300, "300 writes", 3 * PATIENCE)
+        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 100, "100 writes", 3 * PATIENCE)
+        prompt.type("pause leader")
+        prompt.until("put color blue", "ok, revision")
+        prompt.type("heal")
+        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 400, "400 writes", 3 * PATIENCE)
         prompt.type("load stop")
         judge_replay(prompt.live(), prompt)
 
@@ -340,6 +344,7 @@ def judge_replay(facts, prompt):
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
         expect(not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}")
+        claim("logs", row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`")
     for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
         claim("entries", entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}")
@@ -391,6 +396,7 @@ def random_run(seed):
             judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
         except results.Wrong as error:
             raise results.Wrong(f"after {prompt.history()}:\n{error}") from error
+    return prompt.history()
 
 
 def random_runs():
