@@ -72,10 +72,16 @@ extension ElectionScene {
 
     // MARK: Faults and their effects
 
-    /// No message connects a fault with the timeouts and roles of other members, so causality allows any order.
-    /// Readers expect the one in which they happened.
+    /// No message connects a fault with the timeouts, roles and lost messages of other members, so causality allows any
+    /// order. Readers expect the one in which they happened.
     mutating func orderAroundFaults() {
         guard history.hasTimes else { return }
+        for (sending, slot) in losses {
+            guard let cause = history.cause(of: sending), cause.link == .loss,
+                let fault = noted.first(where: { $0.event == cause.event })
+            else { continue }
+            slots.prefer(slot, below: fault.slot)
+        }
         let lanes = Dictionary(grouping: noted.filter { history.isAny(of: Self.turningPoints, $0.event) }, by: \.lane)
         for fault in noted where history.isAny(of: Self.faultKinds, fault.event) {
             let moment = history.moment(of: fault.event)
@@ -99,14 +105,16 @@ extension ElectionScene {
         FaultInjected.kind, MemberStopped.kind, TimeoutFired.kind, QuorumLost.kind, DiskOverdue.kind, RoleChanged.kind)
     private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
 
-    /// Names each fault that began an election, with its first effect.
+    /// Names the faults from before the picture, and each fault that began an election, with its first effect.
     mutating func nameFaults() {
         let reasons = ReasonWords(history: history, names: names)
+        footnotes.reasons = reasons.earlier(history.faults(before: range.lowerBound))
         var named: Set<Int> = []
         for (event, lane, _) in noted.sorted(by: { history.moment(of: $0.event) < history.moment(of: $1.event) }) {
             let effect: String? =
                 switch history.record(at: event).event {
-                case .timeoutFired: "starts an election"
+                // A member whose disk hangs does not campaign.
+                case .timeoutFired where campaigns(after: event): "starts an election"
                 case .quorumLost: "loses its majority"
                 case .diskOverdue: "gives up the leadership"
                 default: nil
@@ -119,6 +127,11 @@ extension ElectionScene {
                 reason.clause.hasPrefix("\(name) ") ? "it" + reason.clause.dropFirst(name.count) : reason.clause
             footnotes.reasons.append("\(name) \(effect) because \(clause).")
         }
+    }
+
+    private func campaigns(after timeout: Int) -> Bool {
+        (timeout..<history.lanes[history.lane(of: timeout)].events.upperBound).prefix(4)
+            .contains { history.payload(RoleChanged.self, at: $0) != nil }
     }
 
     // MARK: Starts and stops

@@ -45,6 +45,8 @@ struct ElectionScene: ClusterScene {
     var partitionSides: [PartitionSide] = []
     /// The events that have a note, with their slots.
     var noted: [(event: Int, lane: Int, slot: Int)] = []
+    /// The messages that are drawn as lost, with the slots of their sendings.
+    var losses: [(sending: Int, slot: Int)] = []
 
     /// The state of a lane during the walk.
     struct Actor {
@@ -249,9 +251,9 @@ struct ElectionScene: ClusterScene {
         guard message.departure != nil else {
             let what = MessageWords.noun(message.content.type)
             guard isShown(message) else { return footnotes.omit(what) }
-            claims.append(.message(message.fate, at: message.sending))
             // Either the member crashed before the sync, or the sync may still end.
             let isWaiting = message.fate == .notRecorded
+            if !isWaiting { claims.append(.message(message.fate, at: message.sending)) }
             let words =
                 "\(what): " + (isWaiting ? "waits for the disk" : "never sent, because the sync did not complete")
             note(lane, place(lane, gap: 14), words, Palette.failure, symbol: "✕")
@@ -283,6 +285,7 @@ struct ElectionScene: ClusterScene {
         claims.append(.message(message.fate, at: message.sending))
         guard message.receipt == nil else { return flights[message.sending] = flight }
         exchange.abandon(flight, message.fate)
+        if message.fate == .lost, let slot = sentAt[message.sending] { losses.append((message.sending, slot)) }
         guard let campaign = actors[lane].campaign else { return }
         if let end = actors[to].end, actors[to].isDown {
             slots.prefer(campaign, below: end)

@@ -44,7 +44,7 @@ struct EventWords: Sendable {
     let names: MemberNames
 
     /// Describes an event that is not a message. `replica` is the state of its member. It is only needed to explain
-    /// rejected votes.
+    /// why it refuses a vote.
     func sentence(_ record: TraceRecord, _ replica: Replica? = nil) -> Sentence {
         switch record.event {
         case .gap(let gap):
@@ -77,7 +77,7 @@ struct EventWords: Sendable {
     }
 
     private func fault(_ fault: FaultInjected) -> Sentence {
-        let others = names.list(fault.unreachable)
+        let others = names.sortedList(fault.unreachable)
         let (words, label): (String, String?) =
             switch fault.fault {
             case .crash: ("crashes", "crash")
@@ -118,15 +118,19 @@ struct EventWords: Sendable {
         case .voteDecided(let reply):
             Sentence("✕", "rejects \(names[reply.candidate]): \(rejection(reply, replica))", .failure)
         case .voteIgnored(let ignored):
-            Sentence(
-                "✕", "ignores the vote request of \(names[ignored.candidate]): it heard from its leader recently",
-                .failure)
+            Sentence("✕", "ignores the vote request of \(names[ignored.candidate]): \(trust(of: replica))", .failure)
         case .voteCounted(let counted):
             Sentence(
                 "·",
                 "counts \(ballot(counted, at: record.member)): \(counted.yes) granted, \(counted.no) rejected", .vote)
         default: nil
         }
+    }
+
+    /// Why a member sees no need for an election. One that cannot campaign, because its disk hangs, restarts its timer.
+    private func trust(of replica: Replica?) -> String {
+        if replica?.role == .leader { return "it is the leader" }
+        return replica?.hasTimedOut == true ? "it waits for its leader once more" : "it heard from its leader recently"
     }
 
     private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {

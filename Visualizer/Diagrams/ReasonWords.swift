@@ -48,13 +48,12 @@ struct ReasonWords {
 
     /// A sentence about the faults that last when a picture begins, if there are any. Both ends report a cut link, so
     /// the member that has lost the most links stands for all.
-    func faults(before event: Int) -> [String] {
-        let all = history.faults(at: event)
+    func earlier(_ all: [Fault]) -> [String] {
         let links = all.filter { $0.target != .process && !$0.target.isDisk }
         let counts = Dictionary(grouping: links, by: \.member).mapValues(\.count)
         let widest = links.last { counts[$0.member] == counts.values.max() }
         let clauses = all.filter { $0 == widest || !links.contains($0) }.map { clause($0.begin) }
-        return clauses.isEmpty ? [] : ["Before this picture begins, \(clauses.joined(separator: "; "))."]
+        return clauses.isEmpty ? [] : ["Faults from before this picture: \(clauses.joined(separator: "; "))."]
     }
 
     /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.
@@ -105,7 +104,7 @@ struct ReasonWords {
         case .crash, .tornWrite: "\(name) has crashed"
         case .pause: "\(name) was paused"
         case .resume: "the pause of \(name) has ended"
-        case .linksCut: "\(name) was cut off from \(names.list(fault.unreachable))"
+        case .linksCut: "\(name) was cut off from \(names.sortedList(fault.unreachable))"
         case .linksHealed: "the links of \(name) were healed"
         case .diskSlow: "the disk of \(name) was slowed to \(fault.syncTime) ms per sync"
         case .diskNormal: "the disk of \(name) works again"

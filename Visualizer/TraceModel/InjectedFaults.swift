@@ -53,6 +53,13 @@ extension CausalHistory {
         faults.filter { isActive($0, at: moments[event]) && isShown($0.begin, before: event) }
     }
 
+    /// The faults that begin before a position in `order`, and do not end before it.
+    package func faults(before position: Int) -> [Fault] {
+        let ends = Set(faults.flatMap { [$0.begin, $0.end ?? $0.begin] })
+        let past = Set(order.prefix(position).lazy.map(Int.init).filter(ends.contains))
+        return faults.filter { past.contains($0.begin) && !past.contains($0.end ?? -1) }
+    }
+
     /// Whether the traces show that a member crashed at some time.
     package func hasCrashed(_ member: MemberID) -> Bool {
         faults.contains { $0.member == member && payload(FaultInjected.self, at: $0.begin)?.fault.isCrash == true }

@@ -33,6 +33,8 @@ package struct Replica: Hashable, Sendable {
     package private(set) var vote = MemberID.none
     /// The leader, as far as this member knows.
     package private(set) var leader = MemberID.none
+    /// Whether its election timeout has passed since the last message from a leader.
+    package private(set) var hasTimedOut = false
     /// The highest index that this member knows to be committed.
     package private(set) var commit = LogIndex.zero
     /// The last index that the state machine has applied.
@@ -80,6 +82,9 @@ package struct Replica: Hashable, Sendable {
         switch event {
         case .raftStarted(let started): start(started)
         case .roleChanged(let changed): change(changed)
+        case .timeoutFired: hasTimedOut = true
+        case .raftMessageReceived(let received) where hasTimedOut:
+            hasTimedOut = ![.app, .heartbeat, .snap].contains(received.message.type)
         case .leaderKnown(let known): leader = known.leader
         case .voteDecided(let replied): vote = replied.pre ? vote : replied.vote
         case .entriesAppended(let appended): append(appended)
@@ -100,7 +105,7 @@ package struct Replica: Hashable, Sendable {
     }
 
     private mutating func start(_ started: RaftStarted) {
-        (activity, isWhole) = (.running, true)
+        (activity, isWhole, hasTimedOut) = (.running, true, false)
         role = .follower
         leader = .none
         term = started.term

@@ -23,7 +23,7 @@
 
 import Auth
 package import Bytes
-package import EtcdAPI
+import EtcdAPI
 import Identifiers
 package import Protobuf
 import StateMachine
@@ -87,12 +87,12 @@ struct EarlyRequests {
 
 }
 
-extension Member {
-    /// Whether requests need credentials. The shell asks for each request (see "Properties" in Member.swift).
-    package var checksUsers: Bool { state.auth.isEnabled }
+extension ServingHalf {
+    /// Whether requests need credentials.
+    var checksUsers: Bool { state.auth.isEnabled }
     /// Counts the changes of users and roles. It is part of the replicated data, and shows whether a decision about
     /// permissions is outdated.
-    package var authRevision: UInt64 { state.auth.revision }
+    var authRevision: UInt64 { state.auth.revision }
 
     /// The user and the auth revision for the header of an entry.
     var caller: Caller {
@@ -161,8 +161,8 @@ extension Member {
         }
     }
 
-    /// Checks a client of a page that only root may use. This needs no other member and never waits for a login.
-    package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
+    /// Never waits for a login.
+    mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
         guard checksUsers else { return nil }
         guard case .known(let known) = identify(credentials) else { return .invalidAuthToken }
         return state.auth.rejectionUnlessRoot(known.caller)

@@ -33,7 +33,7 @@ internal import Files
 internal import GRPC
 internal import HTTP
 internal import Identifiers
-internal import MVCC
+package import MVCC
 internal import Member
 internal import MemberStorage
 internal import Membership
@@ -66,8 +66,10 @@ struct StartedParts: ~Copyable {
 }
 
 extension EtcdServer {
-    /// Starts a server. Call `run` to serve clients.
-    package static func start(_ settings: Settings, log: ServerLog) throws(StartFailure) -> EtcdServer {
+    /// Starts a server. Call `run` to serve clients. Only simulations choose other limits for `work`.
+    package static func start(
+        _ settings: Settings, log: ServerLog, work: WorkLimits = WorkLimits()
+    ) throws(StartFailure) -> EtcdServer {
         var settings = settings
         try settings.useOwnCertificates(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {
@@ -82,7 +84,7 @@ extension EtcdServer {
         let reports = Mailbox<StorageReport>(on: loop) { batch in
             for report in batch { relay.server?.take(report) }
         }
-        let parts = try restoreMember(directory, settings, log, listeners, reports)
+        let parts = try restoreMember(directory, settings, work, log, listeners, reports)
         let tokens = try starting(in: settings) { try settings.tokens() }
         let server = EtcdServer(parts, tokens, settings: settings, log: log, loop: loop)
         relay.server = server
@@ -100,7 +102,7 @@ extension EtcdServer {
     // MARK: Restoring the member
 
     private static func restoreMember(
-        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ log: ServerLog, _ listeners: Listeners,
+        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ work: WorkLimits, _ log: ServerLog, _ listeners: Listeners,
         _ reports: Mailbox<StorageReport>
     ) throws(StartFailure) -> StartedParts {
         log.warnAboutOtherFiles(in: settings.directory)
@@ -135,13 +137,13 @@ extension EtcdServer {
                     storage = try force(storage, settings, log)
                 }
             }
-            return try assemble(storage, directory, settings, log, listeners, reports)
+            return try assemble(storage, directory, settings, work, log, listeners, reports)
         }
     }
 
     private static func assemble(
         _ storage: consuming MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
-        _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
+        _ work: WorkLimits, _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
     ) throws -> StartedParts {
         for file in storage.damaged { log.warn("set a damaged snapshot aside") { $0.error(file) } }
         let (id, cluster) = (storage.owner.nodeID, storage.owner.clusterID)
@@ -155,7 +157,7 @@ extension EtcdServer {
         try rejectLaterVersion(backend, members, storage.memory.entries)
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
         var member = try Member(
-            id: id, cluster: cluster, options: settings.memberOptions, memory: storage.memory, backend: backend,
+            id: id, cluster: cluster, options: settings.memberOptions(work), memory: storage.memory, backend: backend,
             membership: members,
             requestSeed: UInt64(SystemClock.wallNanoseconds / 1_000_000), trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
@@ -249,7 +251,7 @@ extension EtcdServer {
     /// Says that too little of the database is free for `--experimental-bootstrap-defrag-threshold-megabytes`.
     private func reportSkippedDefragmentation() {
         guard settings.bootstrapDefragMegabytes > 0, !member.isDefragmenting else { return }
-        let (size, used) = (member.backendBytes, member.backend.usedByteCount)
+        let (size, used) = (member.backendBytes, member.backendBytesInUse)
         log.info("Skipping defragmentation") {
             $0.number("current-db-size-bytes", size)
             $0.number("current-db-size-in-use-bytes", used)
@@ -333,8 +335,9 @@ extension Settings {
             segmentBytes: Int(logFileBytes))
     }
 
-    fileprivate var memberOptions: Member.Options {
+    fileprivate func memberOptions(_ work: WorkLimits) -> Member.Options {
         var options = Member.Options()
+        options.work = work
         options.raft.electionTicks = electionTicks
         options.raft.preVote = preVote
         options.electsEarly = electsEarly

@@ -15,9 +15,9 @@ import Protobuf
 import Trace
 
 extension Store {
-    /// Reports a comparison that was evaluated at `revision`.
+    /// Reports a comparison with its result.
     @inline(never)
-    func report(_ compare: Compare.View, holds: Bool, at revision: Revision, from backend: borrowing Backend) {
+    func report(_ compare: Compare.View, holds: Bool, from backend: borrowing Backend) {
         guard let property = TraceProperty(compare.target), let relation = TraceRelation(compare.result) else { return }
         var actual: TraceOperand?
         if compare.rangeEnd.isEmpty, let found = index.find(compare.key, at: revision.rawValue) {

@@ -310,7 +310,7 @@ def judge_times(steps, truth):
         for kind, words in EVENTS.items():
             if step["words"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
-                claim("faults", truth.had(member, kind, when, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}")
+                claim("faults", truth.began(member, kind, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}")
         if step["reason"] and not step["opening"].startswith("It took long"):
             silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
             for kind, culprit in named_faults(step["reason"]):

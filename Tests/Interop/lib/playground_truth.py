@@ -62,6 +62,10 @@ class Truth:
         """Whether the member may have had this fault at some time between these two."""
         return any(fault.typed - CLOCK_ERROR <= end and begin <= fault.ended + CLOCK_ERROR for fault in self.faults_of(member, kind))
 
+    def began(self, member, kind, when):
+        """Whether such a fault may have begun at this time."""
+        return any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for fault in self.faults_of(member, kind))
+
     def ids(self):
         return {name: re.search(r'"local-member-id":"(\w+)"', (self.directory / name / "log").read_text())[1] for name in self.names}
 
