@@ -403,7 +403,8 @@ package struct ReadPicture {
             bottom = fall.add(to: &canvas, &page, at: corner, width: 560, caption: caption, whole: scale) + 14
         }
         var footnotes = Footnotes(history)
-        footnotes.reasons = ReasonWords(history: history, names: request.names).earlier(history.faults(at: path.received))
+        footnotes.reasons = ReasonWords(history: history, names: request.names).earlier(
+            history.faults(at: path.received))
         return Picture(canvas, page, footnotes, below: bottom, stating: claims)
     }
 

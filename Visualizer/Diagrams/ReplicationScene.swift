@@ -65,7 +65,8 @@ struct ReplicationScene: ClusterScene {
         let cuts = CutChoice.choose(findMoments(), atMost: frameLimit)
         frame(cuts)
         footnotes.omit("older entry", wantedColumns.count - columns.count)
-        footnotes.reasons = ReasonWords(history: history, names: names).earlier(history.faults(before: range.lowerBound))
+        footnotes.reasons = ReasonWords(history: history, names: names).earlier(
+            history.faults(before: range.lowerBound))
     }
 
     private mutating func findMoments() -> [CutCandidate] {

@@ -477,7 +477,8 @@ package struct WritePicture {
         var canvas = Canvas(title: request.title ?? "Write: \(identity)", subtitle: subtitle, about: about)
         var page = TextPage(canvas.title, subtitle, width: width)
         var footnotes = Footnotes(history)
-        footnotes.reasons = ReasonWords(history: history, names: request.names).earlier(history.faults(at: path.received))
+        footnotes.reasons = ReasonWords(history: history, names: request.names).earlier(
+            history.faults(at: path.received))
         let board = exchange.board
         board.lines(on: &page)
         let (lanes, right) = (exchange.paint(on: &canvas), board.x(of: board.lanes.count - 1) + 50)

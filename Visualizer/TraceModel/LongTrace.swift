@@ -6,7 +6,7 @@
 //
 // READ NEXT  Problems.swift
 
-package import Bytes
+import Bytes
 import Disk
 import Identifiers
 import Trace
@@ -246,18 +246,18 @@ struct LongTrace: Sendable {
 
 /// Finds a text in bytes (the algorithm of Boyer, Moore and Horspool). It compares the last byte first. If that byte is
 /// not in the pattern, it continues one pattern length further.
-package struct BytePattern: Sendable {
+struct BytePattern {
     private let pattern: ByteSlice
     /// For each byte, how far the pattern can move if that byte is at its last position.
     private var steps: [Int]
 
-    package init(_ text: String) {
+    init(_ text: String) {
         pattern = ByteSlice(utf8: text)
         steps = Array(repeating: pattern.count, count: 256)
         for place in 0..<(pattern.count - 1) { steps[Int(pattern.view[place])] = pattern.count - 1 - place }
     }
 
-    package func occurs(in text: ByteView) -> Bool { !places(in: text).isEmpty }
+    func occurs(in text: ByteView) -> Bool { !places(in: text).isEmpty }
 
     func places(in text: ByteView) -> [Int] {
         var places: [Int] = []

@@ -51,6 +51,7 @@ extension Settings {
         var wanted = TraceSettings(directory: traceDirectory)
         wanted.fileLimitBytes = Int(traceFileBytes)
         wanted.totalLimitBytes = Int(traceTotalBytes)
+        wanted.thinsIdleFiles = thinsIdleTraces
         return wanted
     }
 }

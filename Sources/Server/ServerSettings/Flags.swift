@@ -442,6 +442,9 @@ enum FlagTable {
             "trace-total-bytes", .unsigned(\.traceTotalBytes), "1073741824",
             "The total size in bytes above which the oldest trace files are deleted. (Not in etcd.)"),
         Flag(
+            "trace-thin-idle", .boolean(\.thinsIdleTraces), "false",
+            "Remove the heartbeats from old trace files that contain little else. (Not in etcd.)"),
+        Flag(
             "enable-trace-page", .boolean(\.servesTrace), "false",
             "Let clients read the trace at /debug/trace while it is recorded. It contains keys and parts of values. (Not in etcd.)"
         ),

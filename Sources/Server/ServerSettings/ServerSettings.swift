@@ -190,6 +190,8 @@ package struct Settings: Sendable {
     package var traceFileBytes: UInt64 = 64 << 20
     /// The total size above which the oldest trace files are deleted.
     package var traceTotalBytes: UInt64 = 1 << 30
+    /// Whether heartbeats are removed from old trace files that contain little else.
+    package var thinsIdleTraces = false
     /// Whether clients can read the trace while it is recorded (Pages/TracePage.swift).
     package var servesTrace = false
     /// Whether clients on other machines may do so, too.

@@ -9,6 +9,8 @@
 //
 // Each batch of lines is one write. If it fails, the file is truncated to its previous length, so that it contains only
 // complete lines (TraceFiles-F2), and the error is thrown.
+//
+// READ NEXT IdleFiles.swift.
 
 import Bytes
 package import Disk
@@ -43,6 +45,10 @@ package struct TraceFileWriter<D: Disk> {
             size = 0
             try removeOldest()
             try append(head.view)
+            if settings.thinsIdleFiles, number > IdleFiles.completeFiles {
+                // If this fails, the file stays complete, or has been deleted already.
+                try? IdleFiles.thin(names.traceFile(epoch, number - IdleFiles.completeFiles), on: disk)
+            }
         }
         if head.isEmpty {
             var end = 0

@@ -17,7 +17,7 @@
 // DURABILITY. The files are not synced while the member runs. If the machine crashes, the last lines may be lost. If
 // the process crashes, the events that are still in the ring are lost: normally those of the last 20 ms.
 //
-// RULES    TraceFiles-F1  every accepted event is either in a file or covered by a `gap` event.
+// RULES    TraceFiles-F1  every accepted event is either written to a file or covered by a `gap` event.
 //          TraceFiles-F2  a file contains only complete lines, except possibly the last one after a crash of the
 //                         machine.
 // READ NEXT EpochFile.swift.
@@ -38,6 +38,8 @@ package struct TraceSettings: Hashable, Sendable {
     package var fileLimitBytes = 64 << 20
     /// The size of all trace files of this member at which the oldest are deleted.
     package var totalLimitBytes = 1 << 30
+    /// Whether heartbeats are removed from old files that contain little else (IdleFiles.swift).
+    package var thinsIdleFiles = false
     /// The memory for events that are not written yet. Rounded up to a power of two.
     package var ringBytes = 4 << 20
     /// How often the thread writes when there are few events.

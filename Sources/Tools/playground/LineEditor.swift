@@ -12,7 +12,7 @@
 //
 // Keys without a character send several bytes: an arrow key sends ESC, `[` and a letter.
 //
-// READ NEXT  IdleTraces.swift
+// READ NEXT  TraceFollower.swift
 
 import Diagrams
 

@@ -97,6 +97,8 @@ struct Cluster: Sendable {
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
         // A forgotten `load` must not fill the disk with traces.
         flags += ["--trace-total-bytes", "200000000", "--trace-file-bytes", "2000000"]
+        // Thirty idle playgrounds should fit on one server.
+        flags += ["--trace-thin-idle"]
         // A member reserves two files of its log in advance, which would take 128 MB.
         flags += ["--wal-file-bytes", "1048576"]
         flags += ["--enable-fault-injection"]

@@ -6,8 +6,8 @@
 //     ...s....r.v.r......f....k....[..............]
 //        landmarks                  the newest events, all of them
 //
-// LANDMARKS are the last few starts, roles, votes, faults, entries and changes of keys. They say who leads and which member is
-// down, and they keep an election on the page when the writes after it have replaced everything else.
+// LANDMARKS are the last few starts, roles, votes, faults, entries and changes of keys. They say who leads and which
+// member is down, and they keep an election on the page when the writes after it have replaced everything else.
 //
 // This compares the clocks of the members, which run on one machine.
 //
@@ -30,8 +30,8 @@ struct TraceFollower {
     private let cluster: Cluster
     private var directory: String { cluster.traceDirectory }
     private let limit: Int
-    /// For each file, where its first unread line begins.
-    private var offsets: [String: Int] = [:]
+    /// For each file, the last line that was read, and where the next one begins.
+    private var places: [String: (line: ByteSlice, end: Int)] = [:]
     /// At most `limit` lines, oldest first.
     private var newest: [Line] = []
     /// Older lines, by member and kind of event.
@@ -44,7 +44,7 @@ struct TraceFollower {
     /// Reads what the members have added. A file that cannot be read is skipped: members delete their oldest ones.
     mutating func update() {
         let names = ((try? FileSystem().list(directory)) ?? []).filter { $0.hasSuffix(".ndjson") }.sorted()
-        offsets = offsets.filter { names.contains($0.key) }
+        places = places.filter { names.contains($0.key) }
         for name in names { try? read(name) }
     }
 
@@ -61,18 +61,28 @@ struct TraceFollower {
     }
 
     private mutating func read(_ name: String) throws(DiskError) {
-        let (disk, path, offset) = (FileSystem(), joinPath(directory, name), offsets[name] ?? 0)
-        guard let size = try disk.status(of: path)?.size, size > offset else { return }
+        let (disk, path) = (FileSystem(), joinPath(directory, name))
+        let (known, end) = places[name] ?? (ByteSlice(), 0)
+        guard let size = try disk.status(of: path)?.size, size != end else { return }
         var added = ByteBuffer()
-        _ = try disk.open(path, .reading).read(size - offset, at: offset, into: &added)
+        var offset = max(0, end - known.count - 1)
+        _ = try disk.open(path, .reading).read(max(0, size - offset), at: offset, into: &added)
+        // The member has removed the heartbeats from the file, so all lines have moved.
+        if !added.view.starts(with: known.view) {
+            added.removeAll()
+            offset = 0
+            _ = try disk.open(path, .reading).read(size, at: 0, into: &added)
+        }
         let (text, member) = (added.view, name.prefix { $0 != "-" })
-        var start = 0
+        var (start, last) = (0, known)
         // The last line may be incomplete. It is read again next time.
         while let length = text.dropFirst(start).firstIndex(of: UInt8(ascii: "\n")) {
-            newest.append(Line(member: member, text: ByteSlice(copying: text[start..<start + length])))
+            last = ByteSlice(copying: text[start..<start + length])
+            let isKnown = offset > 0 ? start == 0 : last <= known
+            if !isKnown { newest.append(Line(member: member, text: last)) }
             start += length + 1
         }
-        offsets[name] = offset + start
+        places[name] = (last, offset + start)
         newest.sort { $0.text < $1.text }
         let excess = max(0, newest.count - limit)
         for line in newest.prefix(excess) { keepIfLandmark(line) }

@@ -125,8 +125,6 @@ enum Playground {
         let buttons = arguments.servesPage ? Buttons(for: cluster, ownsMembers: session.ownsMembers) : nil
         defer { buttons?.close() }
         if let buttons { session.say("In a browser on this machine:\n  \(try LivePage.start(for: cluster, buttons))") }
-        let idleTraces = IdleTraces(of: cluster)
-        defer { idleTraces.close() }
         var prompt = Prompt(session)
         let hasSucceeded = prompt.run()
         if !session.ownsMembers {

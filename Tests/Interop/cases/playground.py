@@ -8,6 +8,7 @@ clusters, so they run at the same time. `PLAYGROUND` names another program than 
 """
 import fcntl
 import glob
+import http.client
 import json
 import os
 import pty
@@ -287,30 +288,29 @@ def lesson():
 
 
 def small():
-    """An idle cluster takes little space: --wal-file-bytes keeps its logs small, and the prompt thins its old traces."""
+    """An idle cluster takes little space: --wal-file-bytes keeps its logs small, and --trace-thin-idle its old traces."""
     desk = Desk("small")
-    desk.run("start --tag small")
+    port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag small"))[1]
     paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
     size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
     expect(size < 10e6, f"without traces, the cluster takes {size} bytes")
     desk.run("put color blue")
-    desk.run("stop")
-    # Ten minutes of heartbeats would take too long, so the last ones of a member are repeated in three more files.
-    first = min(glob.glob(f"{desk.directory}/small/trace/*.ndjson"))
-    with open(first, encoding="utf-8") as file:
-        lines = file.readlines()
-    heartbeat = next(line for line in lines if '"type":"heartbeat' in line)
-    for number in (2, 3, 4):
-        with open(first.replace("-000001.ndjson", f"-00000{number}.ndjson"), "w", encoding="utf-8") as file:
-            file.writelines([lines[0], *[heartbeat] * 3000, lines[-1], *[heartbeat] * 3000])
-    desk.run("--tag small", script="status\n")
-    with open(first.replace("-000001.ndjson", "-000002.ndjson"), encoding="utf-8") as file:
-        kept = file.readlines()
-    expect(len(kept) < 400 and kept[0] == lines[0] and lines[-1] in kept, f"{len(kept)} lines remain of an idle time")
-    expect(os.path.getsize(first.replace("-000001.ndjson", "-000004.ndjson")) > 6000 * len(heartbeat), "the newest file should stay complete")
+    # Ten minutes of heartbeats would take too long. Requests for the status are routine, too.
+    connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
+
+    def fill():
+        for _ in range(500):
+            connection.request("POST", "/v3/maintenance/status", "{}")
+            connection.getresponse().read()
+        return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
+    newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
+    sizes = lambda: [os.path.getsize(newest.replace("-000004.ndjson", f"-00000{number}.ndjson")) for number in (1, 2, 3)]
+    wait_for(lambda: sizes()[1] < 200e3, "a thin file")
+    expect(sizes()[0] < 500e3 and sizes()[2] > 1e6, f"the old files should be thin, and the new one complete: {sizes()}")
     expect("color = blue" in desk.run("draw write color"), "the write should still be drawn")
+    report = f"{size / 1e6:.1f} MB without traces; files of {sizes()} bytes"
     desk.run("clean")
-    return f"{size / 1e6:.1f} MB without traces"
+    return report
 
 
 def election():

@@ -52,7 +52,7 @@ ELSEWHERE = {
     **dict.fromkeys(["enable-log-rotation", "log-rotation-config-json"], ("Tests/Server/EtcdServerTests/LogTests.swift", "maxbackups")),
     **dict.fromkeys(["experimental-background-defrag-threshold-megabytes", "experimental-quota-counts-pages-in-use"],
                     ("Tests/Member/MemberTests/DefragmentingTests.swift", "quotaCountsPagesInUse")),
-    "wal-file-bytes": ("Tests/Interop/cases/playground.py", "--wal-file-bytes"),
+    **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"], ("Tests/Interop/cases/playground.py", "--wal-file-bytes keeps")),
     "auto-compaction-mode": ("Tests/Member/MemberTests/AutoCompactionTests.swift", ".revisions("),
     **dict.fromkeys(["experimental-snapshot-catchup-entries", "snapshot-catchup-entries"],
                     ("Tests/Member/MemberTests/LimitTests.swift", "keptEntries")),
