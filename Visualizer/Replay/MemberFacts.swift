@@ -37,6 +37,7 @@ struct MemberFacts: Sendable {
     mutating func add(_ step: Step, _ script: Script) {
         let id = step.record.member
         replicas[id, default: Replica(id)].apply(step.record.event)
+        if script.history.isExcerpt { replicas[id]?.skipMissingEntries() }
         guard let replica = replicas[id] else { return }
         let subject = Facts.Subject(member: step.member)
         addRole(step, replica, script)

@@ -104,6 +104,9 @@ package struct Replica: Hashable, Sendable {
         }
     }
 
+    /// For an excerpt of a trace. A log contains what is committed, even if the events that appended it are missing.
+    package mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
+
     private mutating func start(_ started: RaftStarted) {
         (activity, isWhole, hasTimedOut) = (.running, true, false)
         role = .follower

@@ -86,7 +86,7 @@ class Prompt:
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
 
     def history(self):
-        return "; ".join(command for command in self.typed if command and not command.startswith("draw"))
+        return "; ".join(command for command in self.typed if command and not command.startswith(("draw", "replay")))
 
     def begin(self):
         """The time of the first event, from which a replay counts. Each file begins with the start of its member."""
