@@ -2,22 +2,23 @@
 //
 // Package.swift: the modules, and what each of them may import.
 //
-// A module imports only what its row names, so a reader can understand one module at a time. Tests/Architecture checks that
-// the rows agree with the table in Tutorials/modules.md. Every module except those in `Base` may import `Bytes`, `Containers`,
-// `Identifiers` and `JSON`. Everything comes from the toolchain and from Debian's C libraries; no Swift package is fetched.
+// A module imports only what its row names, so a reader can understand one module at a time. Tests/Architecture checks
+// that the rows agree with the table in Tutorials/modules.md. Every module except those in `Base` may import `Bytes`,
+// `Containers`, `Identifiers`, `JSON` and `Work`. Everything comes from the toolchain and from Debian's C libraries; no
+// Swift package is fetched.
 
 import PackageDescription
 
 /// Tests/Fuzzing/fuzz.sh sets this variable to compile everything with libFuzzer's instrumentation.
 let fuzzing: [String] = Context.environment["ETCD_FUZZING"].map { ["-sanitize=\($0)"] } ?? []
 
-/// Tests/run.sh sets this variable to build with a sanitizer. A sanitizer replaces functions of shared libraries, so the
-/// programs then use Swift's shared libraries and export their own functions.
+/// Tests/run.sh sets this variable to build with a sanitizer. A sanitizer replaces functions of shared libraries, so
+/// the programs then use Swift's shared libraries and export their own functions.
 let isSanitized = Context.environment["ETCD_TEST_SANITIZE"].map { !$0.isEmpty } ?? false
 
-// Access is at most `package`, except in Bytes, Containers, Identifiers and Protobuf, whose API is `public` and
-// `@inlinable`: Swift 6.3 does not inline `package` functions into other modules. Decoding a put took 123 ns that way and
-// takes 37 ns now (MessageBenchmarks).
+// Access is at most `package`, except in Bytes, Containers, Identifiers, Protobuf and Work, whose API is `public` and
+// `@inlinable`: Swift 6.3 does not inline `package` functions into other modules. Decoding a put took 123 ns that way
+// and takes 37 ns now (MessageBenchmarks).
 
 /// The settings of every Swift target.
 let strict: [SwiftSetting] =
@@ -46,7 +47,7 @@ let unhurried: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .
 func module(
     _ name: String, in layer: String, imports: [Target.Dependency] = [], excluding files: [String] = []
 ) -> Target {
-    let shared: [Target.Dependency] = layer == "Base" ? [] : ["Bytes", "Containers", "Identifiers"]
+    let shared: [Target.Dependency] = layer == "Base" ? [] : ["Bytes", "Containers", "Identifiers", "Work"]
     let path = layer == "Visualizer" ? "Visualizer/\(name)" : "Sources/\(layer)/\(name)"
     var settings = strict
     if ["System", "Net"].contains(layer) || ["EtcdServer", "Trace"].contains(name) { settings += hot }
@@ -61,7 +62,7 @@ func module(
 func tests(
     of name: String, in layer: String, imports: [Target.Dependency] = [], excluding files: [String] = []
 ) -> Target {
-    let always = ["Bytes", "Containers", "Identifiers", "RandomGenerator"]
+    let always = ["Bytes", "Containers", "Identifiers", "RandomGenerator", "Work"]
     let shared = (always.contains(name) ? always : always + [name]).map(Target.Dependency.init(stringLiteral:))
     // The tests of Diagrams examine every pixel of 600 images.
     let speed = name == "Diagrams" ? [] : unhurried
@@ -70,14 +71,15 @@ func tests(
         path: "Tests/\(layer)/\(name)Tests", exclude: files, swiftSettings: strict + speed)
 }
 
-/// A program. Release builds link Swift's standard library and the C libraries statically, so it runs on a machine without
-/// them. It also starts in a third of the time, because the dynamic linker does not have to look up 6,000 functions. For the
-/// C libraries, the linker searches the folder `Static` first. Its files name the static version of each library.
+/// A program. Release builds link Swift's standard library and the C libraries statically, so it runs on a machine
+/// without them. It also starts in a third of the time, because the dynamic linker does not have to look up 6,000
+/// functions. For the C libraries, the linker searches the folder `Static` first. Its files name the static version of
+/// each library.
 func program(
     _ name: String, in path: String, imports: [Target.Dependency], settings: [SwiftSetting] = strict
 ) -> Target {
     .executableTarget(
-        name: name, dependencies: ["Bytes", "Containers", "Identifiers"] + imports, path: "\(path)/\(name)",
+        name: name, dependencies: ["Bytes", "Containers", "Identifiers", "Work"] + imports, path: "\(path)/\(name)",
         swiftSettings: settings,
         linkerSettings: [
             .unsafeFlags(
@@ -95,6 +97,7 @@ let base: [Target] = [
     tests(of: "Bytes", in: "Base"),
     module("Containers", in: "Base", imports: ["Bytes"]),
     tests(of: "Containers", in: "Base"),
+    module("Work", in: "Base"),
     module("Identifiers", in: "Base"),
     tests(of: "Identifiers", in: "Base"),
     module("JSON", in: "Base", imports: ["Bytes"]),
@@ -182,8 +185,8 @@ let member: [Target] = [
     tests(
         of: "Member", in: "Member",
         imports: [
-            "Backend", "BoltFile", "EtcdAPI", "Membership", "MVCC", "Protobuf", "Raft", "RaftMessages", "StateMachine",
-            "Trace", "Watch",
+            "Backend", "BoltFile", "EtcdAPI", "Leases", "Membership", "MemoryShell", "MVCC", "Protobuf", "Raft",
+            "RaftMessages", "StateMachine", "Trace", "Watch",
         ]),
 ]
 
@@ -199,15 +202,18 @@ let simulation: [Target] = [
         of: "Simulation", in: "Simulation", imports: ["Disk", "Raft", "RaftMessages", "Trace"],
         excluding: ["Scenarios"]),
     module(
+        "MemoryShell", in: "Simulation",
+        imports: ["Backend", "BoltFile", "Member", "Membership", "Raft", "RaftMessages", "Trace"]),
+    module(
         "Disasters", in: "Simulation",
         imports: [
-            "Backend", "BoltFile", "EtcdAPI", "Member", "Membership", "MVCC", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "Simulation", "Trace", "Watch",
+            "Backend", "BoltFile", "EtcdAPI", "Member", "Membership", "MemoryShell", "MVCC", "Protobuf", "Raft",
+            "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
         ]),
 ]
 
-/// A C library from Debian: a module map, and a few lines of C for macros that Swift cannot see. `package` is its name for
-/// pkg-config, if it is not in the usual folders.
+/// A C library from Debian: a module map, and a few lines of C for macros that Swift cannot see. `package` is its name
+/// for pkg-config, if it is not in the usual folders.
 func library(_ name: String, in folder: String = "Sources/System", package: String? = nil, from debian: String)
     -> Target
 {
@@ -246,7 +252,8 @@ let system: [Target] = [
 
 let net: [Target] = [
     module("HTTP", in: "Net", imports: ["EventLoop", "HTTP2Session", "TLS"]),
-    // What tests that use the network share: ports, raw bytes over a real socket, a loop that runs until something is true.
+    // What tests that use the network share: ports, raw bytes over a real socket, a loop that runs until something is
+    // true.
     .target(
         name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient", swiftSettings: strict),
     tests(of: "HTTP", in: "Net", imports: ["EventLoop", "HTTP2Session", "RawClient", "TLS"]),
@@ -311,8 +318,8 @@ let server: [Target] = [
             "WriteAheadLog",
         ],
         path: "Tests/Benchmarks/LogBenchmarks", swiftSettings: strict),
-    // A small program that writes a log and a database until a test kills it. The tests do not depend on it, because they
-    // would then be linked with the static standard library too.
+    // A small program that writes a log and a database until a test kills it. The tests do not depend on it, because
+    // they would then be linked with the static standard library too.
     program(
         "crashwriter", in: "Tests/Server",
         imports: [
@@ -480,7 +487,8 @@ let wholeServer: [Target] = {
         imports: [
             "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
             "JSON", "MVCC", "Member", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
-            "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "TLS", "WriteAheadLog",
+            "Leases", "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS",
+            "WriteAheadLog",
         ])
     simulator.linkerSettings?.append(.unsafeFlags(replaced.flatMap { ["-Xlinker", "--wrap=\($0)"] }))
     return [

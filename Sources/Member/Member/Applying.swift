@@ -3,11 +3,11 @@
 // Raft passes on committed entries in order, and the state machine applies each one. Only the member that proposed an
 // entry has a request waiting for it, and only that member turns the result into a response.
 //
-//     entry 41  put a         reply at revision 7      a request waits for it: the reply goes to its client
+//     entry 41  put a         revision 7               a request waits for it: the reply goes to its client
 //     entry 42  ConfChange    applied or rejected      Raft is informed; a rejected change has no effect
-//     entry 43  put b         reply at revision 8      no request waits: another member proposed it
+//     entry 43  put b         revision 8               no request waits: another member proposed it
 //
-// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied on another thread (Errand.swift).
+// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied on another thread (Job.swift).
 //
 // BACKPRESSURE. When the database file cannot be written fast enough, applying pauses. The committed entries wait in
 // the log, which is on disk anyway. Once more than `backlogEntries` of them wait, new writes are rejected.
@@ -15,7 +15,6 @@
 // Everything that decides what an entry does is in StateMachine.swift, because it must be the same on all members
 // (Member-M4).
 //
-// COST     about 100 ns per entry, in addition to the work of the state machine.
 // IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
 // READ NEXT  RequestNumbers.swift
 
@@ -31,14 +30,18 @@ import RaftMessages
 import StateMachine
 import Trace
 import Watch
+import Work
 
-/// An entry that an errand has applied.
+/// An entry that a job has applied.
 struct AppliedEntry {
     fileprivate let entry: Entry
     /// The trace event that has committed it.
     let cause: EventSequence
     fileprivate let outcome: Result<StateMachine.Outcome, StopReason>
     fileprivate let response: ReplyParts
+
+    /// The name of its command, such as `deleteRange`.
+    var name: String? { (try? Command(entry)).map { "\($0.kind)" } }
 }
 
 extension ServingHalf {
@@ -91,7 +94,7 @@ extension ServingHalf {
     /// Applying an entry and responding to it, in addition to the work of the state machine.
     private static var costOfEntry: Int { 8 }
 
-    // MARK: On an errand
+    // MARK: In a job
 
     mutating func applyExpensiveEntry() -> AppliedEntry? {
         guard let (entry, cause) = expensive.entry.take() else { return nil }
@@ -120,7 +123,8 @@ extension ServingHalf {
     /// Updates the parts of this member that depend on the replicated state.
     @inline(__always)
     private mutating func noteEffects(
-        of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, _ consensus: inout ConsensusHalf,
+        of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome,
+        _ consensus: inout ConsensusHalf,
         into output: inout Output
     ) throws(StopReason) {
         applied = entry.index
@@ -145,7 +149,8 @@ extension ServingHalf {
 
     /// Raft changes its configuration, or learns that a rejected change has no effect.
     private func reportChange(
-        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf, into output: inout Output
+        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf,
+        into output: inout Output
     ) {
         guard case .single(var change) = Raft.Change(copy entry) else {
             preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
@@ -157,7 +162,8 @@ extension ServingHalf {
     /// A joint change replaces several voters in one step (Raft thesis, 4.3). etcd never proposes one, so no format
     /// exists for the names and addresses of its members. It reaches Raft's configuration and the database, but not the
     /// list of members.
-    private mutating func applyJointChange(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output) {
+    private mutating func applyJointChange(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output)
+    {
         guard let change = Raft.Change(entry) else {
             return fail("entry \(entry.index) is a membership change that cannot be decoded", into: &output)
         }

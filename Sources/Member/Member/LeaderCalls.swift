@@ -70,8 +70,8 @@ extension ServingHalf {
 
     mutating func beginStopping() { leaderCalls.mustStop = true }
 
-    /// Closes the database when another member leads, or when the transfer has failed. If the whole cluster stops, there
-    /// is no voter left that could lead.
+    /// Closes the database when another member leads, or when the transfer has failed. If the whole cluster stops,
+    /// there is no voter left that could lead.
     mutating func continueStopping(_ consensus: inout ConsensusHalf, into output: inout Output) {
         if exchange(&leaderCalls.mustStop, with: false) {
             guard isLeader, let target = transferee(consensus) else { return closeDatabase() }
@@ -119,7 +119,8 @@ extension ServingHalf {
 
     /// Returns false if the request must continue to wait here.
     private mutating func serve(
-        _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf, into output: inout Output
+        _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf,
+        into output: inout Output
     ) -> Bool {
         let (id, name) = (request.id, request.name)
         switch call {

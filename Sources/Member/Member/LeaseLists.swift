@@ -21,6 +21,7 @@ import MVCC
 import Protobuf
 import StateMachine
 import Trace
+import Work
 
 /// Whether a user may access all keys of a lease, or of all leases.
 struct LeaseCheck {
@@ -52,7 +53,7 @@ final class LeaseList {
     }
 
     /// Continues the merge, and adds the leases that it returns to the response.
-    fileprivate func continueMerge(_ budget: inout Budget) -> Progress {
+    fileprivate func continueMerge(_ budget: inout Budget) -> Completion {
         var next: [LeaseStatus] = []
         defer {
             LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
@@ -85,8 +86,6 @@ final class LeaseRenewal {
 
 /// The response to a request for the keys of a lease, which is written in slices.
 final class LeaseKeys {
-    /// The keys of a lease with fewer are sorted at once.
-    static let shortCount = 4_096
     /// Shorter responses of the leader are decoded at once.
     static let shortBytes = 64 << 10
 
@@ -144,7 +143,7 @@ extension ServingHalf {
         var error = state.auth.rejectionUnlessUser(identity.caller)
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
             let count = state.leases[call.lease]?.keyCount ?? 0
-            guard count <= (turn.isOverworked ? 16 : LeaseKeys.shortCount) else {
+            guard count <= (turn.isOverworked ? 16 : options.work.slice) else {
                 return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.name, because: call.name)
             }
             turn.budget.spend(2 * count)
@@ -157,7 +156,7 @@ extension ServingHalf {
     // MARK: Slices
 
     /// Checks the next keys.
-    func step(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Progress {
+    func step(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Completion {
         var error: APIError?
         let (wanted, access, caller) = (check.lease, check.access, check.identity.caller)
         let progress = state.store.forEachKey(from: &check.resumeAt, &budget) { (row, key) in
@@ -170,7 +169,7 @@ extension ServingHalf {
 
     /// Sorts the next leases by their deadlines. Only the leader knows these; the other members list the leases in the
     /// order of their IDs.
-    func step(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Progress {
+    func step(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Completion {
         if var check = list.check.take(), try step(&check, &budget) != .finished {
             list.check = check
             return .unfinished
@@ -183,10 +182,10 @@ extension ServingHalf {
     }
 
     /// Adds the next keys to the response.
-    func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Progress {
+    func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Completion {
         var error: APIError?
         let (checksUsers, caller) = (checksUsers, keys.identity.caller)
-        var progress = Progress.unfinished
+        var progress = Completion.unfinished
         switch keys.source {
         case .store(let lease, var next):
             progress = state.store.forEachKey(from: &next, &budget) { (row, key) in

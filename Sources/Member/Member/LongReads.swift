@@ -15,11 +15,12 @@
 // (PinnedVersions.swift).
 //
 // THE RESULT OF A WRITE may contain ranges, too (MVCC/Answers.swift). They are read in the same way, after the entry is
-// applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need an errand.
+// applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
 //
 // STREAMS. RangeStream, a call of etcd 3.7, is a range whose response consists of several messages, so that the member
 // need not keep all of it. After each message, the member waits until the client has read enough (`continueStream`).
 //
+// IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
 // READ NEXT  Compacting.swift
 
 import Auth
@@ -33,6 +34,7 @@ import MVCC
 import Protobuf
 import StateMachine
 import Trace
+import Work
 
 /// A read that is executed in slices.
 struct LongRead {
@@ -78,7 +80,7 @@ final class FileHash {
     }
 }
 
-/// A read-only transaction whose comparisons an errand has evaluated.
+/// A read-only transaction whose comparisons a job has evaluated.
 struct EvaluatedTransaction {
     fileprivate let id: RequestID
     fileprivate let result: Result<OperationResult, StoreError>
@@ -94,8 +96,8 @@ struct LongReads {
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// Streams that wait for their clients.
     fileprivate var paused: Set<RequestID> = []
-    /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges, and
-    /// the users of a replaced database. Each turn frees one.
+    /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges,
+    /// and the users of a replaced database. Each turn frees one.
     var discarded: [Any] = []
     /// Since when a compaction has waited for the paused streams.
     fileprivate var delaysSince: Int64?
@@ -127,7 +129,8 @@ extension ServingHalf {
         var slice = turn.firstSlice
         do throws(StoreError) {
             if isStream {
-                return read(.stream(try state.store.openRange(streaming: request), responseHeader), id, name, because: cause)
+                return read(
+                    .stream(try state.store.openRange(streaming: request), responseHeader), id, name, because: cause)
             }
             let cursor = try state.range(request, header, &slice, into: &output.bytes)
             reply(id, name, since: start, orContinue: cursor, because: cause, into: &output)
@@ -148,7 +151,7 @@ extension ServingHalf {
         state.store.estimate(request, &cost)
         turn.count(cost)
         guard !cost.isSpent else {
-            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .errand) }
+            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .job) }
             return reject(id, .tooManyRequests, name: name, into: &output)
         }
         do throws(StoreError) {
@@ -156,7 +159,7 @@ extension ServingHalf {
         } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
     }
 
-    /// On an errand: evaluates the next transaction whose client still waits.
+    /// In a job: evaluates the next transaction whose client still waits.
     mutating func evaluateExpensiveTransaction() -> EvaluatedTransaction? {
         while let (id, message) = expensive.takeTransaction() {
             guard waiting.contains(id), let request = try? TxnRequest.View(decoding: message.view) else { continue }
@@ -170,8 +173,10 @@ extension ServingHalf {
     mutating func finish(_ transaction: EvaluatedTransaction, into output: inout Output) {
         guard let request = waiting.take(transaction.id) else { return }
         switch transaction.result {
-        case .success(let result): respond(with: result, to: request.id, request.name, because: request.name, into: &output)
-        case .failure(let error): readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
+        case .success(let result):
+            respond(with: result, to: request.id, request.name, because: request.name, into: &output)
+        case .failure(let error):
+            readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
         }
     }
 
@@ -243,8 +248,8 @@ extension ServingHalf {
 
     // MARK: Slices
 
-    /// Advances the next reads by one slice each, until the turn's budget is spent. The connections take turns, whatever
-    /// number of reads they have, so a turn does not take longer when more reads wait.
+    /// Advances the next reads by one slice each, until the turn's budget is spent. The connections take turns,
+    /// whatever number of reads they have, so a turn does not take longer when more reads wait.
     mutating func stepLongReads(into output: inout Output) {
         guard longReads.hasWork else { return }
         stepComparison(into: &output)
@@ -252,7 +257,9 @@ extension ServingHalf {
         var rest = turn.rest
         while !rest.isSpent, !hasFailed, let (_, id) = longReads.queue.popFirst() {
             var slice = Budget(options.work.slice)
-            if let request = waiting[id], case .slices(let read) = request.work { step(read, request, &slice, into: &output) }
+            if let request = waiting[id], case .slices(let read) = request.work {
+                step(read, request, &slice, into: &output)
+            }
             rest.spend(1 + slice.spent)
         }
         turn.count(rest)
@@ -274,7 +281,8 @@ extension ServingHalf {
         }
     }
 
-    private mutating func step(_ operation: LongRead.Operation, _ slice: inout Budget) throws(StoreError) -> Progress {
+    private mutating func step(_ operation: LongRead.Operation, _ slice: inout Budget) throws(StoreError) -> Completion
+    {
         switch operation {
         case .response(let cursor): try state.step(cursor, &slice)
         case .stream(let cursor, _): try state.step(cursor, &slice)
@@ -300,7 +308,9 @@ extension ServingHalf {
         case .leaseKeys(let keys): response = keys.reply
         case .renewal(let renewal): return begin(renewal.call, into: &output)
         }
-        if response.isLong { return reply(request.id, with: response, name: request.name, because: read.cause, into: &output) }
+        if response.isLong {
+            return reply(request.id, with: response, name: request.name, because: read.cause, into: &output)
+        }
         let start = output.bytes.count
         response.takeAll(into: &output.bytes)
         reply(request.id, since: start, name: request.name, because: read.cause, into: &output)
@@ -320,7 +330,9 @@ extension ServingHalf {
     // MARK: Streams
 
     /// Sends the pairs that a stream has read so far, and waits for its client.
-    private mutating func sendPiece(of cursor: RangeCursor, _ read: LongRead, _ id: RequestID, into output: inout Output) {
+    private mutating func sendPiece(
+        of cursor: RangeCursor, _ read: LongRead, _ id: RequestID, into output: inout Output
+    ) {
         let start = output.bytes.count
         cursor.takePiece(header: nil, into: &output.bytes)
         output.effects.append(.replyPart(id, from: start, count: output.bytes.count - start))
@@ -399,9 +411,7 @@ extension ServingHalf {
 
 extension FileHash {
     /// Hashes the next keys.
-    fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Progress {
-        let count = budget.left
-        budget.spend(count)
-        do throws(BoltError) { return try hash.step(limit: count) ? .unfinished : .finished } catch { throw .file(error) }
+    fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Completion {
+        do throws(BoltError) { return try hash.step(&budget) } catch { throw .file(error) }
     }
 }

@@ -20,6 +20,8 @@
 // can serve its first client a few milliseconds later. (etcd waits up to a second here.)
 //
 // This is the last file of the module. StateMachine/StateMachine.swift continues with what an entry does.
+//
+// IN ETCD    server/etcdserver/bootstrap.go: bootstrap.
 
 import Auth
 package import Backend
@@ -103,7 +105,7 @@ extension ServingHalf {
     fileprivate mutating func start(_ consensus: inout ConsensusHalf, into output: inout Output) {
         if options.flaws.contains(.forgetsAppliedIndex) { forgetAppliedIndex() }
         consensus.step(.applied(through: applied), into: &output)
-        follow(&consensus, into: &output)
+        reactToRaft(&consensus, into: &output)
         lastOfStart = raft.lastToApply
         defragment(above: options.defragmentsAtStartAbove)
     }

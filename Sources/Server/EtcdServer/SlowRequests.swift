@@ -9,8 +9,9 @@
 //
 //     warning                             when
 //     request stats                       a request took longer than `--warning-unary-request-duration`
-//     apply request took too long         a turn of the event loop took longer than `--warning-apply-duration`, with
-//                                         the commands that it applied
+//     apply request took too long         a turn of the event loop or a job took longer than
+//                                         `--warning-apply-duration`, with the commands that it applied. Only in the
+//                                         first case is `raft-waited` true
 //     slow fdatasync                      a sync of the write-ahead log took longer than a second
 //     leader failed to send out heart-    this leader was busy or paused for more than two heartbeat intervals, so the
 //         beat on time; took too long     others may elect a new one
@@ -51,6 +52,8 @@ final class SlowRequests {
     private var processorTime: UInt64 = 0
     /// When the member has needed more than a millisecond since then, and for what.
     private var slowWork: [(end: UInt64, names: Set<String>)] = []
+    /// The duration of a job that has ended in this turn.
+    private var jobTime: UInt64 = 0
     /// The peers whose clocks differ from that of this machine.
     private var driftingPeers: Set<MemberID> = []
 
@@ -73,7 +76,8 @@ final class SlowRequests {
             let (method, peer) = (call.method, call.exchange.connection.peer)
             server.loop.admit(for: server.grpc) { [unowned self] in report(method, from: peer, time) }
         }
-        // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the limit.
+        // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the
+        // limit.
         server.loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply / 10)))) { [unowned self] in
             reportIfLong($0)
             FreeMemory.mergeSmallBlocks()
@@ -122,7 +126,8 @@ final class SlowRequests {
     func reportTurn(applying commands: [Member.Output.Applied], compacting: Bool, since turnBegan: UInt64) {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
-        if !commands.isEmpty { server.metrics.count(commands, in: time) }
+        if !commands.isEmpty { server.metrics.count(commands, in: time + jobTime) }
+        jobTime = 0
         if compacting { server.metrics.compactionPauses.add(time) }
         if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {
             slowWork.append((end, commands.isEmpty ? ["requests"] : Set(commands.map(\.name))))
@@ -136,13 +141,25 @@ final class SlowRequests {
         let (work, time) = (names.isEmpty ? ["connections"] : Set(names).sorted(), UInt64(turn.count))
         if time > 50_000_000 { server.metrics.longTurns[work.joined(separator: ","), default: 0] += 1 }
         guard time > UInt64(max(0, settings.slowApply)), !names.isEmpty || time > 10_000_000 else { return }
+        warnOfSlow(work, took: time, loopTime: min(time, processorTime - before))
+    }
+
+    /// Call this when a job has returned.
+    func report(_ job: Job, since began: UInt64) {
+        jobTime = EventLoop.preciseNow &- began
+        if jobTime > UInt64(max(0, settings.slowApply)) { warnOfSlow(job.tasks, took: jobTime, loopTime: nil) }
+    }
+
+    /// `loopTime` is how long the event loop has used a processor for this work. Nil for a job.
+    private func warnOfSlow(_ work: [String], took time: UInt64, loopTime: UInt64?) {
         server.metrics.slowTurns += 1
         log.warn("apply request took too long") {
             $0.text("took", GoText.duration(Int64(clamping: time)))
             $0.text("expected-duration", GoText.duration(settings.slowApply))
             $0.texts("commands", work)
+            $0.bool("raft-waited", loopTime != nil)
             // At other times, the thread waited for a processor, or for pages of the database that are not in memory.
-            $0.text("processor-time", GoText.duration(Int64(clamping: min(time, processorTime - before))))
+            if let loopTime { $0.text("processor-time", GoText.duration(Int64(clamping: loopTime))) }
         }
     }
 

@@ -18,7 +18,8 @@
 //
 // COST     Under half a second for a million keys, mostly for cache misses. Progress is reported, because an
 //          operator who sees no output for ten seconds may restart the server.
-// READ NEXT  TxnTracing.swift
+// IN ETCD    server/storage/mvcc/kvstore.go: restore.
+// READ NEXT  TxnTracing.swift: the trace events of a transaction.
 
 package import Backend
 import BoltFile

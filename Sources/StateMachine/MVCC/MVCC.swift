@@ -10,6 +10,7 @@
 //
 //     bucket `key`   2_0 a=1    3_0 b=1    4_0 a=2    5_0 t b     6_0 a=3    6_1 c=1       in the file, by revision
 //     index          a: 2_0 4_0 6_0        b: 3_0 5_0 t           c: 6_1                   in memory, by key
+//                    (`t` marks a deletion)
 //
 //     get a at revision 5  ->  index: the newest change of a that is not after 5 is 4_0  ->  file: a=2
 //
@@ -162,8 +163,7 @@ package struct Store: ~Copyable {
     /// Empties `changes`, and releases its memory if the last write was unusually large.
     mutating func clearChanges() {
         if changes.capacity > 4096 { changes = [] }
-        // Most writes have one change, and `removeAll` needs about 80 instructions even for that.
-        while changes.popLast() != nil {}
+        changes.removeAll(keepingCapacity: true)
         concernsLeases = false
     }
 

@@ -15,7 +15,7 @@
 // the whole range.
 //
 // IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
-// READ NEXT  Budget.swift: long work in slices.
+// READ NEXT  RangeCursor.swift: a get in slices.
 
 package import Backend
 import BoltFile
@@ -24,6 +24,7 @@ package import EtcdAPI
 package import Identifiers
 import Protobuf
 import Trace
+package import Work
 
 /// The state of a get between two slices.
 struct RangeProgress {
@@ -68,13 +69,14 @@ extension Store {
     func read(
         _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Progress {
+    ) throws(StoreError) -> Completion {
         if !progress.isGathered {
             try visitKeys(plan, &progress, from: backend, &budget, into: &buffer)
             if plan.sortTarget != nil { try endRun(&progress, plan, from: backend, &budget) }
             guard progress.isGathered else { return .unfinished }
         }
-        if plan.sortTarget != nil, try writeSorted(&progress, plan, from: backend, &budget, into: &buffer) != .finished {
+        if plan.sortTarget != nil, try writeSorted(&progress, plan, from: backend, &budget, into: &buffer) != .finished
+        {
             return .unfinished
         }
         if plan.purpose == .get {
@@ -137,7 +139,7 @@ extension Store {
     ) throws(StoreError) -> Bool {
         // The creation revision may have to be read from the file, so get it only if there is a filter for it.
         var created = found.created
-        if found.version == 0, filters.minimumCreated != 0 || filters.maximumCreated != 0 {
+        if !found.isNewest, filters.minimumCreated != 0 || filters.maximumCreated != 0 {
             created = try pair(found, from: backend).createRevision.rawValue
         }
         return filters.pass(modified: found.main, created: created)
@@ -147,7 +149,7 @@ extension Store {
     /// which to begin, and afterwards the one at which to continue.
     package func forEachKey(
         from next: inout ByteSlice, _ budget: inout Budget, _ body: (UInt32, ByteView) -> Void
-    ) -> Progress {
+    ) -> Completion {
         var rest: ByteSlice?
         index.forEachRow(from: next.view, to: .open) { row in
             if budget.isSpent {
@@ -174,7 +176,7 @@ extension Store {
         }
         var fields = PairFields(
             key: index.key(found.row), created: found.created, modified: found.main, version: found.version)
-        if found.version == 0 || found.place.hasLease {
+        if !found.isNewest || found.place.hasLease {
             let pair = try pair(found, from: backend)
             fields.created = pair.createRevision.rawValue
             fields.version = pair.version

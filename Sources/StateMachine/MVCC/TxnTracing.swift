@@ -5,7 +5,7 @@
 // Recording must not change what is executed. It therefore looks the key up again instead of taking part in the
 // comparison, changes nothing in the store, and throws no error.
 //
-// READ NEXT  StoreTracing.swift
+// READ NEXT  StoreTracing.swift: the other trace events of the store.
 
 import Backend
 package import Bytes

@@ -11,6 +11,7 @@ package import EtcdAPI
 package import Identifiers
 package import MVCC
 import Protobuf
+package import Work
 
 extension StateMachine {
     /// Appends the response to a get, or returns a cursor if the budget is not enough.
@@ -33,19 +34,19 @@ extension StateMachine {
         return try store.txn(request, in: &backend, hasLease: { _ in false })
     }
 
-    package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }
 
-    package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }
 
-    package mutating func step(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func step(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }
 
-    package mutating func compactionStep(_ budget: inout Budget) throws(StoreError) -> Progress {
+    package mutating func compactionStep(_ budget: inout Budget) throws(StoreError) -> Completion {
         try store.compactionStep(in: &backend, &budget)
     }
 

@@ -24,6 +24,7 @@ import EtcdAPI
 import Identifiers
 package import MVCC
 import Trace
+package import Work
 
 /// Where the sending of notifications continues.
 struct ProgressPosition {
@@ -92,7 +93,9 @@ extension WatchHub {
     }
 
     /// Sends the next slice of the notifications that are due. Usually it only compares two numbers.
-    package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget) -> Progress {
+    package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget)
+        -> Completion
+    {
         self.now = max(self.now, now)
         if progress == nil {
             guard let due = nextProgress, due <= self.now else { return .finished }

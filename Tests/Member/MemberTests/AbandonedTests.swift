@@ -8,10 +8,12 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
 import Testing
+import Work
 
 @Suite("Rejected proposals, cancelled calls and full queues")
 struct AbandonedTests {
@@ -141,7 +143,7 @@ struct AbandonedTests {
     @Test("a cancelled hash of the whole file releases its pages")
     func abandonedHash() throws {
         var options = TestShell.options
-        options.sliceKeys = 1
+        (options.work.turn, options.work.slice) = (4, 1)
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<300 { shell.put("k\(number)", "v") }
         shell.runUntilIdle()
@@ -169,7 +171,7 @@ struct AbandonedTests {
         snapshot.metadata.index = shell.member.applied
         snapshot.metadata.term = shell.member.term
         snapshot.data = shell.member.membership.snapshotData
-        shell.adopt(snapshot)
+        shell.adopt(shell.disks.database, snapshot)
         shell.member.pin(as: RequestID(rawValue: 1001))
         shell.runUntilIdle()
         let new = try #require(shell.pinned.last).1
@@ -203,7 +205,7 @@ struct AbandonedTests {
         // Now the old database is being replaced, and its last batch becomes durable.
         follower.syncPages()
         #expect(follower.pinned.isEmpty)
-        follower.adopt(snapshot)
+        follower.adopt(follower.disks.database, snapshot)
         follower.runUntilIdle()
         #expect(follower.pinned.count == 1)
     }

@@ -6,9 +6,11 @@
 import Bytes
 import EtcdAPI
 import Identifiers
+import MVCC
 import Member
 import Protobuf
 import Testing
+import Work
 
 @Suite("Cancelling a million waiting requests")
 struct CancellingTests {
@@ -42,7 +44,7 @@ struct CancellingTests {
     private func leaderless() throws -> TestShell {
         var options = TestShell.options
         options.waitingRequests = .max
-        options.sliceKeys = 1
+        options.work.slice = 1
         let (group, leader, follower) = try ReadTests.three(options)
         for key in ["a", "b", "c"] { leader.put(key, "1") }
         group.runUntilIdle()
@@ -88,15 +90,16 @@ struct CancellingTests {
         #expect(Array(shell.errors.values) == Array(repeating: .tooManyRequests, count: 44))
     }
 
-    @Test("they expire 2,000 per turn, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
+    @Test("they expire a slice at a time, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
     func expire(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)
         let before = shell.member.queueSteps
         shell.now += 8000
-        for turn in 1...Int(Self.count) / 2_000 {
+        let slice = shell.member.options.work.slice
+        for turn in 1...Int(Self.count) / slice {
             shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
-            try #require(shell.output.effects.count == 2_000 * turn)
+            try #require(shell.output.effects.count == slice * turn)
         }
         let steps = shell.member.queueSteps - before
         #expect(steps >= Int(Self.count) && steps <= 4 * Int(Self.count), "\(steps) places were visited")

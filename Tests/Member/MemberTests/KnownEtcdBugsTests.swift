@@ -9,7 +9,8 @@
 //     watchers      15220  15271  17247  17529  20221     events are missing, repeated, too early or too old
 //     permissions   14571                          a member has old ones
 //
-// One more, 20271, is among the CrashTests of BoltFile: both meta pages of a database referred to a page that did not exist.
+// One more, 20271, is among the CrashTests of BoltFile: both meta pages of a database referred to a page that did not
+// exist.
 
 import Backend
 import BoltFile
@@ -18,10 +19,12 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Protobuf
 import StateMachine
 import Testing
 import Watch
+import Work
 
 @Suite("Bugs that etcd had")
 struct KnownEtcdBugsTests {
@@ -63,7 +66,7 @@ struct KnownEtcdBugsTests {
     func skippedEntry() throws {
         // The database is written while committed entries wait to be applied.
         var options = TestShell.options
-        options.turnWork = 1
+        options.work.turn = 1
         for turns in 0..<10 {
             let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, limits: Self.smallBatches)
             shell.runUntilIdle()
@@ -154,7 +157,7 @@ struct KnownEtcdBugsTests {
         shell.turn()
         shell.syncPages()
         let next = try shell.crashed()
-        let isInterrupted = next.member.store.isCompacting
+        let isInterrupted = next.member.isCompacting
         #expect(isInterrupted)
         next.runUntilIdle()
         watch(next, from: deletion)
@@ -284,12 +287,12 @@ struct KnownEtcdBugsTests {
 
     @Test("17247: a watcher received an event twice, because two parts of the history overlapped")
     func overlappingHistory() throws {
-        // etcd merges the database with a buffer of recent writes. Here a watcher reads the history in parts, while some
-        // changes are on disk, some are being written and some are only in memory. A part ends after `slice` changes, or
-        // when the response is full.
+        // etcd merges the database with a buffer of recent writes. Here a watcher reads the history in parts, while
+        // some changes are on disk, some are being written and some are only in memory. A part ends after `slice`
+        // changes, or when the response is full.
         for slice in [4, 100] {
             var options = TestShell.options
-            options.watches.changesInSlice = slice
+            options.work.history = slice
             options.watches.revisionsInReply = 7
             let shell = try FirstStepsTests.ready(options)
             for number in 2...31 {

@@ -8,10 +8,12 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
 import Testing
+import Work
 
 @Suite("Starting a member")
 struct StartingTests {
@@ -74,10 +76,10 @@ struct StartingTests {
         #expect(rejection(disks)?.hasPrefix(collected) == true)
     }
 
-    @Test("an expensive entry that the database does not contain yet is applied in many turns")
+    @Test("an expensive entry that the database does not contain yet is applied in a job")
     func expensiveEntry() throws {
         var options = TestShell.options
-        options.turnWork = 1_000
+        options.work.turn = 1_000
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
         shell.runUntilIdle()
         for first in stride(from: 0, to: 5_000, by: 100) {
@@ -88,21 +90,15 @@ struct StartingTests {
         shell.wait(milliseconds: 200)
         shell.runUntilIdle()
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
-        while shell.member.store.existingKeyCount > 0 || shell.member.hasWork {
-            shell.turn()
-            shell.syncLog()
-        }
+        shell.holdsJobs = true
+        shell.runUntilIdle()
 
         let next = try shell.crashed(options: options)
-        var (turns, longest) = (1, next.member.lastTurnWork)
         #expect(!next.isLeader)
-        while next.member.hasWork {
-            next.turn()
-            next.syncLog()
-            (turns, longest) = (turns + 1, max(longest, next.member.lastTurnWork))
-        }
-        #expect(next.member.store.existingKeyCount == 0 && next.isLeader)
-        #expect(turns >= 5 && longest <= 2 * options.turnWork, "\(turns) turns, \(longest)")
+        let longest = next.longestTurn()
+        next.runUntilIdle()
+        #expect(next.member.existingKeyCount == 0 && next.isLeader)
+        #expect(next.counts["job"] == 1 && longest <= 2 * options.work.turn, "\(longest)")
     }
 
     @Test("a log and a database that do not fit together")

@@ -5,6 +5,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
 import Testing
 import Trace
 
@@ -75,8 +76,8 @@ struct TracingTests {
         #expect(lines.contains("request-cancelled <- request-received"))
         #expect(lines.contains { $0.hasPrefix("pages-issued") })
         #expect(lines.contains { $0.hasPrefix("pages-durable <- pages-issued") })
-        shell.member.stop(into: &shell.output)
-        shell.execute()
+        shell.member.stop()
+        shell.turn()
         shell.syncPages()
         let last = try #require(responses().last)
         #expect(last.hasPrefix("member-stopped"))

@@ -25,6 +25,7 @@ import ServerSettings
 import SimulatedKernel
 import Simulation
 import StateMachine
+import Work
 
 /// One member of the cluster, through all its restarts.
 final class Server {
@@ -86,7 +87,7 @@ final class Server {
         ]
     }
 
-    /// With the lowest limit, every put needs an errand; with the next one, only what has several keys or watchers.
+    /// With the lowest limit, every put needs a job; with the next one, only what has several keys or watchers.
     private var work: WorkLimits {
         var work = WorkLimits()
         work.expensive = pick([3, 24, work.expensive])
