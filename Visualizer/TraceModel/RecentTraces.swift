@@ -172,6 +172,8 @@ extension HistoryLoader {
 
     private mutating func load(_ span: Range<Int>, of trace: LongTrace, on disk: some Disk) throws(DiskError) {
         for file in trace.files where file.bytes.overlaps(span) {
+            // A running member may have deleted or thinned the file since it was listed.
+            guard try disk.status(of: file.path)?.size ?? 0 >= file.bytes.count else { continue }
             let part = file.bytes.clamped(to: span)
             var text = ByteBuffer()
             _ = try disk.open(file.path, .reading).read(

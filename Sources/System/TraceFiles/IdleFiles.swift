@@ -22,20 +22,24 @@ enum IdleFiles {
         #"responses-sent""#, #"event":"connection-"#,
     ].map { ByteSlice(utf8: $0) }
 
-    /// Leaves a file alone if more than a tenth of it is not routine, because then the member was not idle.
+    /// Leaves a file alone if more than a tenth of it is not routine, because then the member was not idle. Deletes a
+    /// file that has only routine, so that the trace stops growing.
     static func thin(_ path: String, on disk: some Disk) throws(DiskError) {
         let text = try disk.contents(of: path, limit: 128 << 20)
         var (lines, start, newsBytes): ([(text: ByteSlice, isNews: Bool)], Int, Int) = ([], 0, 0)
         while let length = text.view.dropFirst(start).firstIndex(of: UInt8(ascii: "\n")) {
             let line = text[start..<start + length + 1]
-            let isNews = !routine.contains { occurs($0.view, in: line.view) }
+            // Every file repeats the first line of its run.
+            let isNews = start > 0 && !routine.contains { occurs($0.view, in: line.view) }
             if isNews { newsBytes += line.count }
             if newsBytes > text.count / 10 { return }
             lines.append((line, isNews))
             start += line.count
         }
+        if newsBytes == 0 { return try disk.remove(path) }
         var kept = ByteBuffer()
-        var end = 0
+        kept.append(lines[0].text.view)
+        var end = 1
         for place in lines.indices where lines[place].isNews {
             let first = max(end, place - context)
             end = min(lines.count, place + context + 1)

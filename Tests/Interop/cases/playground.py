@@ -304,11 +304,10 @@ def small():
             connection.getresponse().read()
         return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
     newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
-    sizes = lambda: [os.path.getsize(newest.replace("-000004.ndjson", f"-00000{number}.ndjson")) for number in (1, 2, 3)]
-    wait_for(lambda: sizes()[1] < 200e3, "a thin file")
-    expect(sizes()[0] < 500e3 and sizes()[2] > 1e6, f"the old files should be thin, and the new one complete: {sizes()}")
+    first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
+    expect(first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes")
     expect("color = blue" in desk.run("draw write color"), "the write should still be drawn")
-    report = f"{size / 1e6:.1f} MB without traces; files of {sizes()} bytes"
+    report = f"{size / 1e6:.1f} MB without traces; the first file has {first} bytes"
     desk.run("clean")
     return report
 

@@ -121,6 +121,27 @@ struct TraceFilesTests {
         try checkComplete(all.filter { $0.sequence.rawValue > 1 }, through: 20_000, fromTheBeginning: false)
     }
 
+    @Test("however long a member is idle, its trace stays small, and keeps what has happened", arguments: [3000, 6000])
+    func idleFiles(count: Int) throws {
+        let directory = try TraceDirectory()
+        var settings = TraceSettings(directory: directory.path)
+        (settings.fileLimitBytes, settings.thinsIdleFiles) = (40_000, true)
+        let files = try TraceFiles(settings, member: Self.member)
+        let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
+        for number in 1...count {
+            if [1, 2, 1500].contains(number) {
+                tracer.emit(MemberStopped(reason: "not routine"))
+            } else {
+                tracer.emit(ResponsesSent(responses: 1, sizeBytes: 1))
+            }
+        }
+        files.close()
+        let paths = try TraceNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
+        #expect(paths.count == 4, "the two files with other events, and the two newest")
+        let numbers = Set(try records(directory.path).map { Int($0.sequence.rawValue) })
+        #expect(numbers.isSuperset(of: [1, 2, 1500, count]) && numbers.isDisjoint(with: 103..<1400))
+    }
+
     /// Checks that sequence numbers are missing only where a `gap` event lists them.
     private func checkComplete(_ records: [TraceRecord], through last: UInt64, fromTheBeginning: Bool) throws {
         var next = fromTheBeginning ? 1 : try #require(records.first?.sequence.rawValue)
