@@ -34,7 +34,8 @@ def use(member):
         list(pool.map(put, KEYS))
     member.ask("Range", pb.RangeRequest(key=b"/SECRET/10", range_end=b"/SECRET/4"))
     member.ask("Range", pb.RangeRequest(key=b"/SECRET/5", range_end=b"\0"))
-    member.ask("Txn", pb.TxnRequest(success=[pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=KEYS[0]))]))
+    comparison = pb.Compare(key=KEYS[1], target=pb.Compare.VALUE, result=pb.Compare.NOT_EQUAL, value=b"SECRET guess")
+    member.ask("Txn", pb.TxnRequest(compare=[comparison], success=[pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=KEYS[0]))]))
     member.ask("HashKV", pb.HashKVRequest())
     watch.cancel()
 
@@ -146,7 +147,10 @@ def redact():
     for form in ("ndjson", "perfetto", "shiviz"):
         expect("SECRET" in export(form) and "SECRET" not in export(form, "--redact"), f"{form} should lose its secrets")
     numbers = collections.defaultdict(dict)
-    for old, new in zip(lines(), lines("--redact"), strict=True):
+    pairs = list(zip(lines(), lines("--redact"), strict=True))
+    # The two sides of a comparison are objects with values of their own.
+    pairs += [(old.pop(side), new.pop(side)) for old, new in pairs if "wanted" in old for side in ("wanted", "actual")]
+    for old, new in pairs:
         for field in old.keys() | new.keys():
             if field not in ("key", "range_end", "value", "hash") or old[field] in ("", "\\x00"):
                 expect(old[field] == new[field], f"{old} has become {new}")
