@@ -383,8 +383,9 @@ let tools: [Target] = [
     program(
         "playground", in: "Sources/Tools",
         imports: [
-            "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz", "HTTP", "JSON",
-            "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
+            "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz",
+            "HTTP", "JSON", "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles",
+            "TraceModel", "etcd",
             "etcdctl",
         ]),
     program(

@@ -43,6 +43,10 @@ struct ElectionScene: ClusterScene {
     private var seen: Set<Repetition> = []
     var committedTerms: Set<Term> = []
     var partitionSides: [PartitionSide] = []
+    /// The events that have a note, with their slots.
+    var noted: [(event: Int, lane: Int, slot: Int)] = []
+    /// The messages that are drawn as lost, with the slots of their sendings.
+    var losses: [(sending: Int, slot: Int)] = []
 
     /// The state of a lane during the walk.
     struct Actor {
@@ -208,6 +212,8 @@ struct ElectionScene: ClusterScene {
         if message.fate == .notRecorded, history.isInferred(message.content.to) { return false }
         if message.fate == .merged { return false }
         if filter.showsAll { return true }
+        // Its arrow would cross everything that happened during the pause.
+        if history.waitedForPause(message) { return false }
         let content = message.content
         switch content.type {
         case .vote, .voteResp, .timeoutNow, .transferLeader, .snap: return true
@@ -245,9 +251,9 @@ struct ElectionScene: ClusterScene {
         guard message.departure != nil else {
             let what = MessageWords.noun(message.content.type)
             guard isShown(message) else { return footnotes.omit(what) }
-            claims.append(.message(message.fate, at: message.sending))
             // Either the member crashed before the sync, or the sync may still end.
             let isWaiting = message.fate == .notRecorded
+            if !isWaiting { claims.append(.message(message.fate, at: message.sending)) }
             let words =
                 "\(what): " + (isWaiting ? "waits for the disk" : "never sent, because the sync did not complete")
             note(lane, place(lane, gap: 14), words, Palette.failure, symbol: "✕")
@@ -260,6 +266,9 @@ struct ElectionScene: ClusterScene {
     private mutating func fold(_ message: SentMessage, _ lane: Int) {
         sentAt[message.sending] = slots.last(of: lane)
         let isUnselected = lanes[message.content.to] == nil
+        if history.waitedForPause(message) {
+            footnotes.hint("\(names[message.content.to]) receives messages when its pause ends; they are not drawn.")
+        }
         footnotes.omit(isUnselected ? "unselected message" : MessageWords.noun(message.content.type))
     }
 
@@ -276,6 +285,7 @@ struct ElectionScene: ClusterScene {
         claims.append(.message(message.fate, at: message.sending))
         guard message.receipt == nil else { return flights[message.sending] = flight }
         exchange.abandon(flight, message.fate)
+        if message.fate == .lost, let slot = sentAt[message.sending] { losses.append((message.sending, slot)) }
         guard let campaign = actors[lane].campaign else { return }
         if let end = actors[to].end, actors[to].isDown {
             slots.prefer(campaign, below: end)
@@ -372,6 +382,8 @@ struct ElectionScene: ClusterScene {
         tallies.removeAll { $0.y == nil || !$0.tally.isWhole }
         claims += tallies.flatMap(\.tally.claims)
         for moment in linkSlots.keys.sorted() { slots.join(linkSlots[moment]!) }
+        orderAroundFaults()
+        nameFaults()
         let widths = exchange.notes.filter { $0.lane == 0 }.map { $0.words.width + ($0.isNumbered ? 15 : 0) }
         exchange.board.margin = max(64, (widths.max() ?? 0) + 30)
         exchange.layOut { [partitionSides] exchange, bottom in

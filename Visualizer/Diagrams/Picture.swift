@@ -115,6 +115,11 @@ package struct MemberNames: Sendable {
     /// Several names, separated by spaces.
     func list(_ members: [MemberID]) -> String { members.map { self[$0] }.joined(separator: " ") }
 
+    /// The same in the order of the columns.
+    func sortedList(_ some: [MemberID]) -> String {
+        list(members.filter(some.contains) + some.filter { !members.contains($0) })
+    }
+
     /// A CSS class for the elements of a member: its name in letters, digits and underscores.
     func laneClass(_ member: MemberID) -> String {
         let name = self[member].lowercased()

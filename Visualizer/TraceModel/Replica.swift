@@ -33,6 +33,8 @@ package struct Replica: Hashable, Sendable {
     package private(set) var vote = MemberID.none
     /// The leader, as far as this member knows.
     package private(set) var leader = MemberID.none
+    /// Whether its election timeout has passed since the last message from a leader.
+    package private(set) var hasTimedOut = false
     /// The highest index that this member knows to be committed.
     package private(set) var commit = LogIndex.zero
     /// The last index that the state machine has applied.
@@ -80,6 +82,9 @@ package struct Replica: Hashable, Sendable {
         switch event {
         case .raftStarted(let started): start(started)
         case .roleChanged(let changed): change(changed)
+        case .timeoutFired: hasTimedOut = true
+        case .raftMessageReceived(let received) where hasTimedOut:
+            hasTimedOut = ![.app, .heartbeat, .snap].contains(received.message.type)
         case .leaderKnown(let known): leader = known.leader
         case .voteDecided(let replied): vote = replied.pre ? vote : replied.vote
         case .entriesAppended(let appended): append(appended)
@@ -99,8 +104,11 @@ package struct Replica: Hashable, Sendable {
         }
     }
 
+    /// For an excerpt of a trace. A log contains what is committed, even if the events that appended it are missing.
+    package mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
+
     private mutating func start(_ started: RaftStarted) {
-        (activity, isWhole) = (.running, true)
+        (activity, isWhole, hasTimedOut) = (.running, true, false)
         role = .follower
         leader = .none
         term = started.term
@@ -126,6 +134,8 @@ package struct Replica: Hashable, Sendable {
         leader = changed.leader
         commit = changed.commit
         if changed.role != .leader { progress = [:] }
+        // The log has grown during a gap in the trace.
+        if changed.last > last { truncate(from: changed.last.after) }
     }
 
     private mutating func append(_ appended: EntriesAppended) {
@@ -136,6 +146,8 @@ package struct Replica: Hashable, Sendable {
 
     /// Removes the entries from `index` on. An index before `first` removes all of them.
     private mutating func truncate(from index: LogIndex) {
+        // The entries in between are not in the trace, which does not mean that the log lacks them.
+        if index > last.after { (isWhole, baseTerm) = (false, .zero) }
         let keeps = index.rawValue &- first.rawValue
         if index < first || keeps > UInt64(entries.count) {
             entries = []
@@ -156,6 +168,8 @@ package struct Replica: Hashable, Sendable {
     }
 
     private mutating func compact(_ compacted: LogCompacted) {
+        // The log still has entries from before those that the trace shows.
+        if !isWhole, !entries.isEmpty, compacted.first < first { return }
         isWhole = true
         let drops = compacted.first.rawValue &- first.rawValue
         if compacted.first >= first, drops <= UInt64(entries.count) {

@@ -1,7 +1,7 @@
 // StoreTracing.swift: the trace events of the store.
 //
 //     get       range-evaluated                       the range, and how many keys were found
-//     write     txn-decided, revision-written         one event for each change
+//     write     txn-decided, revision-written         one event for each change; comparisons: TxnTracing.swift
 //     compact   compaction-scheduled -> -index-done -> -step ... -> -done, each caused by the first
 //     start     store-restored          hash   hash-computed
 //

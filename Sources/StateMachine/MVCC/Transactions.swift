@@ -62,6 +62,7 @@ extension Store {
         for compare in request.compare where succeeded {
             operations.countGet()
             succeeded = try holds(compare, from: backend)
+            if trace.isOn { report(compare, holds: succeeded, from: backend) }
         }
         var branch = Branch(succeeded: succeeded, comparisonCount: request.compare.count)
         for operation in succeeded ? request.success : request.failure {
