@@ -298,7 +298,7 @@ struct EventWords: Sendable {
             Sentence("✕", "rejects request \(rejected.request.rawValue): \(rejected.why)", .failure)
         case .requestCancelled(let cancelled):
             .minor("learns that the client has given up request \(cancelled.request.rawValue)")
-        default: .minor("\(type(of: record.event.payload).kind.name)")
+        default: .minor("\(record.event.kind.name)")
         }
     }
 
@@ -351,7 +351,7 @@ extension PictureRequest {
         let record = history.record(at: event)
         guard let message = history.content(event) else { return EventWords(names: names).sentence(record).words }
         let label = MessageWords.label(message) { _ in nil }
-        let isSending = record.event.payload is RaftMessageSent
+        let isSending = history.payload(RaftMessageSent.self, at: event) != nil
         return isSending ? "sends to \(names[message.to]): \(label)" : "receives from \(names[message.from]): \(label)"
     }
 }

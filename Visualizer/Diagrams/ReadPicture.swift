@@ -168,7 +168,8 @@ package struct ReadPicture {
             }
         }
         let own = [path.roundStarted, path.roundConfirmed, path.known, path.caughtUp]
-        for event in history.sorted(own + path.messages + path.messages.map(history.partner)) { draw(event, lane) }
+        let messages: [Int?] = path.messages.flatMap { [$0, history.partner(of: $0)] }
+        for event in history.sorted(own + messages) { draw(event, lane) }
         reply(lane)
         addBackgrounds()
         exchange.layOut()
@@ -317,7 +318,7 @@ package struct ReadPicture {
         func marks(_ first: Int, _ last: Int) -> String {
             Lettering.circled(first) + (last > first ? " – " + Lettering.circled(last) : "")
         }
-        var rows = [
+        var rows: [(this: String, other: String)] = [
             (
                 "\(marks(skipped.first, skipped.last))  get a read index from the leader",
                 "skips this: its result may be stale"

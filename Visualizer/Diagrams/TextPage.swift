@@ -29,6 +29,20 @@ package enum TextInk: Int, Hashable, Sendable {
     case read = 35
     /// Lost messages, rejections, deletions.
     case failure = 31
+
+    /// The CSS class in a replay.
+    package var name: String {
+        switch self {
+        case .plain: "plain"
+        case .bold: "bold"
+        case .quiet: "quiet"
+        case .success: "success"
+        case .vote: "vote"
+        case .entry: "entry"
+        case .read: "read"
+        case .failure: "failure"
+        }
+    }
 }
 
 struct TextSpan: Hashable, Sendable {

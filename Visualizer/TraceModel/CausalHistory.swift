@@ -159,9 +159,9 @@ package struct CausalHistory: Sendable {
     }
 
     /// The content of an event, or nil if the event is of another kind. Other kinds are not decoded.
-    package func payload<Payload: EventPayload>(_ type: Payload.Type, at event: Int?) -> Payload? {
+    package func payload<Payload: EventCase>(_ type: Payload.Type, at event: Int?) -> Payload? {
         guard let event, kinds[event] == Payload.kind.number else { return nil }
-        return record(at: event).event.payload as? Payload
+        return Payload.payload(of: record(at: event).event)
     }
 
     /// Decodes the full record of an event.

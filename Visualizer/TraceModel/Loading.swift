@@ -85,7 +85,7 @@ package struct HistoryLoader: ~Copyable {
         head.sequence = record.sequence
         head.message = record.message
         head.time = record.time
-        head.kind = type(of: record.event.payload).kind.number
+        head.kind = record.event.kind.number
         keep(head)
         if let bad {
             note(Int32(kinds.count - 1)) { "the cause of event \($0) is \(bad.rawValue), which is not earlier" }

@@ -20,7 +20,7 @@ import Identifiers
 package import Trace
 
 /// What became of a message.
-package enum Fate: Hashable, Sendable {
+package enum Fate: String, Hashable, Sendable {
     /// The receiver's trace has it.
     case received
     /// It never arrived.

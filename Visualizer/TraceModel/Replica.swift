@@ -19,7 +19,7 @@ package import Identifiers
 package import Trace
 
 /// Whether the process of a member works.
-package enum Activity: Hashable, Sendable {
+package enum Activity: String, Hashable, Sendable {
     case running, paused, down
 }
 

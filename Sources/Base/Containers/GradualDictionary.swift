@@ -54,7 +54,7 @@ public struct GradualDictionary<Key: NumericKey, Value> {
         // A multiplication by the golden ratio distributes numbers that follow each other (Knuth).
         // The upper half of the product distributes those that differ only in their highest bits.
         let product = (key.number ^ seed).multipliedFullWidth(by: 0x9E37_79B9_7F4A_7C15)
-        let part = Int((product.high ^ product.low) >> 32) & mask
+        let part = Int(truncatingIfNeeded: (product.high ^ product.low) >> 32) & mask
         return part < parts.count ? part : part & mask >> 1
     }
 

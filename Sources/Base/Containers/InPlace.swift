@@ -12,6 +12,7 @@
 // address, and also every struct that contains one.
 //
 // COST     40 bytes, which are always empty.
+// READ NEXT  Retained.swift.
 
 /// Add a property of this type to a large struct, and Swift passes the struct by address.
 public struct InPlace: Sendable {

@@ -161,8 +161,7 @@ public struct CompactWriter: ~Copyable {
         head.sequence = record.sequence
         head.causes = record.causes
         head.message = record.message
-        var payload = record.event.payload
-        write(&payload, head)
+        record.event.row.write(record.event, &self, head)
     }
 }
 

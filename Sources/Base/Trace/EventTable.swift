@@ -2,11 +2,18 @@
 //
 // Code that emits an event knows the event's type. A reader does not: it has only a number (in a compact record) or a
 // name (in JSON). The table has one row per kind of event. Each row contains closures that know the type, and is
-// created from the case of the enum alone: `EventRow(Event.gap)`.
+// created from the type alone: `EventRow(Gap.self)`.
 //
 // READ NEXT  CompactRecord.swift
 
 import Bytes
+
+/// A payload that has a case in the enum `Event`.
+package protocol EventCase: EventPayload {
+    var asEvent: Event { get }
+    /// Nil if the event is of another kind.
+    static func payload(of event: Event) -> Self?
+}
 
 /// What readers know about one kind of event. It is a class because copying the closures for every line would cost more
 /// than reading the line.
@@ -20,19 +27,21 @@ package final class EventRow: Sendable {
     let transcode: @Sendable (inout LineTranscoder) -> Void
     /// Reads the fields of a line that `LineTranscoder` wrote, and writes them as a compact record.
     let rewrite: @Sendable (inout LineScanner, inout CompactWriter, TraceHead) -> Void
-    /// A payload of this kind with default values.
-    package let blank: any EventPayload
-    /// Creates an event from its payload. Returns nil if the payload is of another kind.
-    package let event: @Sendable (any EventPayload) -> Event?
+    /// Reads the fields of any JSON object.
+    let read: @Sendable (inout LineReader) -> Event
+    /// Writes an event of this kind as a compact record.
+    let write: @Sendable (Event, inout CompactWriter, TraceHead) -> Void
+    /// Emits an event of this kind again.
+    let emit: @Sendable (Event, Tracer) -> Void
+    private let blankEvent: Event
 
-    /// The row for a case of `Event`.
-    init<Payload: EventPayload>(_ wrap: @escaping @Sendable (Payload) -> Event) {
+    init<Payload: EventCase>(_: Payload.Type) {
         kind = Payload.kind
         spelling = ByteSlice(utf8: ",\"event\":\"\(Payload.kind.name)\"")
         decode = { reader in
             var payload = Payload()
             payload.fields(&reader)
-            return wrap(payload)
+            return payload.asEvent
         }
         transcode = { transcoder in
             var blank = Payload()
@@ -43,9 +52,35 @@ package final class EventRow: Sendable {
             payload.fields(&scanner)
             if !scanner.isLost { writer.write(&payload, head) }
         }
-        blank = Payload()
-        event = { payload in (payload as? Payload).map(wrap) }
+        read = { reader in
+            var payload = Payload()
+            payload.fields(&reader)
+            return payload.asEvent
+        }
+        write = { event, writer, head in
+            if var payload = Payload.payload(of: event) { writer.write(&payload, head) }
+        }
+        emit = { event, tracer in
+            if let payload = Payload.payload(of: event) { tracer.emit(payload) }
+        }
+        blankEvent = Payload().asEvent
     }
+}
+
+// Embedded Swift, which runs in the browser, has no values of unknown type.
+@_unavailableInEmbedded
+extension EventRow {
+    /// A payload of this kind with default values.
+    package var blank: any EventPayload { blankEvent.payload }
+
+    /// Creates an event from its payload. Returns nil if the payload is of another kind.
+    package func event(_ payload: any EventPayload) -> Event? {
+        type(of: payload).kind.number == kind.number ? (payload as? any EventCase)?.asEvent : nil
+    }
+}
+
+extension Event {
+    var row: EventRow { Self.table.row(kind.number)! }
 }
 
 package struct EventTable: Sendable {

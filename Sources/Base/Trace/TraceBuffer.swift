@@ -35,9 +35,7 @@ package final class TraceBuffer: TraceSink {
 extension Tracer {
     /// Emits the events of a buffer, with the current cause.
     package func join(_ buffer: TraceBuffer) {
-        for event in buffer.events { emit(existing: event.payload) }
+        for event in buffer.events { event.row.emit(event, self) }
         if buffer.droppedCount > 0 { recorder?.recordGap(of: buffer.droppedCount) }
     }
-
-    private func emit(existing payload: some EventPayload) { emit(payload) }
 }

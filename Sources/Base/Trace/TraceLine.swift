@@ -76,10 +76,8 @@ extension TraceRecord {
         let spelled = ByteSlice(utf8: name)
         let row = withExtendedLifetime(spelled) { Event.table.row(named: spelled.view) }
         guard let row else { throw .unknownEvent(name) }
-        var payload = row.blank
-        payload.fields(&reader)
+        let event = row.read(&reader)
         try reader.finish()
-        guard let event = row.event(payload) else { preconditionFailure("the payload is of the row's own type") }
         self.init(
             member: MemberID(rawValue: member), epoch: BootEpoch(rawValue: epoch),
             sequence: EventSequence(rawValue: sequence), causes: causes,

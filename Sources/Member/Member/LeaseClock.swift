@@ -257,7 +257,8 @@ extension ServingHalf {
     }
 
     private mutating func addLeases(into output: inout Output) {
-        let next = next(\.start, limit: turn.rest.limit, into: &output)
+        let (next, walk) = continueWalk(leaseClock.start, limit: turn.rest.limit, into: &output)
+        leaseClock.start = walk
         for id in next {
             // It may have been granted since the beginning of the walk.
             guard leaseClock.deadline(of: id) == nil, let lease = state.leases[id] else { continue }
@@ -266,18 +267,17 @@ extension ServingHalf {
         }
     }
 
-    /// The next leases of a walk.
-    private mutating func next(
-        _ walk: WritableKeyPath<LeaseClock, LeaseWalk>, limit: Int, into output: inout Output
-    ) -> [LeaseID] {
+    /// Returns the next leases of a walk, and where it is after them.
+    private mutating func continueWalk(
+        _ walk: LeaseWalk, limit: Int, into output: inout Output
+    ) -> ([LeaseID], LeaseWalk) {
         do throws(BoltError) {
-            let ids = try state.leases.ids(after: leaseClock[keyPath: walk].last, limit: limit, in: state.backend)
-            leaseClock[keyPath: walk] = LeaseWalk(last: ids.last, isDone: ids.count < limit)
+            let ids = try state.leases.ids(after: walk.last, limit: limit, in: state.backend)
             turn.budget.spend(ids.count)
-            return ids
+            return (ids, LeaseWalk(last: ids.last, isDone: ids.count < limit))
         } catch {
             fail("the database cannot be read: \(error)", into: &output)
-            return []
+            return ([], walk)
         }
     }
 
@@ -319,7 +319,8 @@ extension ServingHalf {
     /// because the next leader would otherwise continue from the time before the renewal. If checkpoints were proposed
     /// but are not applied yet, renewals wait for them.
     private mutating func writeCheckpoints(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        let next = next(\.checkpoints, limit: Self.checkpointsPerEntry, into: &output)
+        let (next, walk) = continueWalk(leaseClock.checkpoints, limit: Self.checkpointsPerEntry, into: &output)
+        leaseClock.checkpoints = walk
         let checkpoints = next.compactMap { id in
             let left = (leaseClock.deadline(of: id) ?? 0) - now
             return left > Self.checkpointMilliseconds ? LeaseCheckpoint(id: id, remainingTTL: left / 1000) : nil

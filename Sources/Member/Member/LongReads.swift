@@ -98,7 +98,7 @@ struct LongReads {
     fileprivate var paused: Set<RequestID> = []
     /// Values that are no longer needed, but so large that freeing all of them would delay a turn: cancelled ranges,
     /// and the users of a replaced database. Each turn frees one.
-    var discarded: [Any] = []
+    var discarded: [Retained] = []
     /// Since when a compaction has waited for the paused streams.
     fileprivate var delaysSince: Int64?
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
@@ -380,7 +380,7 @@ extension ServingHalf {
         longReads.paused.remove(id)
         release(read.operation)
         if case .response(let cursor) = read.operation, cursor.count > options.work.expensive {
-            longReads.discarded.append(cursor)
+            longReads.discarded.append(Retained(cursor))
         }
     }
 

@@ -36,7 +36,7 @@ extension Member {
         /// How much work a turn and a slice may do, and what is expensive.
         package var work = WorkLimits()
         /// The size that the database file should not exceed: 2 GiB (Quota.swift).
-        package var quotaBytes = 2 << 30
+        package var quotaBytes = Int(clamping: Int64(2) << 30)
         /// Whether only the pages in use count for the quota, and not the size of the file.
         package var quotaCountsPagesInUse = false
         /// Which part of the history automatic compactions keep (AutoCompaction.swift).

@@ -17,12 +17,13 @@
 import Auth
 package import Backend
 import Bytes
+import Containers
 import Identifiers
 import MVCC
 import Membership
 import Raft
 package import RaftMessages
-import StateMachine
+package import StateMachine
 import Trace
 import Watch
 
@@ -45,8 +46,11 @@ package struct StateRestorer: Sendable {
     fileprivate let options: Member.Options
 
     /// Restores the state from the database that came with this snapshot. Throws if it cannot be used.
-    package func restore(_ backend: consuming Backend, _ snapshot: Snapshot) throws -> RestoredState {
-        let members = try Membership(clusterID: cluster, ownID: id, snapshot: snapshot.data.view)
+    package func restore(_ backend: consuming Backend, _ snapshot: Snapshot) throws(StopReason) -> RestoredState {
+        let members: Membership
+        do { members = try Membership(clusterID: cluster, ownID: id, snapshot: snapshot.data.view) } catch {
+            throw StopReason("\(error)")
+        }
         var state = try StateMachine(
             restoring: backend, membership: members, leases: options.leases, seed: options.raft.seed, trace: .off)
         state.auth.hashPassword = options.hashPassword

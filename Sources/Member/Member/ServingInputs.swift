@@ -7,6 +7,7 @@
 
 package import BoltFile
 package import Bytes
+package import Containers
 package import EtcdAPI
 package import Identifiers
 package import MVCC
@@ -129,7 +130,7 @@ extension Member {
 
     /// Replaces this member's data by those that came with a leader's snapshot, which it `needs`. The shell must have
     /// finished all batches of the old database. `old` is kept for as long as the member reads that database.
-    package mutating func adopt(_ restored: RestoredState, keeping old: Any? = nil, into output: inout Output) {
+    package mutating func adopt(_ restored: RestoredState, keeping old: Retained? = nil, into output: inout Output) {
         pass(into: &output) { serving, output in withExtendedLifetime(old) { serving.adopt(restored, into: &output) } }
         reactToRaft(into: &output)
     }

@@ -228,7 +228,8 @@ extension EtcdServer {
     ) throws(StartFailure) -> Result {
         do { return try body() } catch {
             // Errors of the database do not contain the name of its file.
-            let isDatabase = error is BoltError || error is BackendError
+            let isDatabase =
+                error is BoltError || error is BackendError || (error as? StorageError)?.isInDatabase == true
             let place = isDatabase ? joinPath(settings.directory, "member/snap/db: ") : ""
             throw StartFailure("\(place)\(error)")
         }

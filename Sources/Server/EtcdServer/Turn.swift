@@ -279,7 +279,7 @@ extension EtcdServer: TurnParticipant {
 
     private func adopt(_ restored: Handover<RestoredState>, _ new: DatabaseFile<FileSystem>, _ snapshot: Snapshot) {
         guard let state = restored.take(), member.needs(snapshot) else { return }
-        member.adopt(state, keeping: exchange(&disks.database, with: new), into: &output)
+        member.adopt(state, keeping: Retained(exchange(&disks.database, with: new)), into: &output)
         log.info("applied the leader's snapshot") { $0.number("snapshot-index", snapshot.metadata.index.rawValue) }
     }
 

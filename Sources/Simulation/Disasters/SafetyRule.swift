@@ -7,7 +7,7 @@
 // READ NEXT  RunStep.swift
 
 import Member
-import Raft
+package import Raft
 
 /// A rule of Raft, or of the member around it.
 package struct SafetyRule: Sendable {
@@ -26,7 +26,7 @@ package struct SafetyRule: Sendable {
     package let name: String
     package let sentence: String
     let ingredients: [Ingredient]
-    private(set) var raftFlaws: Raft.Flaws = []
+    package private(set) var raftFlaws: Raft.Flaws = []
     private(set) var memberFlaws: Member.Flaws = []
 
     func allows(_ ingredient: Ingredient) -> Bool { ingredients.contains(ingredient) }

@@ -14,6 +14,7 @@
 package import Backend
 package import BoltFile
 package import Bytes
+import Containers
 package import Identifiers
 package import Member
 package import Membership
@@ -94,7 +95,7 @@ package final class MemoryShell {
                 guard let file = receivedDatabase else { continue }
                 let old = disks.replaceDatabase(by: file)
                 let state = try member.restorer.restore(disks.openDatabase(limits), snapshot)
-                member.adopt(state, keeping: old, into: &output)
+                member.adopt(state, keeping: Retained(old), into: &output)
             }
         }
         if let synced { member.logDurable(synced, into: &output) }

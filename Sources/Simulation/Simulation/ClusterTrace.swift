@@ -99,6 +99,14 @@ package final class ClusterTrace: TraceSink {
         return report == sent
     }
 
+    /// Removes the records for which `isKept`, which has an element for each, is false.
+    package func keep(_ isKept: [Bool]) {
+        let kept = records.indices.filter { isKept[$0] }
+        let places = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
+        unposted = unposted.mapValues { $0.compactMap { report in places[report.place].map { ($0, report.message) } } }
+        records = kept.map { records[$0] }
+    }
+
     /// Returns the records as the lines of a trace file.
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
 }

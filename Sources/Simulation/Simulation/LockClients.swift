@@ -78,7 +78,8 @@ extension Cluster {
     }
 
     /// Receives the response to a step. Returns its revision.
-    func receive(_ bytes: ByteView, _ client: LockClient, _ step: LockClient.Step) throws -> ResponseHeader? {
+    func receive(_ bytes: ByteView, _ client: LockClient, _ step: LockClient.Step) throws(WireError) -> ResponseHeader?
+    {
         switch step {
         case .join:
             let response = try TxnResponse(decoding: bytes)

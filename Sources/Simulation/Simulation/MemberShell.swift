@@ -20,6 +20,7 @@
 import Backend
 import BoltFile
 import Bytes
+import Containers
 import Disk
 import EtcdAPI
 package import Identifiers
@@ -33,6 +34,7 @@ import RandomGenerator
 import StateMachine
 import Trace
 import Work
+import WriteAheadLog
 
 /// One whole member of a simulated cluster, running or not.
 package final class SimulatedMember {
@@ -155,36 +157,47 @@ package final class SimulatedMember {
     /// ask during a job.
     package var values: [String: String] { member?.values ?? [:] }
     /// The revision of this member's keys; 0 while the process is down.
-    var revision: Int64 { member?.revision.rawValue ?? 0 }
+    var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
 
     // MARK: Starting and stopping
 
     /// Opens the files on the disk, as the server does. Then the member can be started.
     func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(StorageStop) {
         var options = options
-        if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 40, 1 << 40) }
+        if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 28, 1 << 28) }
         let own = bootstrap.membership
         let first = FirstEntries(of: own.ownID, in: own.clusterID, bootstrap.entries, bootstrap.hardState)
         let unsynced =
             (flaws.contains(.reopensLogUnsynced) ? [".wal"] : [])
             + (flaws.contains(.reopensDatabaseUnsynced) ? ["/db"] : [])
-        try storing(ignoringSyncsOf: unsynced) {
-            try directory.prepare()
-            let found = try directory.open(directory.openDatabase().get(), beginningWith: first)
+        try storing(ignoringSyncsOf: unsynced) { () throws(StorageError) in
+            try onDisk(directory.prepare())
+            let found = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
             database = found.database
             let backend = try found.database.backend(Self.limits)
-            try synced.recover(found.memory, applied: backend.applied.index)
-            var membership = try Membership(of: found.owner, found.snapshot)
-            // Without announcements the version is never proposed.
-            if options.clientURLs.isEmpty, membership.version == nil {
-                try membership.apply(ClusterVersionSetRequest(ver: "3.5.0"))
+            do throws(StorageStop) { try synced.recover(found.memory, applied: backend.applied.index) } catch {
+                throw StorageError(error.reason)
             }
-            member = try Member(
-                id: id, cluster: membership.clusterID, options: options, memory: found.memory, backend: backend,
-                membership: membership, requestSeed: requestSeed, trace: trace)
+            let membership = try Self.membership(in: found, announces: !options.clientURLs.isEmpty)
+            do throws(StopReason) {
+                member = try Member(
+                    id: id, cluster: membership.clusterID, options: options, memory: found.memory, backend: backend,
+                    membership: membership, requestSeed: requestSeed, trace: trace)
+            } catch { throw StorageError(error.description) }
             log = found.takeLog()
         }
         generation += 1
+    }
+
+    private static func membership(
+        in found: borrowing MemberStorage<SimulatedDisk>, announces: Bool
+    ) throws(StorageError) -> Membership {
+        do {
+            var membership = try Membership(of: found.owner, found.snapshot)
+            // Without announcements the version is never proposed.
+            if !announces, membership.version == nil { try membership.apply(ClusterVersionSetRequest(ver: "3.5.0")) }
+            return membership
+        } catch { throw StorageError("\(error)") }
     }
 
     /// Ends the process. Only the data on the disk are left.
@@ -217,7 +230,7 @@ package final class SimulatedMember {
     /// Runs operations on the disk. If one fails, the member has to stop. Syncs of files whose paths end with one of
     /// `suffixes` have no effect.
     private func storing<Result>(
-        ignoringSyncsOf suffixes: [String] = [], _ body: () throws -> Result
+        ignoringSyncsOf suffixes: [String] = [], _ body: () throws(StorageError) -> Result
     ) throws(StorageStop) -> Result {
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
@@ -234,7 +247,7 @@ package final class SimulatedMember {
     /// Writes what the turn has collected. A crash can still lose it.
     func writeLog() throws(StorageStop) {
         guard writes.isDue else { return }
-        _ = try storing { try log?.write(&writes) }
+        _ = try storing { () throws(StorageError) in try log?.write(&writes) }
     }
 
     var needsSync: Bool { log?.needsSync ?? false }
@@ -242,7 +255,9 @@ package final class SimulatedMember {
     /// Syncs the log, and informs the member.
     func syncLog(of member: inout Member, into output: inout Member.Output) throws(StorageStop) {
         let skipsSync = flaws.contains(.acknowledgesEarly)
-        let durable = try storing(ignoringSyncsOf: skipsSync ? [".wal"] : []) { try log?.sync() }
+        let durable = try storing(ignoringSyncsOf: skipsSync ? [".wal"] : []) { () throws(StorageError) in
+            try log?.sync()
+        }
         guard let durable else { return }
         if let ticket = durable.ticket {
             synced.logBecameDurable(ticket)
@@ -253,22 +268,24 @@ package final class SimulatedMember {
 
     /// Call this after each turn. The member learns of a durable batch only when its serving half is here.
     func noteDurablePages() {
-        if let index = member?.durableApplied { synced.databaseBecameDurable(index) }
+        if let index = member?.summary.durableApplied { synced.databaseBecameDurable(index) }
     }
 
     func purge() throws(StorageStop) {
-        let applied = member?.durableApplied ?? .zero
-        try storing { _ = try log?.purge(keepingLogs: 2, snapshots: 2, applied: applied) }
+        let applied = member?.summary.durableApplied ?? .zero
+        try storing { () throws(StorageError) in
+            _ = try onDisk(log?.purge(keepingLogs: 2, snapshots: 2, applied: applied))
+        }
     }
 
     // MARK: The database
 
     /// Stores the database that comes with a snapshot.
     func receive(_ database: ByteSlice, of index: LogIndex) throws(StorageStop) {
-        try storing {
+        try storing { () throws(StorageError) in
             let path = directory.incomingDatabase(0)
-            try disk.open(path, .replacing).write(database.view, at: 0)
-            try directory.keepDatabase(path, of: index)
+            try onDisk(disk.open(path, .replacing).write(database.view, at: 0))
+            try onDisk(directory.keepDatabase(path, of: index))
         }
     }
 
@@ -278,21 +295,26 @@ package final class SimulatedMember {
         case .commit(let batch):
             let step = steps.removeFirst()
             let skipsSync = step == .syncMeta && flaws.contains(.pagesDurableEarly)
-            try storing(ignoringSyncsOf: skipsSync ? ["/db"] : []) { try database?.execute(step, of: batch) }
+            try storing(ignoringSyncsOf: skipsSync ? ["/db"] : []) { () throws(StorageError) in
+                try database?.execute(step, of: batch)
+            }
             guard steps.isEmpty else { return }
             steps = CommitStep.allCases[...]
             member.pagesDurable(batch.transaction, into: &output)
         case .restore(let snapshot):
-            try storing {
+            try storing { () throws(StorageError) in
                 let new = try directory.restoreDatabase(of: snapshot.metadata.index)
                 replacement = new
-                restored = try member.restorer.restore(new.backend(Self.limits), snapshot)
+                let backend = try new.backend(Self.limits)
+                do throws(StopReason) { restored = try member.restorer.restore(backend, snapshot) } catch {
+                    throw StorageError(error.description)
+                }
             }
             pageWork[0] = .adopt(snapshot)
             return
         case .adopt(let snapshot):
             if let state = restored.take(), member.needs(snapshot) {
-                member.adopt(state, keeping: exchange(&database, with: replacement), into: &output)
+                member.adopt(state, keeping: Retained(exchange(&database, with: replacement)), into: &output)
             }
             replacement = nil
         case nil: return

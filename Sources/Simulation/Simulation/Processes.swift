@@ -65,7 +65,7 @@ extension Cluster {
             trace = Tracer(to: TraceRecorder(TraceOrigin(member: id, epoch: epoch), sink: traceSink))
         }
         do throws(StorageStop) {
-            try member.startProcess(options, requestSeed: UInt64(now + 1_700_000_000_000), trace: trace)
+            try member.startProcess(options, requestSeed: UInt64(now) + 1_700_000_000_000, trace: trace)
         } catch {
             // The disk has crashed during the start. That is a crash like any other.
             if member.disk.isCrashed { return crash(member, anySurvival(), torn: true) }
@@ -201,8 +201,14 @@ extension Cluster {
     /// Records a fault in the trace of its member.
     func note(_ fault: FaultInjected, on member: SimulatedMember) { member.member?.trace.emit(fault) }
 
+    /// Records the first election timeout of a member that has just started. Raft draws it before it has a trace.
+    package func noteTimeout(of id: MemberID) {
+        guard let ticks = member(id).raft?.electionTimeout else { return }
+        member(id).member?.trace.emit(TimeoutDrawn(ticks: ticks))
+    }
+
     /// Records in each member's trace which members it cannot reach, if that has changed.
-    func noteLinks() {
+    package func noteLinks() {
         for id in ids where member(id).isUp {
             let cut = network.cutLinks.filter { $0.from == id && members[$0.to] != nil }.map(\.to).sorted()
             guard cut != member(id).unreachable else { continue }
@@ -212,7 +218,7 @@ extension Cluster {
     }
 
     /// Changes the duration of syncs on a member's disk. If it no longer hangs, the next tick continues its work.
-    func setSyncTime(of id: MemberID, _ time: ClosedRange<Int>) {
+    package func setSyncTime(of id: MemberID, _ time: ClosedRange<Int>) {
         member(id).syncTime = time
         if time == SimulatedMember.hangs {
             counts[.hangs] += 1

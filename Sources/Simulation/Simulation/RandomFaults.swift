@@ -205,7 +205,7 @@ package final class Chaos {
             if isOver { return }
             let id = cluster.leader ?? random.pick(cluster.ids)
             let leaving = cluster.guests.indices.filter { if case .active = cluster.guests[$0] { true } else { false } }
-            if cluster.member(id).member?.checksUsers != true {
+            if cluster.member(id).member?.summary.checksUsers != true {
                 cluster.enableUsers(at: id)
             } else if leaving.count > 2, let guest = leaving.first {
                 cluster.sendRequest(.expel(guest), of: random.pick([id, random.pick(cluster.ids)]))
@@ -341,7 +341,7 @@ package final class Chaos {
 
     /// A member to add: a process whose addition was never committed, or a new one.
     private func newcomer(to raft: Raft) -> MemberID? {
-        let membership = cluster.member(raft.id).member?.membership
+        let membership = cluster.member(raft.id).member?.summary.membership
         let idle = cluster.ids.first { !raft.configuration.contains($0) && membership?.wasRemoved($0) == false }
         return idle ?? (cluster.ids.count < 12 ? MemberID(rawValue: UInt64(cluster.ids.count + 1)) : nil)
     }
@@ -385,7 +385,7 @@ package final class Chaos {
         // The run should end with a simple configuration: promote learners, and leave a joint configuration.
         if let learner = raft.configuration.learners.members.first { cluster.change(at: leader, .addNode, learner) }
         if raft.configuration.voters.isJoint { changeJointly(raft) }
-        for alarm in cluster.member(leader).member?.alarms ?? [] {
+        for alarm in cluster.member(leader).member?.summary.alarms ?? [] {
             cluster.setAlarm(of: alarm.memberID, .deactivate, at: leader)
         }
         let members = raft.configuration.allMembers

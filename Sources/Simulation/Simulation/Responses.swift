@@ -16,6 +16,9 @@ extension Cluster {
     /// Receives the response to a request.
     func receive(_ bytes: ByteView, for number: UInt64) {
         if returnForwarded(bytes, for: number) { return }
+        if let visitor = visitors.calls.removeValue(forKey: number) {
+            return visitor(.response(ByteSlice(copying: bytes)))
+        }
         guard let request = openRequests.removeValue(forKey: number) else { return }
         do {
             let (revision, what) = try read(bytes, request)
@@ -39,13 +42,14 @@ extension Cluster {
     /// Receives an error, or the failure to reach the member.
     func reject(_ number: UInt64, _ why: String) {
         if returnForwarded(nil, for: number) { return }
+        if let visitor = visitors.calls.removeValue(forKey: number) { return visitor(.error(why)) }
         guard let request = openRequests.removeValue(forKey: number) else { return }
         counts[.rejected] += 1
         operated(request, why)
         onExternalEvent?(.rejected(request, why: why))
     }
 
-    private func read(_ bytes: ByteView, _ request: ClientRequest) throws -> (
+    private func read(_ bytes: ByteView, _ request: ClientRequest) throws(WireError) -> (
         revision: Int64, what: ClientResponse.What?
     ) {
         func revision(_ header: ResponseHeader?) -> Int64 { header?.revision.rawValue ?? 0 }
@@ -66,11 +70,9 @@ extension Cluster {
         case .read(let from, let to, let serializable):
             if serializable { counts[.localReads] += 1 } else { counts[.reads] += 1 }
             let reply = try RangeResponse(decoding: bytes)
-            let keys = reply.kvs.map { ($0.key.lossyText, KeyState($0)) }
-            return (
-                revision(reply.header),
-                .read(from: from, to: to, Dictionary(keys, uniquingKeysWith: { _, last in last }))
-            )
+            var keys: [String: KeyState] = [:]
+            for pair in reply.kvs { keys[pair.key.lossyText] = KeyState(pair) }
+            return (revision(reply.header), .read(from: from, to: to, keys))
         case .grant(let lease, _):
             counts[.leases] += 1
             relyOn(lease, since: request.sentAt)
@@ -98,13 +100,14 @@ extension Cluster {
     }
 
     func receive(_ bytes: ByteView, on stream: WatchStreamID, of member: SimulatedMember) {
+        if let visitor = visitors.watches[stream] { return visitor(ByteSlice(copying: bytes)) }
         guard let watcher = watchers.first(where: { $0.stream == stream }) else { return }
         if settings.flaws.contains(.losesWatchMessage), random.happens(perMille: 20) { return }
         do {
             let message = try WatchResponse(decoding: bytes)
             if message.canceled { return stopped(watcher, message) }
-            try take(message.events, by: watcher)
-        } catch let violation as RuleViolation { fail(violation) } catch {
+            do { try take(message.events, by: watcher) } catch { fail(error) }
+        } catch {
             fail(.correctMembersKeepRunning, "a watch response of member \(member.id) cannot be decoded: \(error)")
         }
     }
@@ -124,7 +127,7 @@ extension Cluster {
         watcher.revision = first - 1
     }
 
-    private func take(_ events: [Event], by watcher: WatchingClient) throws {
+    private func take(_ events: [Event], by watcher: WatchingClient) throws(RuleViolation) {
         var place = 0
         while place < events.count {
             let revision = events[place].kv?.modRevision.rawValue ?? 0

@@ -18,6 +18,7 @@
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, Counts
 //     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
+//     other clients  Visitors
 //
 // COST     about 20 us per turn, including its work on the simulated disk.
 // READ NEXT  EventQueue.swift
@@ -61,6 +62,8 @@ package final class Cluster {
         /// Deliberate bugs in the code around every member (MemberShell.swift), to test the checks. Those of Raft are
         /// in `member.raft.flaws`.
         package var flaws: SimulatedMember.Flaws = []
+        /// Whether the first violation of a rule ends the run. Without the checks, its consequences can be watched.
+        package var checksRules = true
 
         /// Three members on a reliable network, which save a snapshot every 40 entries.
         package init() {
@@ -118,6 +121,8 @@ package final class Cluster {
     var onExternalEvent: ((ExternalEvent) -> Void)?
     /// Decides whether to lose a message before it reaches the network. Used for a scenario's `lose`.
     var loses: ((Message) -> Bool)?
+    /// Decides whether to lose a message at the moment when it would arrive.
+    package var intercepts: ((Link) -> Bool)?
     /// All members, including those that are down or were removed.
     package internal(set) var members: [MemberID: SimulatedMember] = [:]
     var eventQueue = EventQueue<QueuedEvent>()
@@ -155,6 +160,8 @@ package final class Cluster {
     /// The users that operators have created, and those whose requests each member has served (Guests.swift).
     var guests: [Guest] = []
     var trusted: [MemberID: Set<Int>] = [:]
+    /// The clients whose responses only the caller judges (Visitors.swift).
+    var visitors = Visitors()
     private var nextRequest: UInt64 = 1
     private var nextStream: UInt64 = 1
 
@@ -196,7 +203,7 @@ package final class Cluster {
     /// Executes all events of the next `duration` milliseconds.
     package func run(for duration: Int) { run(until: now + duration) }
 
-    func plan(after delay: Int, _ call: @escaping () -> Void) {
+    package func plan(after delay: Int, _ call: @escaping () -> Void) {
         eventQueue.plan(QueuedEvent(handle: call), after: delay)
     }
 
@@ -248,7 +255,7 @@ package final class Cluster {
         input(&member.member!, &output)
         member.member!.finishTurn(into: &output)
         member.noteDurablePages()
-        check(member, since: before)
+        if settings.checksRules { check(member, since: before) }
         checkWork(of: member)
         do throws(StorageStop) {
             for effect in output.effects { try execute(effect, of: member, output) }
@@ -293,6 +300,7 @@ package final class Cluster {
             counts[.snapshots] += 1
             member.writes.saveSnapshot(output.snapshots[place])
         case .stop:
+            guard settings.checksRules else { throw StorageStop(reason: output.stopReason) }
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(output.stopReason)")
         case .removed: member.wasRemoved = true
         case .requestVersions:
@@ -349,7 +357,7 @@ package final class Cluster {
             }
         }
         guard let wake = member.member?.nextWakeMilliseconds else { return }
-        let time = max(now, Int(wake))
+        let time = max(now, Int(clamping: wake))
         if let planned = member.turnPlannedFor, planned <= time { return }
         member.turnPlannedFor = time
         plan(after: time - now, of: member) { [unowned self] member in
@@ -414,7 +422,7 @@ package final class Cluster {
     private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
         plan(after: random.roll(1...50), of: member) { [unowned self] member in
             var hashes: [MemberID: KeyspaceHash] = [:]
-            for id in member.member?.membership.peers.map(\.id) ?? [] where id != member.id {
+            for id in member.member?.summary.membership.peers.map(\.id) ?? [] where id != member.id {
                 guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
                 turn(self.member(id)) { (it, _) in hashes[id] = try? it.keyspaceHash(at: own.revision) }
             }
@@ -424,9 +432,10 @@ package final class Cluster {
     }
 
     private func deliver(_ delivery: Delivery) {
+        if intercepts?(Link(from: delivery.message.from, to: delivery.message.to)) == true { return }
         guard let member = members[delivery.message.to], member.isUp else { return }
         // As in etcd, a member rejects the messages of a removed member, which then stops.
-        if member.member?.membership.wasRemoved(delivery.message.from) == true {
+        if member.member?.summary.membership.wasRemoved(delivery.message.from) == true {
             if let sender = members[delivery.message.from], sender.isUp { retire(sender) }
             return
         }
@@ -442,7 +451,7 @@ package final class Cluster {
     }
 
     /// Reports a violated rule. Only the first one is stored.
-    func fail(_ violation: RuleViolation) { if broken == nil { broken = violation } }
+    func fail(_ violation: RuleViolation) { if broken == nil, settings.checksRules { broken = violation } }
 
     func fail(_ rule: RuleViolation.Rule, _ what: String) { fail(RuleViolation(rule, what)) }
 
@@ -469,6 +478,11 @@ package final class Cluster {
     func takeRequestNumber() -> UInt64 {
         defer { nextRequest += 1 }
         return nextRequest
+    }
+
+    func takeStream() -> WatchStreamID {
+        defer { nextStream += 1 }
+        return WatchStreamID(rawValue: nextStream)
     }
 
     /// Sends a client's request to a member.
@@ -498,8 +512,7 @@ package final class Cluster {
         let running = configuration.voters.all.filter { members[$0]?.isRunning == true }
         guard !running.isEmpty else { return }
         let chosen = self.member(random.pick(running))
-        let stream = WatchStreamID(rawValue: nextStream)
-        nextStream += 1
+        let stream = takeStream()
         watcher.stream = stream
         watcher.member = chosen.id
         counts[.resumed] += 1

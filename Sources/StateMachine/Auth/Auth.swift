@@ -28,6 +28,7 @@
 package import Backend
 package import BoltFile
 package import Bytes
+package import Containers
 package import EtcdAPI
 internal import Protobuf
 package import Trace
@@ -105,7 +106,7 @@ package struct Auth {
     }
 
     /// Keeps the users and roles allocated after this value is gone, so that they can be freed one part at a time.
-    package var memoryInParts: [Any] { users.chunks.map { $0 } + roles.chunks.map { $0 } }
+    package var memoryInParts: [Retained] { users.chunks.map(Retained.init) + roles.chunks.map(Retained.init) }
 
     /// Writes the first revision to a new database, as etcd does.
     package mutating func prepare(_ backend: inout Backend) throws(BoltError) {

@@ -65,7 +65,7 @@ struct KeyFinder: ~Copyable {
     @inline(__always)
     func find(_ key: ByteView, _ hash: UInt32, in keys: borrowing KeyTable) -> UInt32? {
         let first = table(of: hash) << Self.tableBits
-        var place = Int(hash) & (Self.tableCount - 1)
+        var place = Int(truncatingIfNeeded: hash) & (Self.tableCount - 1)
         while true {
             let word = places[first + place]
             if word == 0 { return nil }
@@ -89,7 +89,7 @@ struct KeyFinder: ~Copyable {
 
     private mutating func put(_ word: UInt64, into table: Int) {
         let first = table << Self.tableBits
-        var place = Int(word >> 32) & (Self.tableCount - 1)
+        var place = Int(truncatingIfNeeded: word >> 32) & (Self.tableCount - 1)
         while places[first + place] != 0 { place = (place + 1) & (Self.tableCount - 1) }
         places[first + place] = word
         tables[table].taken += 1
@@ -135,7 +135,7 @@ struct KeyFinder: ~Copyable {
         let first = table << Self.tableBits
         let mask = Self.tableCount - 1
         let word = UInt64(hash) << 32 | UInt64(row + 1)
-        var hole = Int(hash) & mask
+        var hole = Int(truncatingIfNeeded: hash) & mask
         while places[first + hole] != word {
             precondition(places[first + hole] != 0, "a row is not in the slots that its hash selects")
             hole = (hole + 1) & mask
@@ -146,7 +146,7 @@ struct KeyFinder: ~Copyable {
             let next = places[first + place]
             if next == 0 { break }
             // A row may move to the hole unless its preferred slot is between the hole and its current slot.
-            let home = Int(next >> 32) & mask
+            let home = Int(truncatingIfNeeded: next >> 32) & mask
             if (place - home) & mask >= (place - hole) & mask {
                 places[first + hole] = next
                 hole = place

@@ -109,7 +109,7 @@ struct KeyTable: ~Copyable {
         count += 1
         guard freeRow != Self.none else {
             let number = rows.append(row)
-            precondition(number < Int(Self.none), "more than four billion keys")
+            precondition(number < Self.none, "more than four billion keys")
             return UInt32(number)
         }
         let number = freeRow

@@ -51,22 +51,22 @@ extension TxnRequest.View {
 extension TraceOperand {
     fileprivate init(_ property: TraceProperty, of pair: KeyValue.View) {
         switch property {
-        case .version: self.init(number: Int(pair.version))
-        case .createRevision: self.init(number: Int(pair.createRevision.rawValue))
-        case .modRevision: self.init(number: Int(pair.modRevision.rawValue))
+        case .version: self.init(number: Int(clamping: pair.version))
+        case .createRevision: self.init(number: Int(clamping: pair.createRevision.rawValue))
+        case .modRevision: self.init(number: Int(clamping: pair.modRevision.rawValue))
         case .value: self.init(pair.value)
-        case .lease: self.init(number: Int(pair.lease.rawValue))
+        case .lease: self.init(number: Int(clamping: pair.lease.rawValue))
         }
     }
 
     /// An operand of another property than the compared one counts as 0, or as an empty value.
     fileprivate init(_ property: TraceProperty, in compare: Compare.View) {
         switch (property, compare.targetUnion) {
-        case (.version, .version(let version)): self.init(number: Int(version))
+        case (.version, .version(let version)): self.init(number: Int(clamping: version))
         case (.createRevision, .createRevision(let revision)), (.modRevision, .modRevision(let revision)):
-            self.init(number: Int(revision.rawValue))
+            self.init(number: Int(clamping: revision.rawValue))
         case (.value, .value(let value)): self.init(value)
-        case (.lease, .lease(let lease)): self.init(number: Int(lease.rawValue))
+        case (.lease, .lease(let lease)): self.init(number: Int(clamping: lease.rawValue))
         default: self.init(number: 0)
         }
     }

@@ -100,7 +100,7 @@ extension Membership {
 
     /// The membership as the data of a snapshot file.
     package var snapshotData: ByteSlice {
-        var system: [(String, Node)] = [("members", .directory(peers.map { ("\($0.id)", Node($0)) }))]
+        var system: [(name: String, child: Node)] = [("members", .directory(peers.map { ("\($0.id)", Node($0)) }))]
         if !removed.isEmpty { system.append(("removed_members", .directory(removed.map { ("\($0)", .leaf("")) }))) }
         if let version { system.append(("version", .leaf(version.description))) }
         return JSONWriter.object { json in

@@ -28,25 +28,40 @@ extension StateMachine {
     /// Returns the error if the change was rejected.
     private mutating func changeInMemory(_ command: Command) throws(StopReason) -> APIError? {
         func change<Request: WireMessage>(
-            _: Request.Type, _ body: (inout Auth, Request) throws -> Void
+            _: Request.Type, _ body: (inout Auth, Request) throws(APIError) -> Void
         ) throws(StopReason) -> APIError? {
             let request = try command.request(Request.self)
-            // Swift does not infer the error type of a closure. It is always `APIError`.
-            do { try body(&auth, request) } catch { return error as? APIError }
+            do { try body(&auth, request) } catch { return error }
             return nil
         }
         return switch command.kind {
-        case .authEnable: try change(AuthEnableRequest.self) { auth, _ in try auth.enable() }
+        case .authEnable: try change(AuthEnableRequest.self) { auth, _ throws(APIError) in try auth.enable() }
         case .authDisable: try change(AuthDisableRequest.self) { auth, _ in auth.disable() }
-        case .authUserAdd: try change(AuthUserAddRequest.self) { try $0.add($1) }
-        case .authUserDelete: try change(AuthUserDeleteRequest.self) { try $0.delete($1) }
-        case .authUserChangePassword: try change(AuthUserChangePasswordRequest.self) { try $0.changePassword($1) }
-        case .authUserGrantRole: try change(AuthUserGrantRoleRequest.self) { try $0.grantRole($1) }
-        case .authUserRevokeRole: try change(AuthUserRevokeRoleRequest.self) { try $0.revokeRole($1) }
-        case .authRoleAdd: try change(AuthRoleAddRequest.self) { try $0.add($1) }
-        case .authRoleDelete: try change(AuthRoleDeleteRequest.self) { try $0.delete($1) }
-        case .authRoleGrantPermission: try change(AuthRoleGrantPermissionRequest.self) { try $0.grantPermission($1) }
-        default: try change(AuthRoleRevokePermissionRequest.self) { try $0.revokePermission($1) }
+        case .authUserAdd:
+            try change(AuthUserAddRequest.self) { auth, request throws(APIError) in try auth.add(request) }
+        case .authUserDelete:
+            try change(AuthUserDeleteRequest.self) { auth, request throws(APIError) in try auth.delete(request) }
+        case .authUserChangePassword:
+            try change(AuthUserChangePasswordRequest.self) { auth, request throws(APIError) in
+                try auth.changePassword(request)
+            }
+        case .authUserGrantRole:
+            try change(AuthUserGrantRoleRequest.self) { auth, request throws(APIError) in try auth.grantRole(request) }
+        case .authUserRevokeRole:
+            try change(AuthUserRevokeRoleRequest.self) { auth, request throws(APIError) in try auth.revokeRole(request)
+            }
+        case .authRoleAdd:
+            try change(AuthRoleAddRequest.self) { auth, request throws(APIError) in try auth.add(request) }
+        case .authRoleDelete:
+            try change(AuthRoleDeleteRequest.self) { auth, request throws(APIError) in try auth.delete(request) }
+        case .authRoleGrantPermission:
+            try change(AuthRoleGrantPermissionRequest.self) { auth, request throws(APIError) in
+                try auth.grantPermission(request)
+            }
+        default:
+            try change(AuthRoleRevokePermissionRequest.self) { auth, request throws(APIError) in
+                try auth.revokePermission(request)
+            }
         }
     }
 

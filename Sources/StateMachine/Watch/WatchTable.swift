@@ -87,7 +87,7 @@ private struct Slots {
 
     @inline(__always)
     func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
-        var place = Int(hash) & mask
+        var place = Int(truncatingIfNeeded: hash) & mask
         while case let row = places[place], row != Self.gap {
             if matches(row) { return row }
             place = (place + 1) & mask
@@ -96,7 +96,7 @@ private struct Slots {
     }
 
     mutating func insert(_ row: UInt32, _ hash: UInt32) {
-        var place = Int(hash) & mask
+        var place = Int(truncatingIfNeeded: hash) & mask
         while places[place] != Self.gap { place = (place + 1) & mask }
         places[place] = row
         count += 1
@@ -104,7 +104,7 @@ private struct Slots {
 
     /// Returns false if the row is not here.
     mutating func remove(_ row: UInt32, _ hash: (UInt32) -> UInt32) -> Bool {
-        var place = Int(hash(row)) & mask
+        var place = Int(truncatingIfNeeded: hash(row)) & mask
         while places[place] != row {
             if places[place] == Self.gap { return false }
             place = (place + 1) & mask
@@ -130,7 +130,7 @@ private struct Slots {
             let row = places[place]
             guard row != Self.gap else { break }
             // The row may move if the free slot is between its preferred slot and its current one.
-            let home = Int(hash(row)) & mask
+            let home = Int(truncatingIfNeeded: hash(row)) & mask
             if (place - home) & mask >= (place - gap) & mask {
                 places[gap] = row
                 gap = place

@@ -107,6 +107,14 @@ package struct DataDirectory<Store: Disk> {
     package func openDatabase() throws(DiskError) -> Result<DatabaseFile<Store>, DatabaseInUse> {
         try DatabaseFile.open(databasePath, on: disk, reserving: reservation)
     }
+
+    /// The same, for a caller that does not wait for another process.
+    package func openUnusedDatabase() throws(StorageError) -> DatabaseFile<Store> {
+        switch try onDisk(openDatabase()) {
+        case .success(let database): return database
+        case .failure(let inUse): throw StorageError(inUse.description)
+        }
+    }
 }
 
 extension DataDirectory: Sendable where Store: Sendable {}
@@ -125,9 +133,9 @@ extension DataDirectory {
 
     /// Throws if a received file is not a complete database. With such a file, this member would stop, also at each
     /// start.
-    package func checkDatabase(_ incoming: String) throws {
-        let file = try disk.open(incoming, .reading)
-        let mapping = try file.map(reserving: max(reservation, 2 * file.size()))
+    package func checkDatabase(_ incoming: String) throws(StorageError) {
+        let file = try onDisk(disk.open(incoming, .reading))
+        let mapping = try onDisk(file.map(reserving: max(reservation, 2 * file.size())))
         _ = try DatabaseFile<Store>(file: file, mapping: mapping).backend()
     }
 
@@ -150,10 +158,10 @@ extension DataDirectory {
 
     /// Step 3: replaces the database by the received one. The snapshot's record in the log must be durable, and no
     /// commit may be in progress.
-    package func restoreDatabase(of index: LogIndex) throws -> DatabaseFile<Store> {
-        try disk.rename(receivedDatabase(index), to: databasePath)
-        try disk.syncDirectory(snapshotDirectory)
-        return try openDatabase().get()
+    package func restoreDatabase(of index: LogIndex) throws(StorageError) -> DatabaseFile<Store> {
+        try onDisk(disk.rename(receivedDatabase(index), to: databasePath))
+        try onDisk(disk.syncDirectory(snapshotDirectory))
+        return try openUnusedDatabase()
     }
 }
 
@@ -191,7 +199,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     /// afterwards.
     package consuming func appending(
         _ later: Snapshot?, _ entries: [Entry], leadingTo memory: Raft.PersistentState
-    ) throws -> MemberStorage {
+    ) throws(StorageError) -> MemberStorage {
         let (database, owner, snapshot, damaged) = (database, owner, later ?? snapshot, damaged)
         var log = takeLog()
         var writes = LogWrites()
@@ -211,15 +219,16 @@ extension DataDirectory {
     /// `acceptsAnyDatabase`.
     package func open(
         _ database: DatabaseFile<Store>, beginningWith first: FirstEntries?, acceptsAnyDatabase: Bool = false
-    ) throws -> MemberStorage<Store> {
-        try Purge.leftovers(in: snapshotDirectory, on: disk)
-        guard try hasLog() else { return try create(first, database, acceptsAnyDatabase) }
+    ) throws(StorageError) -> MemberStorage<Store> {
+        _ = try onDisk(Purge.leftovers(in: snapshotDirectory, on: disk))
+        guard try onDisk(hasLog()) else { return try create(first, database, acceptsAnyDatabase) }
         var damaged: [SnapshotFileError] = []
-        let recorded = try LogReader.survey(logDirectory, on: disk)
-        let snapshot = try SnapshotFiles.newest(among: recorded, in: snapshotDirectory, on: disk) { damaged.append($0) }
+        let recorded = try inLog(LogReader.survey(logDirectory, on: disk))
+        let snapshot = try inLog(
+            SnapshotFiles.newest(among: recorded, in: snapshotDirectory, on: disk) { damaged.append($0) })
         let start = snapshot?.metadata ?? SnapshotMetadata()
-        let opened = try WriteAheadLog.open(
-            logDirectory, on: disk, from: LogPosition(start), segmentBytes: segmentBytes)
+        let opened = try inLog(
+            WriteAheadLog.open(logDirectory, on: disk, from: LogPosition(start), segmentBytes: segmentBytes))
         let contents = opened.contents
         let owner = try owner(of: contents)
         if snapshot == nil, contents.entries.isEmpty, contents.state == nil {
@@ -230,24 +239,26 @@ extension DataDirectory {
             return try write(first, to: opened.takeLog(), database)
         }
         if snapshot == nil { try checkHasRestoredKeys(database, contents, recorded) }
+        // Do this before `opened` is consumed. The compiler for WebAssembly frees the entries with it.
+        let memory = Self.memory(of: contents, after: start)
         return MemberStorage(
             log: LogWriter(opened.takeLog(), in: self),
             database: try completeRestore(of: start.index, database), owner: owner,
-            memory: Self.memory(of: contents, after: start), snapshot: snapshot, damaged: damaged)
+            memory: memory, snapshot: snapshot, damaged: damaged)
     }
 
     private func create(
         _ first: FirstEntries?, _ database: DatabaseFile<Store>, _ acceptsAnyDatabase: Bool
-    ) throws -> MemberStorage<Store> {
+    ) throws(StorageError) -> MemberStorage<Store> {
         if !acceptsAnyDatabase { try checkIsEmpty(database, because: "there is no log") }
         guard let first else { preconditionFailure("\(path): a first start needs the first entries") }
-        let log = try WriteAheadLog.create(
-            logDirectory, on: disk, metadata: first.owner.encoded(), segmentBytes: segmentBytes)
+        let log = try inLog(
+            WriteAheadLog.create(logDirectory, on: disk, metadata: first.owner.encoded(), segmentBytes: segmentBytes))
         return try write(first, to: log, database)
     }
 
     /// Throws if the database contains data, although the state of the log is that of a first start.
-    private func checkIsEmpty(_ database: DatabaseFile<Store>, because problem: String) throws {
+    private func checkIsEmpty(_ database: DatabaseFile<Store>, because problem: String) throws(StorageError) {
         let applied = try database.backend().applied.index
         guard applied != .zero else { return }
         throw StorageError(
@@ -262,7 +273,7 @@ extension DataDirectory {
     /// database.
     private func checkHasRestoredKeys(
         _ database: DatabaseFile<Store>, _ contents: LogContents, _ recorded: [LogPosition]
-    ) throws {
+    ) throws(StorageError) {
         guard let restored = recorded.first(where: { $0.index > .zero }),
             try database.backend().applied.index < restored.index
         else { return }
@@ -276,12 +287,12 @@ extension DataDirectory {
 
     private func write(
         _ first: FirstEntries, to log: consuming WriteAheadLog<Store>, _ database: DatabaseFile<Store>
-    ) throws -> MemberStorage<Store> {
+    ) throws(StorageError) -> MemberStorage<Store> {
         var batch = LogBatch()
         batch.add(first.entries)
         batch.add(first.state)
-        try log.append(batch)
-        try log.sync()
+        try inLog(log.append(batch))
+        _ = try inLog(log.sync())
         var memory = Raft.PersistentState()
         memory.hardState = first.state
         memory.entries = first.entries
@@ -293,8 +304,9 @@ extension DataDirectory {
     /// Replaces the database if the log begins at a leader's snapshot that the database does not contain.
     private func completeRestore(
         of snapshot: LogIndex, _ database: DatabaseFile<Store>
-    ) throws -> DatabaseFile<Store> {
-        guard try disk.status(of: receivedDatabase(snapshot)) != nil, try database.backend().applied.index < snapshot
+    ) throws(StorageError) -> DatabaseFile<Store> {
+        guard try onDisk(disk.status(of: receivedDatabase(snapshot))) != nil,
+            try database.backend().applied.index < snapshot
         else { return database }
         return try restoreDatabase(of: snapshot)
     }
@@ -331,4 +343,18 @@ extension DataDirectory {
                 + "flags now describe \(wanted.map { "member \($0.nodeID)" } ?? "no new member"). Use the same flags as at "
                 + "that start\(isEmpty ? ", or remove the directory; it contains no data" : "").")
     }
+}
+
+// MARK: - Errors
+
+/// Runs an operation of the disk, and reports its failure as a `StorageError`.
+package func onDisk<Value>(_ operation: @autoclosure () throws(DiskError) -> Value) throws(StorageError) -> Value {
+    do { return try operation() } catch { throw StorageError(error.description) }
+}
+
+/// The same for an operation of the log.
+package func inLog<Value: ~Copyable>(
+    _ operation: @autoclosure () throws(LogError) -> Value
+) throws(StorageError) -> Value {
+    do { return try operation() } catch { throw StorageError(error.description) }
 }

@@ -63,8 +63,12 @@ package struct DatabaseFile<Store: Disk> {
     }
 
     /// Reads the database. This object must exist as long as the result.
-    package func backend(_ limits: Backend.Limits = Backend.Limits()) throws -> Backend {
-        try Backend(BoltFile(mapping: mapping.reserved, fileLength: mapping.count), limits: limits)
+    package func backend(_ limits: Backend.Limits = Backend.Limits()) throws(StorageError) -> Backend {
+        let tree: BoltFile
+        do { tree = try BoltFile(mapping: mapping.reserved, fileLength: mapping.count) } catch {
+            throw StorageError("\(error)", isInDatabase: true)
+        }
+        do { return try Backend(tree, limits: limits) } catch { throw StorageError("\(error)", isInDatabase: true) }
     }
 }
 
@@ -101,18 +105,18 @@ package enum CommitStep: CaseIterable, Sendable {
 
 extension DatabaseFile {
     /// Executes one step of a commit. The batch is durable after the last one. Commits must not overlap.
-    package func execute(_ step: CommitStep, of batch: PageBatch) throws {
+    package func execute(_ step: CommitStep, of batch: PageBatch) throws(StorageError) {
         switch step {
         case .resize:
             // The mapping was as long as the file after the previous commit.
-            let (length, expected) = (try file.size(), mapping.count)
+            let (length, expected) = (try onDisk(file.size()), mapping.count)
             guard length >= expected else { throw truncated(length, expected) }
             guard let new = batch.fileLength else { return }
-            try file.truncate(to: new)
-            _ = try mapping.updateCount()
-        case .writePages: try write(batch.pages)
-        case .writeMeta: try file.write(batch.meta.view, at: batch.metaOffset)
-        case .syncPages, .syncMeta: try file.syncData()
+            try onDisk(file.truncate(to: new))
+            _ = try onDisk(mapping.updateCount())
+        case .writePages: try onDisk(write(batch.pages))
+        case .writeMeta: try onDisk(file.write(batch.meta.view, at: batch.metaOffset))
+        case .syncPages, .syncMeta: try onDisk(file.syncData())
         }
     }
 

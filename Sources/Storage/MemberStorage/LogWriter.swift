@@ -126,22 +126,22 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     package var needsSync: Bool { log.needsSync || written.ticket != nil }
 
     /// Steps 1 and 2: writes and syncs the files of snapshots, then appends the records. Empties `writes`.
-    package mutating func write(_ writes: inout LogWrites) throws {
-        try saveFiles(of: writes)
+    package mutating func write(_ writes: inout LogWrites) throws(StorageError) {
+        try onDisk(saveFiles(of: writes))
         try append(&writes)
     }
 
     /// Step 1.
-    package func saveFiles(of writes: borrowing LogWrites) throws {
+    package func saveFiles(of writes: borrowing LogWrites) throws(DiskError) {
         for snapshot in writes.batch.snapshots {
             try SnapshotFiles.write(snapshot, in: directory.snapshotDirectory, on: directory.disk)
         }
     }
 
     /// Step 2. `saveFiles` must be called before.
-    package mutating func append(_ writes: inout LogWrites) throws {
+    package mutating func append(_ writes: inout LogWrites) throws(StorageError) {
         writes.finish()
-        try log.append(writes.batch)
+        try inLog(log.append(writes.batch))
         written.ticket = writes.ticket ?? written.ticket
         written.ownSnapshot = writes.ownSnapshot ?? written.ownSnapshot
         written.records += writes.batch.count
@@ -151,8 +151,8 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     }
 
     /// Steps 3 and 4: makes everything durable that was written, and unlocks the log files that a snapshot replaces.
-    package mutating func sync() throws -> DurableWrites {
-        let last = try log.sync()
+    package mutating func sync() throws(StorageError) -> DurableWrites {
+        let last = try inLog(log.sync())
         written.last = Raft.Position(index: last.index, term: last.term)
         if let writtenSnapshot { log.release(upTo: writtenSnapshot) }
         defer {
@@ -164,7 +164,7 @@ package struct LogWriter<Store: Disk>: ~Copyable {
 
     /// Step 5: deletes files that no start needs, but keeps the newest logs and snapshots. `applied` is the last entry
     /// that the database on disk contains. Returns the names of the files.
-    package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws -> [String] {
+    package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws(DiskError) -> [String] {
         let (disk, folder) = (directory.disk, directory.snapshotDirectory)
         return try Purge.files(endingIn: ".wal", keeping: logs, in: directory.logDirectory, on: disk)
             + Purge.files(endingIn: ".snap", keeping: snapshots, in: folder, on: disk)

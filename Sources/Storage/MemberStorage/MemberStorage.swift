@@ -36,11 +36,15 @@
 // READ NEXT  LogWriter.swift
 // SHOWN BY   RandomFaultTests (whole members), KillTests, CrashTests of BoltFile and WriteAheadLog (each write, sync)
 
-/// The files do not belong together, or another program has changed them. All other errors come from the modules that
-/// this one uses.
+/// The disk has failed, the log or the database is damaged, or the files do not belong together. In each case the
+/// member stops.
 package struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
     /// What happened, where, and what to do.
     package let description: String
+    /// Whether the content of the database is damaged. The description then lacks the name of the file.
+    package let isInDatabase: Bool
 
-    init(_ description: String) { self.description = description }
+    package init(_ description: String, isInDatabase: Bool = false) {
+        (self.description, self.isInDatabase) = (description, isInDatabase)
+    }
 }

@@ -48,7 +48,7 @@ package enum Frame {
 
     /// Splits a length word into its parts. The word may come from a damaged file, so the result can be any value.
     package static func split(_ word: UInt64) -> (recordBytes: Int, paddingBytes: Int) {
-        (Int(word & (1 << 56 - 1)), word >> 63 == 1 ? Int(word >> 56 & 7) : 0)
+        (Int(min(word & (1 << 56 - 1), UInt64(Int.max - 8))), word >> 63 == 1 ? Int(word >> 56 & 7) : 0)
     }
 
     /// The length of a record with `dataBytes` bytes of data, or without a data field if that is nil. It depends on the

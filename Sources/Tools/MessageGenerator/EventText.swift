@@ -114,7 +114,14 @@ extension Message {
                 text.line("case \(event.eventCase)(\(event.swiftName))")
             }
             text.line()
+            text.block("package var kind: EventKind {") { text in
+                text.line("switch self {")
+                for event in events { text.line("case .\(event.eventCase): \(event.swiftName).kind") }
+                text.line("}")
+            }
+            text.line()
             text.line("/// The fields, for code that handles all events in the same way.")
+            text.line("@_unavailableInEmbedded")
             text.block("package var payload: any EventPayload {") { text in
                 text.line("switch self {")
                 for event in events { text.line("case .\(event.eventCase)(let payload): payload") }
@@ -123,8 +130,17 @@ extension Message {
             text.line()
             text.line("/// How to read each kind of event.")
             text.line("package static let table = EventTable([")
-            for event in events { text.line("    EventRow(Event.\(event.eventCase)),") }
+            for event in events { text.line("    EventRow(\(event.swiftName).self),") }
             text.line("])")
+        }
+        for event in events {
+            text.line()
+            text.block("extension \(event.swiftName): EventCase {") { text in
+                text.line("package var asEvent: Event { .\(event.eventCase)(self) }")
+                text.block("package static func payload(of event: Event) -> Self? {") { text in
+                    text.line("if case .\(event.eventCase)(let payload) = event { payload } else { nil }")
+                }
+            }
         }
     }
 }

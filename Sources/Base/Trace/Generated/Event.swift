@@ -154,7 +154,87 @@ package enum Event: Hashable, Sendable {
     /// All responses of one turn of the event loop were written to their sockets.
     case responsesSent(ResponsesSent)
 
+    package var kind: EventKind {
+        switch self {
+        case .gap: Gap.kind
+        case .memberStarted: MemberStarted.kind
+        case .memberStopped: MemberStopped.kind
+        case .faultInjected: FaultInjected.kind
+        case .voteDecided: VoteDecided.kind
+        case .raftStarted: RaftStarted.kind
+        case .roleChanged: RoleChanged.kind
+        case .leaderKnown: LeaderKnown.kind
+        case .timeoutDrawn: TimeoutDrawn.kind
+        case .timeoutFired: TimeoutFired.kind
+        case .quorumLost: QuorumLost.kind
+        case .voteIgnored: VoteIgnored.kind
+        case .voteCounted: VoteCounted.kind
+        case .entriesAppended: EntriesAppended.kind
+        case .entriesTruncated: EntriesTruncated.kind
+        case .commitAdvanced: CommitAdvanced.kind
+        case .writeIssued: WriteIssued.kind
+        case .writeDurable: WriteDurable.kind
+        case .applyIssued: ApplyIssued.kind
+        case .entriesApplied: EntriesApplied.kind
+        case .progressChanged: ProgressChanged.kind
+        case .raftMessageSent: RaftMessageSent.kind
+        case .raftMessageReceived: RaftMessageReceived.kind
+        case .proposalRejected: ProposalRejected.kind
+        case .readRoundStarted: ReadRoundStarted.kind
+        case .readRoundConfirmed: ReadRoundConfirmed.kind
+        case .readConfirmed: ReadConfirmed.kind
+        case .transferChanged: TransferChanged.kind
+        case .changeProposed: ChangeProposed.kind
+        case .configurationChanged: ConfigurationChanged.kind
+        case .snapshotRestored: SnapshotRestored.kind
+        case .logCompacted: LogCompacted.kind
+        case .raftMessageTransmitted: RaftMessageTransmitted.kind
+        case .memberNamed: MemberNamed.kind
+        case .diskOverdue: DiskOverdue.kind
+        case .logSynced: LogSynced.kind
+        case .pagesIssued: PagesIssued.kind
+        case .pagesDurable: PagesDurable.kind
+        case .snapshotStored: SnapshotStored.kind
+        case .storeRestored: StoreRestored.kind
+        case .revisionWritten: RevisionWritten.kind
+        case .rangeEvaluated: RangeEvaluated.kind
+        case .txnDecided: TxnDecided.kind
+        case .hashComputed: HashComputed.kind
+        case .compactionScheduled: CompactionScheduled.kind
+        case .compactionIndexDone: CompactionIndexDone.kind
+        case .compactionStep: CompactionStep.kind
+        case .compactionDone: CompactionDone.kind
+        case .watcherCreated: WatcherCreated.kind
+        case .watcherCancelled: WatcherCancelled.kind
+        case .watchEventsSent: WatchEventsSent.kind
+        case .watchProgressSent: WatchProgressSent.kind
+        case .watcherFellBehind: WatcherFellBehind.kind
+        case .watcherCaughtUp: WatcherCaughtUp.kind
+        case .watchStreamBlocked: WatchStreamBlocked.kind
+        case .watchStreamDrained: WatchStreamDrained.kind
+        case .alarmChanged: AlarmChanged.kind
+        case .leaseGranted: LeaseGranted.kind
+        case .leaseRenewed: LeaseRenewed.kind
+        case .leaseRevoked: LeaseRevoked.kind
+        case .comparisonEvaluated: ComparisonEvaluated.kind
+        case .authChanged: AuthChanged.kind
+        case .connectionOpened: ConnectionOpened.kind
+        case .connectionClosed: ConnectionClosed.kind
+        case .requestReceived: RequestReceived.kind
+        case .requestRejected: RequestRejected.kind
+        case .requestCancelled: RequestCancelled.kind
+        case .requestProposed: RequestProposed.kind
+        case .entryApplied: EntryApplied.kind
+        case .readQueued: ReadQueued.kind
+        case .readIndexRequested: ReadIndexRequested.kind
+        case .readIndexKnown: ReadIndexKnown.kind
+        case .requestCompleted: RequestCompleted.kind
+        case .responsesSent: ResponsesSent.kind
+        }
+    }
+
     /// The fields, for code that handles all events in the same way.
+    @_unavailableInEmbedded
     package var payload: any EventPayload {
         switch self {
         case .gap(let payload): payload
@@ -236,79 +316,597 @@ package enum Event: Hashable, Sendable {
 
     /// How to read each kind of event.
     package static let table = EventTable([
-        EventRow(Event.gap),
-        EventRow(Event.memberStarted),
-        EventRow(Event.memberStopped),
-        EventRow(Event.faultInjected),
-        EventRow(Event.voteDecided),
-        EventRow(Event.raftStarted),
-        EventRow(Event.roleChanged),
-        EventRow(Event.leaderKnown),
-        EventRow(Event.timeoutDrawn),
-        EventRow(Event.timeoutFired),
-        EventRow(Event.quorumLost),
-        EventRow(Event.voteIgnored),
-        EventRow(Event.voteCounted),
-        EventRow(Event.entriesAppended),
-        EventRow(Event.entriesTruncated),
-        EventRow(Event.commitAdvanced),
-        EventRow(Event.writeIssued),
-        EventRow(Event.writeDurable),
-        EventRow(Event.applyIssued),
-        EventRow(Event.entriesApplied),
-        EventRow(Event.progressChanged),
-        EventRow(Event.raftMessageSent),
-        EventRow(Event.raftMessageReceived),
-        EventRow(Event.proposalRejected),
-        EventRow(Event.readRoundStarted),
-        EventRow(Event.readRoundConfirmed),
-        EventRow(Event.readConfirmed),
-        EventRow(Event.transferChanged),
-        EventRow(Event.changeProposed),
-        EventRow(Event.configurationChanged),
-        EventRow(Event.snapshotRestored),
-        EventRow(Event.logCompacted),
-        EventRow(Event.raftMessageTransmitted),
-        EventRow(Event.memberNamed),
-        EventRow(Event.diskOverdue),
-        EventRow(Event.logSynced),
-        EventRow(Event.pagesIssued),
-        EventRow(Event.pagesDurable),
-        EventRow(Event.snapshotStored),
-        EventRow(Event.storeRestored),
-        EventRow(Event.revisionWritten),
-        EventRow(Event.rangeEvaluated),
-        EventRow(Event.txnDecided),
-        EventRow(Event.hashComputed),
-        EventRow(Event.compactionScheduled),
-        EventRow(Event.compactionIndexDone),
-        EventRow(Event.compactionStep),
-        EventRow(Event.compactionDone),
-        EventRow(Event.watcherCreated),
-        EventRow(Event.watcherCancelled),
-        EventRow(Event.watchEventsSent),
-        EventRow(Event.watchProgressSent),
-        EventRow(Event.watcherFellBehind),
-        EventRow(Event.watcherCaughtUp),
-        EventRow(Event.watchStreamBlocked),
-        EventRow(Event.watchStreamDrained),
-        EventRow(Event.alarmChanged),
-        EventRow(Event.leaseGranted),
-        EventRow(Event.leaseRenewed),
-        EventRow(Event.leaseRevoked),
-        EventRow(Event.comparisonEvaluated),
-        EventRow(Event.authChanged),
-        EventRow(Event.connectionOpened),
-        EventRow(Event.connectionClosed),
-        EventRow(Event.requestReceived),
-        EventRow(Event.requestRejected),
-        EventRow(Event.requestCancelled),
-        EventRow(Event.requestProposed),
-        EventRow(Event.entryApplied),
-        EventRow(Event.readQueued),
-        EventRow(Event.readIndexRequested),
-        EventRow(Event.readIndexKnown),
-        EventRow(Event.requestCompleted),
-        EventRow(Event.responsesSent),
+        EventRow(Gap.self),
+        EventRow(MemberStarted.self),
+        EventRow(MemberStopped.self),
+        EventRow(FaultInjected.self),
+        EventRow(VoteDecided.self),
+        EventRow(RaftStarted.self),
+        EventRow(RoleChanged.self),
+        EventRow(LeaderKnown.self),
+        EventRow(TimeoutDrawn.self),
+        EventRow(TimeoutFired.self),
+        EventRow(QuorumLost.self),
+        EventRow(VoteIgnored.self),
+        EventRow(VoteCounted.self),
+        EventRow(EntriesAppended.self),
+        EventRow(EntriesTruncated.self),
+        EventRow(CommitAdvanced.self),
+        EventRow(WriteIssued.self),
+        EventRow(WriteDurable.self),
+        EventRow(ApplyIssued.self),
+        EventRow(EntriesApplied.self),
+        EventRow(ProgressChanged.self),
+        EventRow(RaftMessageSent.self),
+        EventRow(RaftMessageReceived.self),
+        EventRow(ProposalRejected.self),
+        EventRow(ReadRoundStarted.self),
+        EventRow(ReadRoundConfirmed.self),
+        EventRow(ReadConfirmed.self),
+        EventRow(TransferChanged.self),
+        EventRow(ChangeProposed.self),
+        EventRow(ConfigurationChanged.self),
+        EventRow(SnapshotRestored.self),
+        EventRow(LogCompacted.self),
+        EventRow(RaftMessageTransmitted.self),
+        EventRow(MemberNamed.self),
+        EventRow(DiskOverdue.self),
+        EventRow(LogSynced.self),
+        EventRow(PagesIssued.self),
+        EventRow(PagesDurable.self),
+        EventRow(SnapshotStored.self),
+        EventRow(StoreRestored.self),
+        EventRow(RevisionWritten.self),
+        EventRow(RangeEvaluated.self),
+        EventRow(TxnDecided.self),
+        EventRow(HashComputed.self),
+        EventRow(CompactionScheduled.self),
+        EventRow(CompactionIndexDone.self),
+        EventRow(CompactionStep.self),
+        EventRow(CompactionDone.self),
+        EventRow(WatcherCreated.self),
+        EventRow(WatcherCancelled.self),
+        EventRow(WatchEventsSent.self),
+        EventRow(WatchProgressSent.self),
+        EventRow(WatcherFellBehind.self),
+        EventRow(WatcherCaughtUp.self),
+        EventRow(WatchStreamBlocked.self),
+        EventRow(WatchStreamDrained.self),
+        EventRow(AlarmChanged.self),
+        EventRow(LeaseGranted.self),
+        EventRow(LeaseRenewed.self),
+        EventRow(LeaseRevoked.self),
+        EventRow(ComparisonEvaluated.self),
+        EventRow(AuthChanged.self),
+        EventRow(ConnectionOpened.self),
+        EventRow(ConnectionClosed.self),
+        EventRow(RequestReceived.self),
+        EventRow(RequestRejected.self),
+        EventRow(RequestCancelled.self),
+        EventRow(RequestProposed.self),
+        EventRow(EntryApplied.self),
+        EventRow(ReadQueued.self),
+        EventRow(ReadIndexRequested.self),
+        EventRow(ReadIndexKnown.self),
+        EventRow(RequestCompleted.self),
+        EventRow(ResponsesSent.self),
     ])
+}
+
+extension Gap: EventCase {
+    package var asEvent: Event { .gap(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .gap(let payload) = event { payload } else { nil }
+    }
+}
+
+extension MemberStarted: EventCase {
+    package var asEvent: Event { .memberStarted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .memberStarted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension MemberStopped: EventCase {
+    package var asEvent: Event { .memberStopped(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .memberStopped(let payload) = event { payload } else { nil }
+    }
+}
+
+extension FaultInjected: EventCase {
+    package var asEvent: Event { .faultInjected(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .faultInjected(let payload) = event { payload } else { nil }
+    }
+}
+
+extension VoteDecided: EventCase {
+    package var asEvent: Event { .voteDecided(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .voteDecided(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RaftStarted: EventCase {
+    package var asEvent: Event { .raftStarted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .raftStarted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RoleChanged: EventCase {
+    package var asEvent: Event { .roleChanged(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .roleChanged(let payload) = event { payload } else { nil }
+    }
+}
+
+extension LeaderKnown: EventCase {
+    package var asEvent: Event { .leaderKnown(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .leaderKnown(let payload) = event { payload } else { nil }
+    }
+}
+
+extension TimeoutDrawn: EventCase {
+    package var asEvent: Event { .timeoutDrawn(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .timeoutDrawn(let payload) = event { payload } else { nil }
+    }
+}
+
+extension TimeoutFired: EventCase {
+    package var asEvent: Event { .timeoutFired(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .timeoutFired(let payload) = event { payload } else { nil }
+    }
+}
+
+extension QuorumLost: EventCase {
+    package var asEvent: Event { .quorumLost(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .quorumLost(let payload) = event { payload } else { nil }
+    }
+}
+
+extension VoteIgnored: EventCase {
+    package var asEvent: Event { .voteIgnored(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .voteIgnored(let payload) = event { payload } else { nil }
+    }
+}
+
+extension VoteCounted: EventCase {
+    package var asEvent: Event { .voteCounted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .voteCounted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension EntriesAppended: EventCase {
+    package var asEvent: Event { .entriesAppended(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .entriesAppended(let payload) = event { payload } else { nil }
+    }
+}
+
+extension EntriesTruncated: EventCase {
+    package var asEvent: Event { .entriesTruncated(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .entriesTruncated(let payload) = event { payload } else { nil }
+    }
+}
+
+extension CommitAdvanced: EventCase {
+    package var asEvent: Event { .commitAdvanced(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .commitAdvanced(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WriteIssued: EventCase {
+    package var asEvent: Event { .writeIssued(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .writeIssued(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WriteDurable: EventCase {
+    package var asEvent: Event { .writeDurable(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .writeDurable(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ApplyIssued: EventCase {
+    package var asEvent: Event { .applyIssued(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .applyIssued(let payload) = event { payload } else { nil }
+    }
+}
+
+extension EntriesApplied: EventCase {
+    package var asEvent: Event { .entriesApplied(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .entriesApplied(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ProgressChanged: EventCase {
+    package var asEvent: Event { .progressChanged(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .progressChanged(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RaftMessageSent: EventCase {
+    package var asEvent: Event { .raftMessageSent(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .raftMessageSent(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RaftMessageReceived: EventCase {
+    package var asEvent: Event { .raftMessageReceived(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .raftMessageReceived(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ProposalRejected: EventCase {
+    package var asEvent: Event { .proposalRejected(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .proposalRejected(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ReadRoundStarted: EventCase {
+    package var asEvent: Event { .readRoundStarted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .readRoundStarted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ReadRoundConfirmed: EventCase {
+    package var asEvent: Event { .readRoundConfirmed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .readRoundConfirmed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ReadConfirmed: EventCase {
+    package var asEvent: Event { .readConfirmed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .readConfirmed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension TransferChanged: EventCase {
+    package var asEvent: Event { .transferChanged(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .transferChanged(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ChangeProposed: EventCase {
+    package var asEvent: Event { .changeProposed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .changeProposed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ConfigurationChanged: EventCase {
+    package var asEvent: Event { .configurationChanged(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .configurationChanged(let payload) = event { payload } else { nil }
+    }
+}
+
+extension SnapshotRestored: EventCase {
+    package var asEvent: Event { .snapshotRestored(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .snapshotRestored(let payload) = event { payload } else { nil }
+    }
+}
+
+extension LogCompacted: EventCase {
+    package var asEvent: Event { .logCompacted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .logCompacted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RaftMessageTransmitted: EventCase {
+    package var asEvent: Event { .raftMessageTransmitted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .raftMessageTransmitted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension MemberNamed: EventCase {
+    package var asEvent: Event { .memberNamed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .memberNamed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension DiskOverdue: EventCase {
+    package var asEvent: Event { .diskOverdue(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .diskOverdue(let payload) = event { payload } else { nil }
+    }
+}
+
+extension LogSynced: EventCase {
+    package var asEvent: Event { .logSynced(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .logSynced(let payload) = event { payload } else { nil }
+    }
+}
+
+extension PagesIssued: EventCase {
+    package var asEvent: Event { .pagesIssued(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .pagesIssued(let payload) = event { payload } else { nil }
+    }
+}
+
+extension PagesDurable: EventCase {
+    package var asEvent: Event { .pagesDurable(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .pagesDurable(let payload) = event { payload } else { nil }
+    }
+}
+
+extension SnapshotStored: EventCase {
+    package var asEvent: Event { .snapshotStored(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .snapshotStored(let payload) = event { payload } else { nil }
+    }
+}
+
+extension StoreRestored: EventCase {
+    package var asEvent: Event { .storeRestored(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .storeRestored(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RevisionWritten: EventCase {
+    package var asEvent: Event { .revisionWritten(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .revisionWritten(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RangeEvaluated: EventCase {
+    package var asEvent: Event { .rangeEvaluated(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .rangeEvaluated(let payload) = event { payload } else { nil }
+    }
+}
+
+extension TxnDecided: EventCase {
+    package var asEvent: Event { .txnDecided(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .txnDecided(let payload) = event { payload } else { nil }
+    }
+}
+
+extension HashComputed: EventCase {
+    package var asEvent: Event { .hashComputed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .hashComputed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension CompactionScheduled: EventCase {
+    package var asEvent: Event { .compactionScheduled(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .compactionScheduled(let payload) = event { payload } else { nil }
+    }
+}
+
+extension CompactionIndexDone: EventCase {
+    package var asEvent: Event { .compactionIndexDone(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .compactionIndexDone(let payload) = event { payload } else { nil }
+    }
+}
+
+extension CompactionStep: EventCase {
+    package var asEvent: Event { .compactionStep(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .compactionStep(let payload) = event { payload } else { nil }
+    }
+}
+
+extension CompactionDone: EventCase {
+    package var asEvent: Event { .compactionDone(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .compactionDone(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatcherCreated: EventCase {
+    package var asEvent: Event { .watcherCreated(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watcherCreated(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatcherCancelled: EventCase {
+    package var asEvent: Event { .watcherCancelled(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watcherCancelled(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatchEventsSent: EventCase {
+    package var asEvent: Event { .watchEventsSent(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watchEventsSent(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatchProgressSent: EventCase {
+    package var asEvent: Event { .watchProgressSent(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watchProgressSent(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatcherFellBehind: EventCase {
+    package var asEvent: Event { .watcherFellBehind(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watcherFellBehind(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatcherCaughtUp: EventCase {
+    package var asEvent: Event { .watcherCaughtUp(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watcherCaughtUp(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatchStreamBlocked: EventCase {
+    package var asEvent: Event { .watchStreamBlocked(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watchStreamBlocked(let payload) = event { payload } else { nil }
+    }
+}
+
+extension WatchStreamDrained: EventCase {
+    package var asEvent: Event { .watchStreamDrained(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .watchStreamDrained(let payload) = event { payload } else { nil }
+    }
+}
+
+extension AlarmChanged: EventCase {
+    package var asEvent: Event { .alarmChanged(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .alarmChanged(let payload) = event { payload } else { nil }
+    }
+}
+
+extension LeaseGranted: EventCase {
+    package var asEvent: Event { .leaseGranted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .leaseGranted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension LeaseRenewed: EventCase {
+    package var asEvent: Event { .leaseRenewed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .leaseRenewed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension LeaseRevoked: EventCase {
+    package var asEvent: Event { .leaseRevoked(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .leaseRevoked(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ComparisonEvaluated: EventCase {
+    package var asEvent: Event { .comparisonEvaluated(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .comparisonEvaluated(let payload) = event { payload } else { nil }
+    }
+}
+
+extension AuthChanged: EventCase {
+    package var asEvent: Event { .authChanged(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .authChanged(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ConnectionOpened: EventCase {
+    package var asEvent: Event { .connectionOpened(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .connectionOpened(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ConnectionClosed: EventCase {
+    package var asEvent: Event { .connectionClosed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .connectionClosed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RequestReceived: EventCase {
+    package var asEvent: Event { .requestReceived(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .requestReceived(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RequestRejected: EventCase {
+    package var asEvent: Event { .requestRejected(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .requestRejected(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RequestCancelled: EventCase {
+    package var asEvent: Event { .requestCancelled(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .requestCancelled(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RequestProposed: EventCase {
+    package var asEvent: Event { .requestProposed(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .requestProposed(let payload) = event { payload } else { nil }
+    }
+}
+
+extension EntryApplied: EventCase {
+    package var asEvent: Event { .entryApplied(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .entryApplied(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ReadQueued: EventCase {
+    package var asEvent: Event { .readQueued(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .readQueued(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ReadIndexRequested: EventCase {
+    package var asEvent: Event { .readIndexRequested(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .readIndexRequested(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ReadIndexKnown: EventCase {
+    package var asEvent: Event { .readIndexKnown(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .readIndexKnown(let payload) = event { payload } else { nil }
+    }
+}
+
+extension RequestCompleted: EventCase {
+    package var asEvent: Event { .requestCompleted(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .requestCompleted(let payload) = event { payload } else { nil }
+    }
+}
+
+extension ResponsesSent: EventCase {
+    package var asEvent: Event { .responsesSent(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .responsesSent(let payload) = event { payload } else { nil }
+    }
 }

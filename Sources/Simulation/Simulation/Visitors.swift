@@ -1,0 +1,48 @@
+// Visitors.swift: clients that can send any request, such as a person at the prompt of the sandbox.
+//
+// The clients of Clients.swift send only what the simulator can check. A visitor receives the bytes of its response,
+// and judges them itself. If its member crashes, it receives nothing.
+
+package import Bytes
+package import Identifiers
+package import Member
+package import Watch
+
+/// What a member replies to a visitor.
+package enum VisitorReply {
+    case response(ByteSlice)
+    case error(String)
+}
+
+struct Visitors {
+    var calls: [UInt64: (VisitorReply) -> Void] = [:]
+    var watches: [WatchStreamID: (ByteSlice) -> Void] = [:]
+}
+
+extension Cluster {
+    /// Passes an encoded request to a member, if it runs. Returns the ID that the request has in the trace.
+    package func call(
+        _ method: Member.Method, _ request: ByteSlice, at id: MemberID, reply: @escaping (VisitorReply) -> Void
+    ) -> RequestID {
+        let number = takeRequestNumber()
+        visitors.calls[number] = reply
+        turn(member(id)) { $0.request(method, request.view, as: RequestID(number: number), from: .server, into: &$1) }
+        return RequestID(number: number)
+    }
+
+    /// Opens a stream with an encoded `WatchRequest`. `receive` must not start a turn.
+    package func watch(_ request: ByteSlice, at id: MemberID, receive: @escaping (ByteSlice) -> Void) -> WatchStreamID {
+        let stream = takeStream()
+        visitors.watches[stream] = receive
+        turn(member(id)) {
+            $0.openWatch(stream)
+            $0.watchRequest(stream, request.view, from: .server, into: &$1)
+        }
+        return stream
+    }
+
+    package func endWatch(_ stream: WatchStreamID, at id: MemberID) {
+        visitors.watches[stream] = nil
+        turn(member(id)) { (it, _) in it.closeWatch(stream) }
+    }
+}
