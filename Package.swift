@@ -454,7 +454,8 @@ let visualizer: [Target] = [
         resources: [
             "Page.html", "Page.css", "Start.js", "Chapter.js", "Viewer.js", "Stage.js", "Elements.js", "Axis.js",
             "MembersView.js", "LogsView.js", "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js",
-            "Search.js", "Address.js", "Live.js",
+            "Search.js", "Address.js", "Live.js", "Overview.js", "Film.js", "Flights.js", "Ring.js", "RingLayout.js",
+            "RingMember.js", "Ring.css",
         ].map { .embedInCode($0) }, swiftSettings: strict + unhurried),
     program(
         "visualizer", in: "Visualizer",

@@ -14,16 +14,16 @@ import JSON
 
 /// One value of a fact.
 enum Cell: Hashable, Sendable {
-    case number(Int)
+    case number(Int64)
     case text(String)
     case list([Int])
 
     /// -1 stands for nil.
-    init(_ number: Int?) { self = .number(number ?? -1) }
+    init(_ number: Int?) { self = .number(Int64(number ?? -1)) }
     init(_ flag: Bool) { self = .number(flag ? 1 : 0) }
 
     init<Number: RawRepresentable>(_ number: Number) where Number.RawValue: BinaryInteger {
-        self = .number(Int(clamping: number.rawValue))
+        self = .number(Int64(clamping: number.rawValue))
     }
 }
 

@@ -3,7 +3,7 @@
 // `Replica` replays the events. After each step, this file compares the result with the facts that hold, and replaces
 // those that have changed.
 //
-// READ NEXT  StoreFacts.swift
+// READ NEXT  RingFacts.swift
 
 import Diagrams
 import Identifiers

@@ -2,6 +2,7 @@
 //
 //     steps, messages                                   here                  the sentence, and the arrows
 //     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
+//     timers, votes, cuts                               RingFacts.swift       what only the ring shows
 //     stores, revisions, leases, watchers               StoreFacts.swift      the keys
 //     requests, parts                                   RequestFacts.swift    where the time of a request went
 //     questions                                         Questions.swift       what a viewer can predict
@@ -42,9 +43,9 @@ struct Script: Sendable {
     func column(of member: MemberID) -> Int { columns[member] ?? -1 }
 
     /// Microseconds since the first step. Without times, the length of the longest chain of causes.
-    func time(of event: Int) -> Int {
+    func time(of event: Int) -> Int64 {
         let moment = history.moment(of: event)
-        return Int(history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment)
+        return history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment
     }
 
     /// A key in full, so that two keys never look the same.
@@ -68,6 +69,7 @@ struct Recording: Sendable {
     private let title: String?
     private var (steps, messages) = (Facts(), Facts())
     private var members: MemberFacts
+    private var ring = RingFacts()
     private var stores = StoreFacts()
     private var questions = Questions()
     private let requests: RequestFacts
@@ -85,6 +87,7 @@ struct Recording: Sendable {
                 narration: script.narrator.narration(of: event, members.replicas[record.member]))
             questions.add(step, before: members.replicas[record.member], script)
             members.add(step, script)
+            if let replica = members.replicas[record.member] { ring.add(step, replica, script) }
             stores.add(step, script)
             add(step)
             addMessage(step)
@@ -99,13 +102,14 @@ struct Recording: Sendable {
             from: step.number, until: step.number + 1,
             [
                 "member": Cell(step.member), "epoch": Cell(record.epoch), "sequence": Cell(record.sequence),
-                "time": Cell(script.time(of: step.event)), "words": .text(narration.words),
-                "sign": .text(String(narration.sign)), "ink": .text("\(narration.ink)"),
+                "time": .number(script.time(of: step.event)), "words": .text(narration.words),
+                "sign": .text(String(narration.sign)), "ink": .text(narration.ink.name),
                 "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: reason?.cause)),
                 "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
                 "isInferred": Cell(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
                 "term": Cell(script.narrator.term(of: record.event) ?? .zero), "key": .text(Self.key(record.event)),
                 "kind": .text(message.map(script.narrator.group) ?? ""),
+                "event": .text(record.event.kind.name.description),
                 "peer": Cell(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
             ])
     }
@@ -147,10 +151,13 @@ struct Recording: Sendable {
                 "kind": .text(script.narrator.group(of: content)), "isRejection": Cell(content.reject),
                 "isResponse": Cell(script.narrator.isResponse(content)),
                 "label": .text(script.narrator.label(content, from: members.replicas[content.from])),
+                "type": .text("\(content.type)"), "term": Cell(content.term), "index": Cell(content.index),
+                "entries": Cell(content.entries), "isForRead": Cell(content.round != 0), "hasLeft": Cell(leaves != nil),
+                "commit": Cell(content.commit),
             ])
     }
 
-    func time(ofStep step: Int) -> Int { step < count ? script.time(of: script.events[step]) : 0 }
+    func time(ofStep step: Int) -> Int64 { step < count ? script.time(of: script.events[step]) : 0 }
 
     /// The first step that differs from that of another history. Nil if both are the same.
     func firstDifference(from other: Recording) -> Int? {
@@ -183,7 +190,7 @@ struct Recording: Sendable {
         json.beginObject()
         json.key("tables")
         json.beginObject()
-        for (name, facts) in own + members.tables + stores.tables + requests.tables {
+        for (name, facts) in own + members.tables + ring.tables + stores.tables + requests.tables {
             json.key(text: name)
             facts.write(chapter, to: &json, &texts)
         }

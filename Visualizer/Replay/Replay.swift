@@ -23,7 +23,6 @@
 import Bytes
 package import Diagrams
 import JSON
-import ReplayPage
 
 /// A history, prepared for the page.
 package struct Replay: Sendable {
@@ -46,15 +45,11 @@ package struct Replay: Sendable {
         futures = [request, otherFuture].compactMap(\.self).map { Recording($0, isLive: isLive) }
     }
 
-    /// The whole page. Each chapter is an element of its own, which the page parses when it needs it.
-    package var html: String {
-        ReplayPage.html(data: [Self.text { writeContents(to: &$0) }] + chapters)
-    }
+    /// The table of contents, followed by the chapters, each as JSON.
+    var data: [String] { [Self.text { writeContents(to: &$0) }] + chapters }
 
-    /// Only the data: a list with the table of contents, followed by the chapters.
-    package var json: String {
-        "[" + ([Self.text { writeContents(to: &$0) }] + chapters).joined(separator: ",") + "]"
-    }
+    /// Only the data, as one list. ReplayFile.swift has the whole page.
+    package var json: String { "[" + data.joined(separator: ",") + "]" }
 
     private var chapters: [String] {
         futures.flatMap { future in
@@ -78,7 +73,10 @@ package struct Replay: Sendable {
         for future in futures {
             json.beginObject()
             future.writeSummary(to: &json)
-            json.field("chapterTimes", .list(Self.chapters(of: future).map { future.time(ofStep: $0.lowerBound) }))
+            json.key("chapterTimes")
+            json.beginArray()
+            for steps in Self.chapters(of: future) { json.number(future.time(ofStep: steps.lowerBound)) }
+            json.endArray()
             json.endObject()
         }
         json.endArray()

@@ -76,8 +76,8 @@ struct RequestFacts: Sendable {
             parts.add(
                 from: first, until: until,
                 [
-                    "name": .text(part.name), "nanoseconds": Cell(Int(part.nanoseconds)),
-                    "duration": .text(Waterfall.spelled(part.nanoseconds)), "ink": .text("\(part.ink)"),
+                    "name": .text(part.name), "nanoseconds": .number(part.nanoseconds),
+                    "duration": .text(Waterfall.spelled(part.nanoseconds)), "ink": .text(part.ink.name),
                 ])
         }
     }
@@ -85,7 +85,7 @@ struct RequestFacts: Sendable {
     private static func events(of path: WritePath) -> [Int?] {
         let own = [path.proposed, path.appended, path.issued, path.synced, path.overwritten, path.committed]
         let others = path.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
-        let changes: [Int?] = path.written + path.watched
+        let changes = (path.written + path.watched).map(Optional.some)
         return own + others + changes + [path.applied, path.flushed]
     }
 

@@ -45,7 +45,7 @@ struct StoreFacts: Sendable {
                 subject(written.main, Int(written.sub)), at: step.number,
                 [
                     "member": Cell(step.member), "key": .text(Script.text(ofKey: written.key)),
-                    "revision": Cell(written.main), "version": Cell(Int(written.version)),
+                    "revision": Cell(written.main), "version": .number(Int64(written.version)),
                     "value": .text(script.narrator.value(written)), "isDeletion": Cell(written.change != .put),
                     "lease": .text(written.lease.rawValue == 0 ? "" : Self.name(written.lease)),
                 ])
@@ -80,7 +80,10 @@ struct StoreFacts: Sendable {
         case .leaseGranted(let granted):
             leases.set(
                 subject(granted.lease), at: step.number,
-                ["member": Cell(step.member), "lease": .text(Self.name(granted.lease)), "ttl": Cell(Int(granted.ttl))])
+                [
+                    "member": Cell(step.member), "lease": .text(Self.name(granted.lease)),
+                    "ttl": .number(Int64(granted.ttl)),
+                ])
         case .leaseRevoked(let revoked): leases.end(subject(revoked.lease), at: step.number)
         // No event says which leases a snapshot contains.
         case .snapshotRestored: leases.end(of: step.member, at: step.number)

@@ -68,13 +68,15 @@ function connectKeyboard(viewer) {
     y: ["Predict yes", () => viewer.answer(true)], n: ["Predict no", () => viewer.answer(false)],
   };
   const buttons = [...document.querySelectorAll("[data-key]")];
-  const list = [...buttons.map((button) => [button.dataset.key, button.title]), ...Object.entries(others).map(([key, [words]]) => [key, words])];
+  const list = [...buttons.filter((button) => button.title).map((button) => [button.dataset.key, button.title]), ...Object.entries(others).map(([key, [words]]) => [key, words])];
   fill(control("keyboard").querySelector("dl"),
     list.map(([key, words]) => [element("dt", {}, element("kbd", {}, keyNames[key] ?? key)), element("dd", {}, words)]));
+  // The overview has its own buttons for some keys.
+  const isOfView = (button) => button.closest("header, #live") || viewer.showsOverview === Boolean(button.closest("#overview"));
   addEventListener("keydown", (event) => {
     if (isForBrowser(event)) return;
     const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
-    const button = buttons.find((each) => each.dataset.key === key && !each.closest("[hidden]"));
+    const button = buttons.find((each) => each.dataset.key === key && !each.closest("[hidden]") && isOfView(each));
     if (!button && !others[key]) return;
     event.preventDefault();
     if (button) button.dispatchEvent(new MouseEvent("click", { shiftKey: event.shiftKey }));

@@ -40,3 +40,26 @@ export function counted(count, noun) { return `${count} ${noun}${count === 1 ? "
 
 /** The size of a rem in pixels, which is larger for a projector. */
 export function rem() { return parseFloat(getComputedStyle(document.documentElement).fontSize); }
+
+/** Sets the attributes, and perhaps the text, that differ. This is cheap enough for every frame. */
+export function set(node, attributes, text) {
+  for (const [name, value] of Object.entries(attributes)) {
+    if (node.getAttribute(name) !== `${value}`) node.setAttribute(name, value);
+  }
+  if (text !== undefined && node.textContent !== text) node.textContent = text;
+}
+
+/** Gives a parent one child for each item. A child stays as long as an item has its key. */
+export function keyed(parent, items, keyOf, create, update) {
+  const unused = new Map([...parent.children].map((child) => [child.key, child]));
+  const seen = new Set();
+  items.forEach((item, number) => {
+    const key = keyOf(item);
+    if (seen.has(key)) return;
+    seen.add(key);
+    const child = unused.get(key) ?? parent.appendChild(Object.assign(create(item), { key }));
+    unused.delete(key);
+    update(child, item, number);
+  });
+  unused.forEach((child) => child.remove());
+}

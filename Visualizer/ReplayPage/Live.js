@@ -5,7 +5,7 @@
 //
 // The other buttons send commands of the playground, and show its reply.
 //
-// This is the last file of the page.
+// READ NEXT  Overview.js
 
 import { element, fill } from "Elements.js";
 

@@ -11,6 +11,10 @@
 //                     v
 //                  SentenceView.js, MembersView.js (with Axis.js), LogsView.js, KeysView.js, RequestView.js
 //
+// Those views are the DETAILS. A replay opens with a simpler one, which the cluster in a browser tab uses, too:
+//
+//     Overview.js --> Film.js (with Flights.js): the scene at any time --> Ring.js (with RingLayout.js, RingMember.js)
+//
 // Package.swift lists the files, and the package manager turns them into arrays of bytes.
 //
 // READ NEXT  Start.js
@@ -24,13 +28,16 @@ package enum ReplayPage {
         "KeysView.js": PackageResources.KeysView_js, "RequestView.js": PackageResources.RequestView_js,
         "SentenceView.js": PackageResources.SentenceView_js, "Controls.js": PackageResources.Controls_js,
         "Search.js": PackageResources.Search_js, "Address.js": PackageResources.Address_js,
-        "Live.js": PackageResources.Live_js,
+        "Live.js": PackageResources.Live_js, "Overview.js": PackageResources.Overview_js,
+        "Film.js": PackageResources.Film_js, "Flights.js": PackageResources.Flights_js,
+        "Ring.js": PackageResources.Ring_js, "RingLayout.js": PackageResources.RingLayout_js,
+        "RingMember.js": PackageResources.RingMember_js,
     ]
 
     /// Everything before the data.
     private static let head = """
         \(String(decoding: PackageResources.Page_html, as: UTF8.self))<style>
-        \(String(decoding: PackageResources.Page_css, as: UTF8.self))</style>
+        \(String(decoding: PackageResources.Page_css + PackageResources.Ring_css, as: UTF8.self))</style>
         <script type="importmap">{"imports": {
         \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped($1))\"" }.joined(separator: ",\n"))
         }}</script>

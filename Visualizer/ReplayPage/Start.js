@@ -7,6 +7,7 @@
 import { connectAddress } from "Address.js";
 import { connectControls } from "Controls.js";
 import { connectLive } from "Live.js";
+import { connectOverview } from "Overview.js";
 import { connectSearch } from "Search.js";
 import { Viewer } from "Viewer.js";
 
@@ -17,6 +18,7 @@ viewer.load((number) => JSON.parse(data[number].textContent));
 connectControls(viewer);
 connectSearch(viewer);
 connectAddress(viewer);
+connectOverview(viewer);
 if (viewer.contents.isLive) connectLive(viewer);
 new ResizeObserver(() => viewer.draw()).observe(document.getElementById("stages"));
 

@@ -11,7 +11,7 @@ import { Stage } from "Stage.js";
 
 export const defaults = {
   side: 0, hiddenMembers: [], hiddenKinds: ["heartbeat"], showsAll: false, isTrueTime: false, zoom: 0,
-  key: "", request: -1, store: -1, isProjector: false, theme: "",
+  key: "", request: -1, store: -1, isProjector: false, theme: "", view: "",
 };
 
 export class Viewer {
@@ -87,6 +87,11 @@ export class Viewer {
     return Math.min(stage.last, Math.max(difference, stage.lastStepAt(this.stage.stepAt(this.step).time)));
   }
 
+  /** Two futures and predictions exist only in the details. */
+  get hasOverview() { return this.stages.length === 1 && !this.predicts; }
+
+  get showsOverview() { return this.hasOverview && this.settings.view !== "details"; }
+
   get isDark() {
     const { theme } = this.settings;
     return theme ? theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
@@ -96,7 +101,8 @@ export class Viewer {
     // The size applies first, because the views measure their space.
     Object.assign(document.documentElement.dataset, { theme: this.isDark ? "dark" : "light", projector: this.settings.isProjector });
     document.body.classList.toggle("two", this.stages.length === 2);
-    for (const stage of this.stages) stage.draw(this.stepOf(stage));
+    document.body.classList.toggle("overview", this.showsOverview);
+    if (!this.showsOverview) for (const stage of this.stages) stage.draw(this.stepOf(stage));
     this.onDraw.forEach((listener) => listener());
   }
 

@@ -99,12 +99,17 @@ class Browser:
             time.sleep(0.02)
         return value
 
-    def open(self, address):
-        """Loads a replay anew, also if only the end of the address differs, and waits until it has been drawn."""
+    def load(self, address, condition):
+        """Loads a page anew, also if only the end of the address differs, and waits until a condition is true."""
         self.call("Page.navigate", url="about:blank")
-        self.wait_for("!window.viewer")
+        self.wait_for("location.href === 'about:blank'")
         self.call("Page.navigate", url=address)
-        self.wait_for("Boolean(window.viewer)")
+        self.wait_for(condition)
+
+    def open(self, address):
+        """Loads a replay, and goes to its details."""
+        self.load(address, "Boolean(window.viewer)")
+        self.evaluate("viewer.change({ view: 'details' })")
 
     def texts(self, selector):
         return self.evaluate(f"[...document.querySelectorAll({json.dumps(selector)})].map((node) => node.textContent)")

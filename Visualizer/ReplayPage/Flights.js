@@ -1,0 +1,90 @@
+// Flights.js: everything that flies in a film: messages between members, and the requests and replies of the client.
+//
+//     ready            start                     end
+//       |  waits for the disk  |  flies  ------->  |        times in milliseconds
+//
+// A flight is ROUTINE if it changes nothing, like a heartbeat. It is then only a dot, and does not slow the film down.
+//
+// READ NEXT  Ring.js
+
+import { countBefore } from "Chapter.js";
+
+/** The median time that a message has needed. */
+export function typicalLatency(film) {
+  const times = film.chapter.tables.messages.filter((message) => message.arrives >= 0)
+    .map((message) => film.timeOf(message.arrives) - film.timeOf(message.leaves)).filter((time) => time > 0);
+  return times.sort((one, other) => one - other)[times.length >> 1] ?? 1;
+}
+
+/** The requests of the client, each with the outputs that it has led to. */
+export function callsOf(film) {
+  if (film.sandbox) return film.sandbox.lines.filter((line) => line.member);
+  return film.chapter.tables.requests.map(({ command, member, from, reply }) => {
+    const isError = film.step(reply)?.landmark === "error";
+    const outputs = film.step(reply) ? [{ time: film.timeOf(reply) + film.latency, text: isError ? "Error" : "OK", isError }] : [];
+    return { text: command, member: film.names[member], time: film.timeOf(from) - film.latency, outputs };
+  });
+}
+
+export function flightsOf(film) {
+  const reported = new Map();
+  const messages = film.chapter.tables.messages.filter((message) => message.hasLeft && message.receiver >= 0);
+  const flights = [...messages.map((message) => betweenMembers(film, message, reported)), ...film.calls.flatMap((call) => ofClient(film, call))];
+  for (const flight of flights) flight.key = `${flight.from} ${flight.to} ${flight.start} ${flight.kind} ${flight.word}`;
+  return flights.sort((one, other) => one.ready - other.ready);
+}
+
+function betweenMembers(film, message, reported) {
+  const start = film.timeOf(message.leaves);
+  const flight = {
+    from: film.names[message.member], to: film.names[message.receiver], ready: film.timeOf(message.from), start,
+    end: message.arrives >= 0 ? film.timeOf(message.arrives) : start + film.latency, type: message.type, title: message.label,
+    isLost: message.arrives < 0 && (Boolean(film.sandbox) || message.fate === "lost"), term: message.term, ...look(film, message),
+  };
+  if ((message.type === "appResp" && !message.isRejection) || message.type === "app") {
+    const [link, index] = [`${message.member} ${message.receiver} ${message.term}`, message.type === "app" ? message.commit : message.index];
+    // An acknowledgement or a commit index that was sent before is no news.
+    if (reported.get(link) >= index && message.entries === 0) Object.assign(flight, { kind: "dot", word: "" });
+    reported.set(link, Math.max(index, reported.get(link) ?? 0));
+  }
+  flight.isRoutine = flight.kind === "dot";
+  // A message for a paused member arrives much later, but it has not flown for so long. And a real heartbeat is so fast
+  // that it would fall between two frames.
+  flight.end = Math.min(flight.end, start + (film.sandbox ? 1 : 4) * film.latency);
+  if (flight.isRoutine) flight.end = Math.max(flight.end, start + 50);
+  return flight;
+}
+
+/** `kind` is its shape, and `word` what is written on it. */
+function look(film, message) {
+  const { type, isRejection, isForRead, entries } = message;
+  const words = {
+    preVote: "would you?", vote: "vote?", prop: "forward", snap: "snapshot", readIndex: "index?", readIndexResp: `index ${message.index}`,
+    timeoutNow: "take over", transferLeader: "transfer", heartbeat: isForRead && "still leader?", app: entries === 0 && "commit",
+  };
+  if (isRejection) return { kind: "no", word: "no" };
+  if (type === "appResp") return { kind: "answer", word: "got it" };
+  if (type === "voteResp" || type === "preVoteResp" || (type === "heartbeatResp" && isForRead)) return { kind: "answer", word: "yes" };
+  if (type !== "app" || entries === 0) return words[type] ? { kind: "ask", word: words[type] } : { kind: "dot", word: "" };
+  if (entries > 1) return { kind: "entry", word: `${entries} entries` };
+  const { entries: all } = film.chapter.tables;
+  const known = all.slice(0, countBefore(all, (entry) => entry.from > message.from)).slice(-500);
+  const entry = known.findLast((each) => each.member === message.member && each.index === message.index + 1);
+  return { kind: "entry", word: entry ? film.label(entry) : "", term: entry?.term ?? message.term };
+}
+
+function ofClient({ latency }, { text, member, time, outputs }) {
+  const flight = (from, to, start, kind, word) => ({ from, to, ready: start, start, end: start + latency, kind, word, title: word });
+  // The client has made up this error itself, because nothing came.
+  const replies = outputs.filter((output) => !output.text.includes("deadline exceeded"));
+  return [
+    flight("", member, time, "call", text.replace(/^etcdctl /, "").split(" ")[0]),
+    ...replies.map((output) => flight(member, "", output.time - latency, output.isError ? "no" : "call", output.isError ? "error" : gist(output.text))),
+  ];
+}
+
+function gist(text) {
+  const lines = text.split("\n");
+  if (text.startsWith("lease ") || text.startsWith("compacted ")) return "OK";
+  return lines.length === 2 ? lines.join("=") : lines[0] === "PUT" ? `${lines[1]}=${lines[2]}` : lines[0] || "nothing";
+}

@@ -1,0 +1,148 @@
+// Ring.js: draws a scene of a film: members in a ring, their links, the messages between them, and the client.
+//
+// It is called for every frame. Elements stay as long as what they show, so CSS can animate their changes, and the keyboard's
+// focus is not lost. With `choose`, members, links and messages can be clicked.
+//
+// READ NEXT  RingLayout.js
+
+import { element, fill, keyed, set, shape } from "Elements.js";
+import { ringLayout } from "RingLayout.js";
+import { createMember, hue, shortened, updateMember } from "RingMember.js";
+
+export class Ring {
+  /** Called with `{ member }`, `{ link }` or `{ flight }`, and the element. */
+  choose = null;
+  /** A story can hide "roles", "terms", "timers", "logs" and "client", and turn messages with certain words into dots. */
+  look = { hides: [], mutes: [], showsRevisions: false };
+
+  constructor(root) {
+    this.layers = Object.fromEntries(["wires", "client", "members", "flights"].map((name) => [name, shape("g", { class: `ring-${name}` })]));
+    this.svg = shape("svg", { role: "group", "aria-label": "The cluster" }, Object.values(this.layers));
+    this.layers.flights.setAttribute("aria-hidden", true);
+    root.append(this.svg);
+    const measure = () => {
+      this.space = { width: root.clientWidth, height: root.clientHeight };
+      if (this.scene) this.draw(this.scene);
+    };
+    new ResizeObserver(measure).observe(root);
+    measure();
+  }
+
+  draw(scene) {
+    this.scene = scene;
+    const layout = (this.layout = ringLayout(scene.members.length, this.space));
+    this.places = new Map([["", layout.client], ...scene.members.map(({ name }, number) => [name, layout.places[number]])]);
+    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: this.choose ? "is-open" : "" });
+    this.drawWires(scene);
+    this.drawClient(scene);
+    keyed(this.layers.members, scene.members, ({ name }) => name, ({ name }) => this.createMember(name), (node, member) => {
+      set(node.firstChild, this.choose ? { role: "button", tabindex: 0 } : { role: "img", tabindex: -1 });
+      updateMember(node, member, this.places.get(member.name), layout, this.look);
+    });
+    // Of the messages that wait for a disk, only votes are shown. Acknowledgements would pile up.
+    const flights = scene.flights.filter(({ from, to, start, type }) =>
+      this.places.has(from) && this.places.has(to) && (start <= scene.time || type === "voteResp"));
+    keyed(this.layers.flights, flights, ({ key }) => key, (flight) => this.createFlight(flight), (node, flight) => this.move(node, flight, scene));
+  }
+
+  createMember(name) {
+    const node = createMember();
+    const badge = node.firstChild;
+    badge.addEventListener("click", () => this.choose?.({ member: name }, badge));
+    badge.addEventListener("keydown", (event) => {
+      if (event.key !== "Enter" && event.key !== " ") return;
+      event.preventDefault();
+      this.choose?.({ member: name }, badge);
+    });
+    return node;
+  }
+
+  isCut(one, other) { return this.scene.cuts.some((cut) => cut.includes(one) && cut.includes(other)); }
+
+  /** The point at a fraction of the way between the edges of two members. Something with a `width` keeps to the right. */
+  between(from, to, fraction, width = 0) {
+    const [one, other] = [this.places.get(from), this.places.get(to)];
+    const length = Math.hypot(other.x - one.x, other.y - one.y) || 1;
+    const [dx, dy, margin] = [(other.x - one.x) / length, (other.y - one.y) / length, this.layout.radius + 18];
+    const aside = width && 0.3 * width * Math.abs(dy) + 16 * Math.abs(dx);
+    const way = margin + fraction * (length - 2 * margin);
+    return `${(one.x + dx * way - dy * aside).toFixed(1)} ${(one.y + dy * way + dx * aside).toFixed(1)}`;
+  }
+
+  drawWires({ members }) {
+    const links = members.flatMap(({ name }, number) => members.slice(number + 1).map((other) => [name, other.name]));
+    const create = (link) => shape("g", { "data-link": link.join(" "), onclick: (event) => this.choose?.({ link }, event.currentTarget) },
+      shape("path", { class: "reach" }), shape("path", { class: "cable" }), shape("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" }));
+    keyed(this.layers.wires, links, (link) => link.join(" "), create, (node, link) => {
+      const [at, isCut] = [(fraction) => this.between(...link, fraction), this.isCut(...link)];
+      const [reach, cable, cross] = node.children;
+      set(node, { class: isCut ? "wire is-cut" : "wire" });
+      set(reach, { d: `M${at(0)}L${at(1)}` });
+      set(cable, { d: isCut ? `M${at(0)}L${at(0.42)}M${at(0.58)}L${at(1)}` : `M${at(0)}L${at(1)}` });
+      set(cross, { transform: `translate(${at(0.5)})` });
+    });
+  }
+
+  /** Beside the client are its two newest requests, each with what has come back. */
+  drawClient({ calls }) {
+    const { x, y, textX, textY, anchor, letters } = this.layout.client;
+    const lastTime = (call) => call.outputs.at(-1)?.time ?? call.time;
+    const recent = [...calls].sort((one, other) => lastTime(one) - lastTime(other)).slice(-2).sort((one, other) => one.time - other.time);
+    const shown = recent.filter((call) => call === recent.at(-1) || !call.outputs.length || lastTime(call) > recent.at(-1).time || call.text.startsWith("watch"));
+    const state = JSON.stringify([shown, this.layout, this.look]);
+    if (this.layers.client.state === state) return;
+    this.layers.client.state = state;
+    if (this.look.hides.includes("client")) return fill(this.layers.client);
+    const row = (number, classes, text) => shape("text", { class: classes, x: textX, y: textY + 19 + 23 * (number - shown.length), "text-anchor": anchor }, text);
+    const wired = new Set((this.places.size === 2 ? [...this.places.keys()].slice(1) : shown.map(({ member }) => member)).filter((member) => this.places.has(member)));
+    fill(this.layers.client,
+      [...wired].map((member) => shape("path", { class: "line-to-client", d: `M${this.between("", member, -0.06)}L${this.between("", member, 1)}` })),
+      shape("g", { class: "client", transform: `translate(${x} ${y})` },
+        shape("rect", { x: -25, y: -24, width: 50, height: 34, rx: 5 }), shape("path", { d: "M-32 17h64M-15-13l7 6-7 6m12 0h9" }),
+        shape("text", { y: 40 }, "client")),
+      shown.map((call, number) => {
+        const output = call.outputs.at(-1);
+        const result = !output ? (call.text.startsWith("watch") ? "watching…" : "waiting…") : summary(output);
+        return [
+          row(2 * number, "asked", shortened(call.text.replace(/ --endpoints[= ]\S+/, ""), letters)),
+          row(2 * number + 1, `result ${!output ? "is-open" : output.isError ? "is-error" : ""}`, shortened(result, letters)),
+        ];
+      }));
+  }
+
+  createFlight(original) {
+    const flight = this.look.mutes?.includes(original.word) ? { ...original, kind: "dot" } : original;
+    const word = shortened(flight.word, 13);
+    const width = Math.max(flight.kind === "entry" ? 44 : 0, 22 + 8.6 * word.length);
+    const body = flight.kind === "dot" ? [shape("circle", { class: "reach", r: 16 }), shape("circle", { r: flight.type === "heartbeat" ? 5.5 : 3.5 })]
+      : [shape("rect", { x: -width / 2, y: -15, width, height: 30, rx: flight.kind === "entry" ? 7 : 15 }), shape("text", { y: 5.5 }, word)];
+    const node = shape("g", { class: `flight is-${flight.kind} ${hue(flight.term)}` }, shape("title", {}, flight.title), body);
+    node.span = flight.kind === "dot" ? 0 : width;
+    if (flight.from && flight.to) node.addEventListener("pointerdown", () => this.choose?.({ flight }, node));
+    return node;
+  }
+
+  /** A message that is lost fades at the cut, or on its way. One for a member that is down fades there. */
+  move(node, { from, to, start, end, isLost }, { time, members }) {
+    const fraction = Math.max(0, (time - start) / (end - start || 1));
+    const limit = !isLost ? 1 : this.isCut(from, to) ? 0.42 : members.find(({ name }) => name === to)?.role === "down" ? 0.9 : 0.6;
+    const eased = isLost ? Math.min(fraction, limit) : 0.6 * fraction + 0.4 * fraction * fraction * (3 - 2 * fraction);
+    const opacity = fraction > limit ? Math.max(0, 1 - (fraction - limit) / Math.min(0.4, 1 - limit)) : 1;
+    set(node, { transform: `translate(${this.between(from, to, 0.06 + 0.88 * eased, from && to ? node.span : 0)})`, opacity: opacity.toFixed(2) });
+  }
+}
+
+/** The output of etcdctl in one line. */
+function summary({ text, isError }) {
+  if (isError) return text.includes("deadline exceeded") ? "no answer" : text.replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "");
+  const lines = text.replace(/^lease [0-9a-f]{16} /, "").split("\n");
+  return text === "" ? "no such key" : lines.length === 2 ? lines.join("=") : lines.join(" ");
+}
+
+/** Shows what happens and why. Both come from the same source as the lines of the timeline. */
+export function tell(node, step, otherwise) {
+  const [words, why] = step ? [`${step.words}.`, step.reason && `${step.opening} ${step.reason}.`] : [otherwise, ""];
+  if (node.state === words + why) return;
+  node.state = words + why;
+  fill(node, element("span", { class: "happens" }, words), " ", element("span", { class: "because" }, why));
+}

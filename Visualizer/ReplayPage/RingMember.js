@@ -1,0 +1,102 @@
+// RingMember.js: one member in the ring: its circle with the election timer, and its card.
+//
+// Each term has a colour. The leader wears it, and so does every entry that it creates. A box of the log is dashed while
+// the entry is only in memory, outlined when it is on disk, and filled when it is committed.
+//
+// This is the last file of the page.
+
+import { fill, keyed, set, shape } from "Elements.js";
+
+export function hue(term) { return term > 1 ? `hue${(term - 2) % 4}` : "hue-none"; }
+
+export function shortened(text, letters) {
+  const all = [...text];
+  return all.length > letters ? `${all.slice(0, letters - 1).join("")}…` : text;
+}
+
+export function createMember() {
+  return shape("g", {},
+    shape("g", { class: "badge" },
+      shape("circle", { class: "track" }), shape("circle", { class: "timer", pathLength: 1, transform: "rotate(-90)" }),
+      shape("circle", { class: "body" }), shape("path", { class: "emblem" }), shape("text", { class: "called" })),
+    shape("g", { class: "card", "aria-hidden": true },
+      shape("text", { class: "status", y: 14 }),
+      shape("g", { class: "disk" },
+        shape("path", { d: "M0 4c0-5.3 18-5.3 18 0v16c0 5.3-18 5.3-18 0z" }), shape("path", { d: "M0 4c0 5.3 18 5.3 18 0M0 12c0 5.3 18 5.3 18 0" })),
+      shape("g", { class: "cells" }), shape("text", { class: "data", y: 102 })));
+}
+
+const emblems = {
+  leader: "M-10 5l-2-11 7 5 5-8 5 8 7-5-2 11z", down: "M-5-6l10 10m0-10l-10 10", paused: "M-4-7v11m8-11v11",
+};
+
+export function updateMember(node, member, place, layout, look) {
+  const { radius } = layout;
+  const [badge, card] = node.children;
+  const [track, timer, body, emblem, name] = badge.children;
+  const hasTimer = member.timer !== null && !look.hides.includes("timers");
+  set(timer, { r: radius + 8, "stroke-dasharray": `${hasTimer ? member.timer.toFixed(3) : 0} 1`, visibility: hasTimer && member.timer > 0 ? "visible" : "hidden" });
+  set(track, { r: radius + 8, visibility: hasTimer ? "visible" : "hidden" });
+  // The timer moves in every frame, and all the rest seldom.
+  const state = JSON.stringify([{ ...member, timer: 0, countdown: 0, lease: member.lease && Math.ceil(member.lease / 100) }, place, look]);
+  if (node.state === state) return;
+  node.state = state;
+  const role = look.hides.includes("roles") && member.role !== "down" ? "alone" : member.role;
+  const classes = [role, hue(member.term), member.isWriting && "writing", member.disk && "faulty", member.isUnrecorded && "unrecorded"];
+  set(node, { class: `member ${classes.filter(Boolean).map((word) => (word.startsWith("hue") ? word : `is-${word}`)).join(" ")}`, "data-name": member.name });
+  set(badge, { transform: `translate(${place.x} ${place.y})`, "aria-label": spoken(member) });
+  set(body, { r: radius });
+  set(emblem, { d: emblems[role] ?? "", transform: `translate(0 ${-radius * 0.42}) scale(${radius / 46})` });
+  set(name, { y: radius * (emblems[role] ? 0.36 : 0.2), "font-size": radius * Math.min(0.58, 2.6 / Math.min(9, member.name.length)) }, shortened(member.name, 9));
+  updateCard(card, member, place, layout, look);
+}
+
+function updateCard(card, member, place, { cardWidth, cellWidth }, { hides, showsRevisions }) {
+  const [status, disk, cells, data] = card.children;
+  const hasLog = !hides.includes("logs");
+  const entries = hasLog ? member.entries.slice(-Math.floor((cardWidth - 24) / (cellWidth + 4))) : [];
+  // A card on the left ends at its member.
+  const left = place.isLeft ? cardWidth - 24 - entries.length * (cellWidth + 4) : 0;
+  const edge = { x: place.isLeft ? cardWidth : 0, "text-anchor": place.isLeft ? "end" : "start" };
+  // Without a log, the card is shorter. If it shows terms, the disk has the vote instead.
+  const hasVote = !hasLog && !hides.includes("terms");
+  const shift = hasLog || place.cardY > place.y ? 0 : hides.includes("roles") ? 14 : hasVote || member.keys.length > 0 ? 22 : 44;
+  set(card, { transform: `translate(${place.cardX} ${place.cardY + shift})` });
+  set(status, edge);
+  fill(status, !hides.includes("roles") && shape("tspan", { class: "part" }, member.role), remarks(member, hides, cardWidth < 300));
+  set(disk, { transform: `translate(${place.isLeft ? cardWidth - 18 : 0} 35)`, visibility: hasLog || hasVote ? "visible" : "hidden" });
+  keyed(cells, entries, (entry) => `${entry.term}/${entry.index}`, () => createCell(cellWidth), (node, entry, number) => {
+    node.style.translate = `${left + (place.isLeft ? 0 : 28) + number * (cellWidth + 4)}px 28px`;
+    const [box, label, index] = node.children;
+    const text = shortened(entry.label, 7);
+    set(node, { class: `cell is-${entry.state} ${hue(entry.term)}` });
+    set(box, { width: cellWidth });
+    set(label, { x: cellWidth / 2, "font-size": Math.min(17, (1.5 * cellWidth) / Math.max(1, text.length)) }, text);
+    set(index, { x: cellWidth / 2 }, `${entry.term}/${entry.index}`);
+  });
+  const keys = member.keys.map(({ key, value }) => `${key}=${value}`).join("  ");
+  const note = member.lease !== false ? `lease ${(Math.ceil(member.lease / 100) / 10).toFixed(1)} s` : showsRevisions ? `rev ${member.revision}` : "";
+  if (hasVote) {
+    set(data, { ...edge, x: edge.x + (place.isLeft ? -28 : 28), y: 53, class: "data" });
+    return fill(data, shape("tspan", { class: "aside" }, member.vote ? `voted for ${member.vote}` : "no vote"));
+  }
+  set(data, { ...edge, y: hasLog ? 102 : 46, class: hasLog ? "data" : "data large" });
+  fill(data, shortened(keys, Math.max(7, Math.floor(cardWidth / 10.5) - note.length)), note && shape("tspan", { class: "aside", dx: keys ? 10 : 0 }, note));
+}
+
+function createCell(width) {
+  return shape("g", {}, shape("rect", { width, height: 36, rx: 7 }), shape("text", { y: 23.5 }), shape("text", { class: "index", y: 51 }));
+}
+
+function remarks(member, hides, isTight) {
+  const isElecting = member.role === "follower" && member.vote && member.entries.at(-1)?.term !== member.term;
+  const extra = member.isUnrecorded ? "not recorded" : member.disk ?? (isElecting && !hides.includes("logs") && `voted ${member.vote}`);
+  const term = !hides.includes("terms") && member.term >= 0 && !(isTight && extra) && shape("tspan", { class: "term", dx: 8 }, `term ${member.term}`);
+  return [term, extra && shape("tspan", { class: member.disk ? "alarm" : "aside", dx: 8 }, extra)];
+}
+
+function spoken({ name, role, term, entries, keys, disk }) {
+  const committed = entries.filter((entry) => entry.state === "committed").length;
+  const data = keys.slice(0, 5).map(({ key, value }) => `, ${key} is ${value}`).join("");
+  return `${name}: ${role} in term ${term}, ${committed} of ${entries.length} entries committed${data}${disk ? `, ${disk}` : ""}`;
+}
