@@ -436,6 +436,13 @@ let visualizer: [Target] = [
     module("Exports", in: "Visualizer", imports: ["Diagrams", "JSON", "Trace", "TraceModel"]),
     module("TLAExport", in: "Visualizer", imports: ["JSON", "Trace", "TraceModel"]),
     module("Replay", in: "Visualizer", imports: ["Diagrams", "JSON", "ReplayPage", "Trace", "TraceModel"]),
+    // Visualizer/Browser/build compiles it for the browser.
+    module(
+        "Sandbox", in: "Visualizer",
+        imports: [
+            "Diagrams", "Disasters", "EtcdAPI", "JSON", "Member", "Protobuf", "Raft", "RaftMessages", "Replay",
+            "Simulation", "Trace", "TraceModel", "Watch",
+        ]),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "Containers", "Identifiers"], path: "Visualizer/Catalogue",
         resources: [.embedInCode("Messages.txt")], swiftSettings: strict),

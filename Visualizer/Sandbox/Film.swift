@@ -1,0 +1,129 @@
+// Film.swift: what the page shows of a run: the data of a replay, and what the client has sent and printed.
+//
+// A run can last for hours, so the trace keeps only the last seconds completely. Of older events it keeps those that
+// still matter for the picture. Their number depends on the lines that were entered, and not on the time.
+//
+// This is the last file of the module.
+
+import Bytes
+import Diagrams
+import Identifiers
+import JSON
+import Member
+import Raft
+import Replay
+import Simulation
+import Trace
+import TraceModel
+
+extension Sandbox {
+    /// For how many milliseconds all events are kept.
+    private static let memory = 12_000
+
+    package var film: String {
+        var loader = HistoryLoader()
+        (loader.isComplete, loader.isExcerpt) = (true, true)
+        for record in trace.records { loader.add(record) }
+        var json = JSONWriter(escaping: .asGo)
+        json.beginObject()
+        json.key("replay")
+        json.raw(json: Replay(PictureRequest(loader.finish(), title: "The cluster in this tab")).json)
+        json.field("end", cluster.now)
+        json.field("latency", Self.latency)
+        json.list("lines", lines) { json, line in
+            json.field("text", line.text)
+            json.field("time", line.time)
+            json.field("member", line.member.map(cluster.name) ?? "")
+            json.list("outputs", line.outputs) { json, output in
+                json.field("time", output.time)
+                json.field("text", output.text)
+                json.field("isError", output.isError ? 1 : 0)
+            }
+        }
+        json.list("labels", labels) { json, label in
+            json.field("entry", "\(label.place.term)/\(label.place.index)")
+            json.field("text", label.text)
+        }
+        json.list("losses", referee.loss.map { [$0] } ?? []) { json, loss in
+            json.field("time", loss.time)
+            json.field("text", loss.words)
+        }
+        json.endObject()
+        let buffer = json.finish()
+        return buffer.view.lossyText
+    }
+
+    /// An entry about a lease that no client has asked for is the leader's revocation of an expired one.
+    private var labels: [(place: Raft.Position, text: String)] {
+        let asked = entries.map { (place: $0.place, text: lines[$0.line].label) }
+        let leases = trace.records.compactMap { EntryApplied.payload(of: $0.event) }.filter { $0.method == .lease }
+        let places = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(asked.map(\.place))
+        return asked + places.sorted { $0.index < $1.index }.map { ($0, "revoke") }
+    }
+
+    /// The entry that each request has become. A follower that forwards a request learns this when it applies the entry.
+    var entries: [(line: Int, place: Raft.Position)] {
+        var asked: [MemberID: [EventSequence: Int]] = [:]
+        var proposed: [UInt64: Int] = [:]
+        var places: [Int: Raft.Position] = [:]
+        for record in trace.records {
+            switch record.event {
+            case .requestReceived(let request):
+                asked[record.member, default: [:]][record.sequence] = lines.firstIndex {
+                    $0.request?.rawValue == request.call
+                }
+            case .requestProposed(let proposal):
+                guard let line = asked[record.member]?[proposal.request] else { continue }
+                proposed[proposal.id] = line
+                if proposal.index > .zero { places[line] = Raft.Position(index: proposal.index, term: proposal.term) }
+            case .entryApplied(let entry):
+                if let line = proposed[entry.id] { places[line] = Raft.Position(index: entry.index, term: entry.term) }
+            default: break
+            }
+        }
+        return places.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    func forgetOldEvents() {
+        let limit = Int64(cluster.now - Self.memory) * 1_000_000
+        var newest: [MemberID: Set<UInt8>] = [:]
+        let isKept = trace.records.reversed().map { record in
+            guard let time = record.time, time.wall < limit else { return true }
+            switch record.event {
+            case .raftMessageSent, .raftMessageReceived, .timeoutFired, .voteCounted, .voteIgnored, .progressChanged,
+                .writeIssued, .applyIssued, .readIndexRequested, .readRoundStarted, .proposalRejected, .quorumLost:
+                return false
+            // Each of these replaces the earlier ones of its kind.
+            case .roleChanged, .leaderKnown, .timeoutDrawn, .voteDecided, .commitAdvanced, .writeDurable,
+                .entriesApplied,
+                .pagesIssued, .pagesDurable, .diskOverdue:
+                return newest[record.member, default: []].insert(record.event.kind.number).inserted
+            default: return true
+            }
+        }
+        trace.keep(isKept.reversed())
+    }
+}
+
+extension JSONWriter {
+    fileprivate mutating func field(_ name: StaticString, _ value: Int) {
+        key(name)
+        number(value)
+    }
+
+    fileprivate mutating func field(_ name: StaticString, _ value: String) {
+        key(name)
+        string(value)
+    }
+
+    fileprivate mutating func list<Item>(_ name: StaticString, _ items: [Item], _ write: (inout Self, Item) -> Void) {
+        key(name)
+        beginArray()
+        for item in items {
+            beginObject()
+            write(&self, item)
+            endObject()
+        }
+        endArray()
+    }
+}

@@ -1,0 +1,37 @@
+// Referee.swift: notices when a confirmed write is lost.
+//
+// An OK promises that the write keeps its place in the log forever. The promise is broken as soon as any member commits
+// another entry in that place: this member will never apply the write, and a client that reads there will not find it.
+//
+// READ NEXT  Film.swift
+
+import Identifiers
+import Raft
+import Simulation
+
+struct Referee {
+    struct Loss {
+        let time: Int
+        let words: String
+    }
+
+    private var promised: [(place: Raft.Position, label: String)] = []
+    private(set) var loss: Loss?
+
+    /// A member has confirmed a put, which has this index and term.
+    mutating func promise(_ place: Raft.Position, label: String) { promised.append((place, label)) }
+
+    mutating func inspect(_ cluster: Cluster) {
+        guard loss == nil, !promised.isEmpty else { return }
+        for id in cluster.ids {
+            guard let log = cluster.member(id).raft?.log else { continue }
+            for (place, label) in promised where log.first <= place.index && place.index <= log.committed {
+                guard !log.contains(place) else { continue }
+                let words =
+                    "The client got OK for \(label), which was entry \(place.index). "
+                    + "But \(cluster.name(of: id)) has committed another entry in that place."
+                return loss = Loss(time: cluster.now, words: words)
+            }
+        }
+    }
+}

@@ -1,0 +1,118 @@
+// Sandbox.swift: a simulated cluster that a person controls, one line at a time. START HERE.
+//
+//     "kill n1" -------> Operating.swift --> Cluster --> trace --.
+//     "put x 1" -------> Client.swift ---------^                 +--> Film.swift --> the page in the browser
+//                           '--> what etcdctl would print -------'
+//
+// Stories, the sandbox and challenges of Visualizer/Browser all use this class. It has no clock of its own, so a setup
+// and a list of lines with their times always lead to the same run. That list is the address of the page.
+//
+// Messages and disks are about fifty times slower than in a data centre, as if the members were on different
+// continents. Otherwise a picture could not show a message and an election timeout at the same speed.
+//
+// SHOWN BY   cluster_in_browser.py
+// READ NEXT  Setup.swift
+
+import Identifiers
+import Member
+import Raft
+import Simulation
+import Watch
+
+package final class Sandbox {
+    /// A line that was entered, and what it has printed since. Times are in milliseconds.
+    struct Line {
+        struct Output {
+            let time: Int
+            let text: String
+            let isError: Bool
+        }
+
+        let text: String
+        let time: Int
+        /// If the line is a request: the member that it was sent to, and a few letters for its entry in the log.
+        var member: MemberID?
+        var label = ""
+        var request: RequestID?
+        var outputs: [Output] = []
+    }
+
+    /// The time that a message needs, also between the client and a member.
+    static let latency = 80
+    static let syncTime = 60
+
+    let setup: Setup
+    let trace = ClusterTrace()
+    let cluster: Cluster
+    var lines: [Line] = []
+    var referee = Referee()
+    var watches: [(stream: WatchStreamID, member: MemberID)] = []
+    var lastLease = LeaseID.none
+    /// The messages to lose: those that arrive at this time, or without a time the next one.
+    var drops: [(link: Link, time: Int?)] = []
+
+    package init(_ setup: Setup) {
+        self.setup = setup
+        cluster = trace.cluster(setup.settings, seed: setup.seed)
+        cluster.intercepts = { [unowned self] link in isDropped(on: link) }
+        for id in cluster.ids { cluster.noteTimeout(of: id) }
+    }
+
+    /// Lets the simulated time pass until `time`, in milliseconds.
+    package func run(until time: Int) {
+        while cluster.now < time {
+            let next = min(time, (cluster.now / 10 + 1) * 10)
+            cluster.run(until: next)
+            if next % 10 == 0 { referee.inspect(cluster) }
+            if next % 2000 == 0 { forgetOldEvents() }
+        }
+    }
+
+    /// Executes a line of the prompt. What it prints, now or later, is part of the film.
+    package func perform(_ text: String) {
+        lines.append(Line(text: text, time: cluster.now))
+        do throws(Mistake) {
+            var words = try Words(text)
+            if words.rest.first == "etcdctl" { words.rest.removeFirst() }
+            let command = try words.take("a command")
+            if try !request(command, &words) { try operate(command, &words) }
+        } catch { print(error.description, isError: true) }
+        cluster.run(for: 0)
+    }
+
+    /// Adds to the output of a line, by default of the last one.
+    func print(_ text: String, isError: Bool = false, for line: Int? = nil) {
+        lines[line ?? lines.count - 1].outputs.append(Line.Output(time: cluster.now, text: text, isError: isError))
+    }
+
+    /// The members that have not been removed.
+    var present: [MemberID] { cluster.ids.filter { !cluster.member($0).wasRemoved } }
+
+    /// A name, `leader` or `follower`.
+    func member(named name: String) throws(Mistake) -> MemberID {
+        let found =
+            switch name {
+            case "leader": cluster.leader
+            case "follower": present.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
+            default: present.first { cluster.name(of: $0) == name }
+            }
+        if let found { return found }
+        if name == "leader" || name == "follower" { throw Mistake("there is no \(name) now") }
+        throw Mistake("there is no member `\(name)`, only \(present.map(cluster.name).joined(separator: ", "))")
+    }
+
+    private func isDropped(on link: Link) -> Bool {
+        let now = cluster.now
+        drops.removeAll { $0.time ?? now < now }
+        guard let place = drops.firstIndex(where: { $0.link == link && $0.time ?? now == now }) else { return false }
+        if drops[place].time == nil { drops.remove(at: place) }
+        return true
+    }
+}
+
+/// What is wrong with a line or a setup.
+package struct Mistake: Error, CustomStringConvertible {
+    package let description: String
+
+    init(_ description: String) { self.description = description }
+}

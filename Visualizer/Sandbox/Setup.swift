@@ -1,0 +1,54 @@
+// Setup.swift: the cluster with which a sandbox begins.
+//
+// READ NEXT  Words.swift
+
+import Disasters
+import Member
+import Raft
+import Simulation
+
+package struct Setup {
+    enum Style: String {
+        /// Elections as in etcd.
+        case etcd
+        /// As in the Raft paper: no pre-votes, and a leader does not step down when it is alone.
+        case paper
+        /// The same, but a timer runs out only when the command `timeout` says so, and the client waits forever.
+        case manual
+    }
+
+    static let sizes = 1...7
+
+    let size: Int
+    let seed: UInt64
+    let style: Style
+    /// The rule that is off.
+    let rule: SafetyRule?
+
+    /// The words are the number of members, the seed, the style, and perhaps the name of a rule.
+    package init(_ words: [String]) throws(Mistake) {
+        guard words.count >= 3, let size = Int(words[0]), Self.sizes.contains(size) else {
+            throw Mistake("a cluster has 1 to 7 members here")
+        }
+        guard let seed = UInt64(words[1]) else { throw Mistake("the seed `\(words[1])` is not a number below 2^64") }
+        guard let style = Style(rawValue: words[2]) else { throw Mistake("the style is etcd, paper or manual") }
+        rule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
+        if rule == nil, words.count > 3 { throw Mistake("Raft has no rule `\(words[3])`") }
+        (self.size, self.seed, self.style) = (size, seed, style)
+    }
+
+    var settings: Cluster.Settings {
+        var settings = Cluster.Settings()
+        settings.size = size
+        settings.conditions.delay = Sandbox.latency...Sandbox.latency
+        settings.syncTime = Sandbox.syncTime...Sandbox.syncTime
+        (settings.announces, settings.checksRules) = (false, false)
+        (settings.member.snapshotCount, settings.member.shortensFirstElection) = (100_000, false)
+        settings.member.raft.heartbeatTicks = 3
+        settings.member.raft.preVote = style == .etcd
+        settings.member.raft.checkQuorum = style == .etcd
+        settings.member.raft.flaws = rule?.raftFlaws ?? []
+        if style == .manual { settings.member.raft.electionTicks = 1_000_000 }
+        return settings
+    }
+}
