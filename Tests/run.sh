@@ -56,6 +56,9 @@ gpg                | signs a toolchain, for a test of its installation
 zstd               | unpacks golden data
 xz-utils           | unpacks recorded data directories
 chromium           | opens replays in tests
+firefox-esr        | plays the stories of the cluster in a browser tab, in tests
+wasi-libc          | malloc for WebAssembly
+libclang-rt-14-dev-wasm32 | arithmetic for WebAssembly
 jq                 | queries traces in the tutorial
 strace             | kills a program at a chosen system call, for tests
 rustc              | compiles the Rust template of the course in tests

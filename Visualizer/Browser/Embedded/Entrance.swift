@@ -1,0 +1,54 @@
+// Entrance.swift: the one function that JavaScript calls. It reads a request, and writes the reply.
+//
+//     start 3 7 paper majority     a new sandbox: members, seed, style, and perhaps a rule that is off
+//     run 1500                     lets the time pass until 1500 ms
+//     do put x 1                   a line of the prompt
+//     film                         what has happened, as JSON
+//     trace election 7             the trace of a demo with a seed, and
+//     replay election 7            the data of its replay: tests compare both with those of the native program
+//
+// The reply to the first three is empty, or it says what is wrong.
+
+import Bytes
+import Diagrams
+import Glibc
+import Replay
+import Sandbox
+import Simulation
+import TraceModel
+
+private var sandbox: Sandbox?
+
+@_expose(wasm, "reply") @_cdecl("reply")
+func reply() {
+    var bytes: [UInt8] = []
+    while let byte = UInt8(exactly: page_read()) { bytes.append(byte) }
+    for byte in reply(to: String(decoding: bytes, as: UTF8.self)).utf8 { page_write(Int32(byte)) }
+}
+
+private func reply(to request: String) -> String {
+    let words = request.split(separator: " ").map { String($0) }
+    switch words[0] {
+    case "start":
+        sandbox = nil
+        do { sandbox = Sandbox(try Setup(Array(words.dropFirst()))) } catch { return error.description }
+    case "run": sandbox!.run(until: Int(words[1])!)
+    case "do": sandbox!.perform(String(decoding: request.utf8.dropFirst(3), as: UTF8.self))
+    case "film": return sandbox!.film
+    default: return demo(KnownScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
+    }
+    return ""
+}
+
+private func demo(_ demo: KnownScenario, seed: UInt64, asReplay: Bool) -> String {
+    let trace = ClusterTrace()
+    let scenario = Scenario(tracingTo: trace)
+    do { _ = try scenario.run(demo.script(seed: seed)) } catch { return error.description }
+    withExtendedLifetime(scenario) {}
+    let lines = trace.lines()
+    guard asReplay else { return lines.view.lossyText }
+    var loader = HistoryLoader()
+    loader.isComplete = true
+    for record in trace.records { loader.add(record) }
+    return Replay(PictureRequest(loader.finish(), title: demo.title)).json
+}

@@ -1,0 +1,55 @@
+// Menu.js: what can be done to a member. Each item enters a command, and the time stands still while the menu is open.
+//
+// READ NEXT  Challenge.js
+
+import { element, fill } from "Elements.js";
+import { control } from "Player.js";
+
+export class Menu {
+  constructor(sandbox) {
+    this.sandbox = sandbox;
+    control("menu").addEventListener("keydown", (event) => {
+      const items = [...control("menu").children];
+      const direction = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+      if (!direction) return;
+      event.preventDefault();
+      items.at((items.indexOf(document.activeElement) + direction) % items.length).focus();
+    });
+  }
+
+  get isOpen() { return control("menu").matches(":popover-open"); }
+
+  /** Pairs of words and a command. */
+  items(name) {
+    const { scene, run, nextWrite, player } = this.sandbox;
+    const { role, disk } = scene.members.find((member) => member.name === name);
+    const others = scene.members.map((member) => member.name).filter((other) => other !== name);
+    const isIsolated = others.length > 0 && others.every((other) => player.ring.isCut(name, other));
+    const runs = role !== "down" && role !== "paused";
+    return [
+      role === "down" ? ["Start", `start ${name}`] : ["Crash", `kill ${name}`],
+      role !== "down" && (runs ? ["Pause", `pause ${name}`] : ["Resume", `resume ${name}`]),
+      runs && role !== "leader" && ["Let its timer run out", `timeout ${name}`],
+      others.length > 0 && !isIsolated && ["Cut all its links", `isolate ${name}`],
+      disk ? ["Repair its disk", `mend-disk ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
+      runs && disk !== "disk hangs" && ["Let its disk hang", `hang-disk ${name}`],
+      runs && ["Write here", `${nextWrite} --endpoints=${name}`], runs && ["Read here", `get x --endpoints=${name}`],
+      run.setup.style !== "manual" && others.length > 0 && ["Remove from the cluster", `remove ${name}`],
+    ].filter(Boolean);
+  }
+
+  open(name, node) {
+    const menu = control("menu");
+    const choose = (command) => () => {
+      menu.hidePopover();
+      this.sandbox.act(command);
+    };
+    fill(menu, this.items(name).map(([words, command]) => element("button", { role: "menuitem", "data-command": command.split(" ")[0], onclick: choose(command) }, words)));
+    menu.ariaLabel = name;
+    menu.showPopover();
+    const { left, right, top } = node.getBoundingClientRect();
+    const x = right + 8 + menu.offsetWidth < innerWidth ? right + 8 : Math.max(4, left - 8 - menu.offsetWidth);
+    Object.assign(menu.style, { left: `${x}px`, top: `${Math.max(4, Math.min(top, innerHeight - menu.offsetHeight - 8))}px` });
+    menu.firstChild.focus();
+  }
+}

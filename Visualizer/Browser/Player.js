@@ -1,0 +1,70 @@
+// Player.js: what stories and the sandbox share: the ring, the loop of frames, the details, and messages about problems.
+//
+// READ NEXT  Storyteller.js
+
+import { element, fill } from "Elements.js";
+import { Ring } from "Ring.js";
+import { Simulator, Trap } from "Simulator.js";
+
+export const control = (id) => document.getElementById(id);
+
+/** Text in which `this` is a command, and *this* is a new word. */
+export function marked(text) {
+  return text.replace(/(term|revision|place|entry) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
+}
+
+export class Player {
+  simulator = new Simulator(control("program").textContent);
+  ring = new Ring(control("ring"));
+  /** Receives the seconds since the last frame. */
+  onFrame = null;
+  /** A page with several embedded stories plays only those that can be seen. */
+  isVisible = true;
+
+  constructor() {
+    new IntersectionObserver((entries) => { this.isVisible = entries.at(-1).isIntersecting; }).observe(document.body);
+    let before = 0;
+    const frame = (now) => {
+      requestAnimationFrame(frame);
+      if (this.isVisible && !control("replay").open) this.onFrame?.(Math.min(0.1, (now - before) / 1000));
+      before = now;
+    };
+    requestAnimationFrame(frame);
+    control("replay").addEventListener("close", () => this.closeDetails());
+  }
+
+  get isCalm() { return matchMedia("(prefers-reduced-motion: reduce)").matches; }
+
+  set state(state) { document.body.dataset.state = state; }
+
+  /** Shows what has gone wrong. `link` repeats it. */
+  fail(error, link) {
+    [this.onFrame, this.state, control("problem").hidden] = [null, "failed", false];
+    if (error instanceof Trap) {
+      fill(control("problem"), `The WebAssembly program has stopped: ${error.message}. Unless a rule is switched off, this is a bug. `,
+        element("a", { href: link, id: "repeat" }, "This link repeats it"), ", so please include it in a report.");
+    } else {
+      fill(control("problem"), `${error.message[0].toUpperCase()}${error.message.slice(1)}. `, element("a", { href: "#stories" }, "See what this page has."));
+    }
+  }
+
+  /** Opens the replay of a film, with the same page as `visualizer replay`. It has the same modules as this one. */
+  showDetails(film, time) {
+    const bytes = Uint8Array.from(atob(control("replay-page").textContent), (letter) => letter.charCodeAt(0));
+    const script = (type, text) => `<script type="${type}">${text}</${"script"}>\n`;
+    const data = film.sandbox.replay.map((part) => script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c")));
+    const modules = script("importmap", document.querySelector('[type="importmap"]').textContent);
+    const page = new Blob([bytes, modules, script("module", 'import "Start.js";'), ...data], { type: "text/html" });
+    const now = film.stepAt(time);
+    const step = film.chapter.steps.findLast((each) => each.from <= now && each.isMajor)?.from ?? now;
+    const fields = new URLSearchParams({ event: step + 1, view: '"details"', theme: JSON.stringify(document.documentElement.dataset.theme ?? "") });
+    this.details = URL.createObjectURL(page);
+    control("replay").append(element("iframe", { src: `${this.details}#${fields}`, title: "The replay of this run" }));
+    control("replay").showModal();
+  }
+
+  closeDetails() {
+    control("replay").querySelector("iframe").remove();
+    URL.revokeObjectURL(this.details);
+  }
+}

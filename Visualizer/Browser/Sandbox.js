@@ -1,0 +1,150 @@
+// Sandbox.js: a cluster that runs by itself, and that the reader can break.
+//
+// An action happens at the moment that is shown. If the reader has dragged the time back, it replaces all later ones. The
+// picture waits until the film with that action has arrived, so it never shows a future that will not happen.
+//
+// READ NEXT  Prompt.js
+
+import { Challenge } from "Challenge.js";
+import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
+import { Menu } from "Menu.js";
+import { control } from "Player.js";
+import { Prompt } from "Prompt.js";
+import { tell } from "Ring.js";
+
+/** A film is replaced when less than this is left of it, in milliseconds. Of its past, it has all events for `memory`. */
+const [reserve, memory] = [1500, 7000];
+
+export class Sandbox {
+  run = null;
+
+  constructor(player) {
+    [this.player, this.prompt, this.menu, this.challenge] = [player, new Prompt(this), new Menu(this), new Challenge(this)];
+    const actions = {
+      play: () => this.play(!this.isPlaying), details: () => player.showDetails(this.film, this.time), again: () => this.again(),
+      write: () => this.act(this.nextWrite), read: () => this.act("get x"), heal: () => this.act("heal"), add: () => this.act("add"),
+    };
+    for (const [id, action] of Object.entries(actions)) control(id).addEventListener("click", () => this.film && action());
+    control("time").addEventListener("input", ({ target }) => this.film && this.seek(Number(target.value)));
+    addEventListener("keydown", (event) => {
+      if (event.key !== " " || !this.film || event.target !== document.body) return;
+      event.preventDefault();
+      this.play(!this.isPlaying);
+    });
+  }
+
+  open(fields, challenge) {
+    const setup = challenge ? this.challenge.setup(challenge, fields) : readSetup(fields);
+    [this.opening, this.begin] = challenge ? [[[0, "timeout n1"]], 700] : [[], 0];
+    const actions = fields.has("do") ? readActions(fields) : this.opening;
+    this.time = Math.max(this.begin, readTime(fields.get("at") ?? "0"));
+    this.head = challenge ? [["challenge", challenge.name], ...(setup.without ? [] : [["rule", "on"]])] : [["sandbox", ""]];
+    [this.run, this.furthest] = [{ setup, actions }, Math.max(this.time, actions.at(-1)?.[0] ?? 0)];
+    this.challenge.open(challenge);
+    Object.assign(this.player.ring, {
+      look: { hides: setup.style === "manual" ? ["timers"] : [], showsRevisions: false }, choose: (what, node) => this.choose(what, node),
+    });
+    this.player.onFrame = (seconds) => this.frame(seconds);
+    this.play(!this.player.isCalm || Boolean(challenge), false);
+    this.load(true);
+  }
+
+  close() {
+    [this.run, this.film, this.loading] = [null, null, null];
+    control("menu").hidePopover();
+  }
+
+  get link() { return linkOfRun(this.head, this.run, this.time); }
+
+  /** Browsers limit how often a page can change its address. */
+  remember() {
+    clearTimeout(this.remembering);
+    const { run } = this;
+    this.remembering = setTimeout(() => this.run === run && history.replaceState(null, "", this.link), 150);
+  }
+
+  get nextWrite() { return `put x ${this.run.actions.filter(([time, line]) => time <= this.time && line.startsWith("put ")).length + 1}`; }
+
+  play(isPlaying, isRemembered = true) {
+    this.isPlaying = isPlaying;
+    control("play").textContent = isPlaying ? "Pause" : "Play";
+    if (isRemembered) this.remember();
+  }
+
+  again() {
+    [this.run, this.time, this.furthest] = [{ ...this.run, actions: this.opening }, this.begin, this.begin];
+    this.challenge.restart();
+    this.play(this.isPlaying);
+    this.load(true);
+  }
+
+  act(line) {
+    this.time = Math.ceil(this.time);
+    const past = this.run.actions.filter(([time]) => time <= this.time);
+    if (past.length >= limits.actions) return this.prompt.warn(`A run has at most ${limits.actions} actions. Drag the time back, or start again.`);
+    [this.run, this.furthest] = [{ ...this.run, actions: [...past, [this.time, line]] }, this.time];
+    this.remember();
+    this.load(true);
+  }
+
+  choose({ member, link: ends, flight }, node) {
+    if (!this.film) return;
+    if (member) this.menu.open(member, node);
+    else if (ends) this.act(`${this.player.ring.isCut(...ends) ? "mend" : "cut"} ${ends.join(" ")}`);
+    else if (!flight.isLost) this.act(`drop ${flight.from} ${flight.to} ${flight.end}`);
+  }
+
+  seek(time) {
+    this.time = Math.max(this.begin, time);
+    this.play(false);
+    if (this.time < this.film.present - memory || this.time > this.film.end - reserve) this.load(true);
+  }
+
+  /** With `isUrgent`, the film that is shown is no longer true. While one film is made, only the newest wish is kept. */
+  async load(isUrgent) {
+    if (isUrgent) [this.isStale, this.isWanted, this.player.state] = [true, true, "loading"];
+    if (this.loading) return;
+    const [loading, present] = [(this.loading = {}), this.time];
+    this.isWanted = false;
+    try {
+      const film = await this.player.simulator.film(this.run, present);
+      if (this.loading !== loading) return;
+      this.loading = null;
+      if (this.isWanted) return this.load(true);
+      [this.film, this.isStale, this.shown, this.player.state] = [Object.assign(film, { present }), false, null, "ready"];
+      this.frame(0);
+    } catch (error) {
+      if (this.loading !== loading) return;
+      this.film = null;
+      this.player.fail(error, this.link);
+    }
+  }
+
+  frame(seconds) {
+    const { film } = this;
+    if (!film || this.isStale) return;
+    if (this.isPlaying && !this.menu.isOpen) {
+      this.time = Math.min(film.advance(this.time, seconds * control("speed").value), film.end - 2 * film.latency, limits.time);
+      this.furthest = Math.max(this.furthest, this.time);
+      if (this.time > film.end - reserve) this.load(false);
+    }
+    if (this.shown === this.time) return;
+    this.shown = this.time;
+    this.scene = film.scene(this.time);
+    this.player.ring.draw(this.player.isCalm && this.isPlaying ? { ...this.scene, flights: [] } : this.scene);
+    tell(control("told"), film.headlineAt(film.stepAt(this.time)), "The members have started, and wait for a leader.");
+    Object.assign(control("time"), { min: this.begin, max: Math.max(10_000, Math.ceil(this.furthest)), value: this.time });
+    const clock = `${(this.time / 1000).toFixed(1)} s`;
+    if (control("clock").textContent !== clock) control("clock").textContent = control("time").ariaValueText = clock;
+    this.prompt.draw(film.sandbox.lines.slice(this.opening.length), this.time);
+    this.challenge.draw(film.sandbox.losses.find((loss) => loss.time <= this.time));
+  }
+
+  /** The same actions at the same times, with or without the rule of the challenge. */
+  switchRule() {
+    const head = [this.head[0], ...(this.run.setup.without ? [["rule", "on"]] : [])];
+    location.hash = linkOfRun(head, this.run, this.begin);
+  }
+
+  go(...fields) { location.hash = link(...fields); }
+}

@@ -1,0 +1,88 @@
+// Site.js: reads the address, and shows the part of the page that it names. START HERE.
+//
+//     Site.js --> Storyteller.js   plays Stories.js
+//             --> Sandbox.js, with Prompt.js, Menu.js and Challenge.js (plays Challenges.js)
+//                     |
+//                     v
+//                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
+//                           --> Film.js and Ring.js, which are those of a replay
+//
+// READ NEXT  Links.js
+
+import { challenges } from "Challenges.js";
+import { element, fill } from "Elements.js";
+import { currentFields, link } from "Links.js";
+import { control, Player } from "Player.js";
+import { Sandbox } from "Sandbox.js";
+import { stories } from "Stories.js";
+import { Storyteller } from "Storyteller.js";
+
+const player = new Player();
+const [storyteller, sandbox] = [new Storyteller(player), new Sandbox(player)];
+const root = document.documentElement;
+
+const lists = {
+  stories: ["How three servers agree", "Seven short stories about Raft and etcd. Nothing in them is a drawing: the code of a real server runs in this tab, and you can take over at any step.", "story", stories],
+  challenges: ["Lose a confirmed write", "Each challenge switches off one rule of Raft. Crash members and cut links until a write is gone although the client got OK. With all rules on, it cannot be done.", "challenge", challenges],
+};
+
+function showList(name) {
+  const [title, about, field, items] = lists[name];
+  const card = (item, number) => element("li", { class: `hue${number % 4}` }, element("a", { href: link([field, item.name]) },
+    element("i", { "aria-hidden": true }, number + 1), element("b", {}, item.title), element("span", {}, item.about)));
+  fill(control("contents"), element("h2", {}, title), element("p", {}, about), element("ol", {}, items.map(card)));
+  player.state = "ready";
+  return ["", "A cluster in a tab"];
+}
+
+function find(items, name, what) {
+  const item = items.find((each) => each.name === name);
+  if (!item) throw new Error(`there is no ${what} “${name.slice(0, 40)}”, only ${items.map((each) => each.name).join(", ")}`);
+  return item;
+}
+
+/** Returns the two parts of the heading. */
+function open(part, fields) {
+  if (lists[part]) return showList(part);
+  if (part === "story") {
+    const story = find(stories, fields.get("story") ?? stories[0].name, "story");
+    storyteller.open(story, fields.get("step") ?? "1");
+    return [`Story ${stories.indexOf(story) + 1} of ${stories.length}`, story.title];
+  }
+  const challenge = part === "challenge" && find(challenges, fields.get("challenge"), "challenge");
+  sandbox.open(fields, challenge);
+  return challenge ? [`Challenge ${challenges.indexOf(challenge) + 1}`, challenge.title] : ["Sandbox", "Click a member, a link or a message"];
+}
+
+function route() {
+  const fields = currentFields();
+  const names = [...fields.keys()].filter((name) => name !== "embed" && name !== "theme");
+  const part = names.length === 0 ? "story" : ["story", "stories", "sandbox", "challenge", "challenges"].find((name) => fields.has(name));
+  storyteller.close();
+  sandbox.close();
+  [player.onFrame, player.state] = [null, "loading"];
+  if (["light", "dark"].includes(fields.get("theme"))) root.dataset.theme = fields.get("theme");
+  document.body.classList.toggle("is-embedded", fields.has("embed"));
+  const show = (...ids) => ["problem", "contents", "ring", "story", "sandbox", "task"].forEach((id) => { control(id).hidden = !ids.includes(id); });
+  show(...(lists[part] ? ["contents"] : ["ring", part === "story" ? "story" : "sandbox"]));
+  for (const item of document.querySelectorAll("nav a")) item.ariaCurrent = item.hash.slice(1, 5) === part?.slice(0, 4);
+  try {
+    if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
+    const [kicker, title] = open(part, fields);
+    [control("kicker").textContent, control("title").textContent] = [kicker, title];
+    document.title = part === "sandbox" ? "Sandbox: a cluster in a tab" : title;
+  } catch (error) {
+    show();
+    player.fail(error);
+  }
+}
+
+control("theme").addEventListener("click", () => {
+  const isDark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  root.dataset.theme = isDark ? "light" : "dark";
+});
+addEventListener("hashchange", route);
+route();
+
+// For the browser's console, and for tests.
+window.site = { player, storyteller, sandbox, stories, challenges };

@@ -1,0 +1,127 @@
+// Storyteller.js: plays a story, one step for each click.
+//
+// A step has no fixed length. It enters its commands, and lasts until its claim is true of the real members. If that never
+// happens, the page says so instead of showing a caption that is false. The result is a TAKE: a film, and the part of it
+// to show. Going back only shows an earlier take again.
+//
+// READ NEXT  Stories.js
+
+import { element, fill } from "Elements.js";
+import { link, linkOfRun } from "Links.js";
+import { control, marked } from "Player.js";
+import { stories } from "Stories.js";
+
+/** How many milliseconds a step may need. The first length is enough for most, and cheaper. */
+const horizons = [3000, 9000];
+
+export class Storyteller {
+  story = null;
+
+  constructor(player) {
+    this.player = player;
+    const actions = {
+      next: () => this.move(1), back: () => this.move(-1),
+      "take-over": () => { location.hash = linkOfRun([["sandbox", ""]], this.take.run, this.time); },
+      "story-details": () => player.showDetails(this.take.film, this.time),
+    };
+    for (const [id, action] of Object.entries(actions)) control(id).addEventListener("click", () => this.take && action());
+    addEventListener("keydown", ({ key, altKey, metaKey }) => {
+      const direction = { ArrowRight: 1, PageDown: 1, ArrowLeft: -1, PageUp: -1 }[key];
+      if (direction && this.take && !altKey && !metaKey && !control("replay").open) this.move(direction);
+    });
+  }
+
+  open(story, step) {
+    const count = story.steps.length;
+    if (!/^[1-9]\d*$/.test(step) || Number(step) > count) throw new Error(`this story has the steps 1 to ${count}, and no step “${step.slice(0, 20)}”`);
+    [this.story, this.takes] = [story, []];
+    this.player.ring.choose = null;
+    document.body.dataset.story = story.name;
+    this.show(Number(step) - 1, step === "1");
+  }
+
+  close() {
+    [this.story, this.take, this.wanted] = [null, null, null];
+    delete document.body.dataset.story;
+  }
+
+  move(direction) {
+    const number = this.number + direction;
+    if (number >= 0 && number < this.story.steps.length) return this.show(number, direction > 0);
+    if (direction > 0 && !control("next").disabled) location.hash = this.sequel ? link(["story", this.sequel.name]) : link(["sandbox", ""]);
+  }
+
+  get sequel() { return stories[stories.indexOf(this.story) + 1]; }
+
+  async show(number, isPlayed) {
+    const wanted = (this.wanted = this.takeOf(number));
+    [this.number, this.player.state] = [number, "moving"];
+    try {
+      const take = await wanted;
+      if (this.wanted !== wanted) return;
+      [this.take, this.time] = [take, isPlayed && !this.player.isCalm ? take.start : take.end];
+      this.describe(number, take);
+      this.player.onFrame = (seconds) => this.play(seconds);
+      this.play(0);
+      // The next take is ready before the reader is.
+      if (number + 1 < this.story.steps.length) this.takeOf(number + 1).catch(() => {});
+    } catch (error) {
+      if (this.wanted === wanted) this.player.fail(error, link(["story", this.story.name], ["step", number + 1]));
+    }
+  }
+
+  describe(number, { caption, look }) {
+    const { steps, name } = this.story;
+    const isLast = number === steps.length - 1;
+    this.player.ring.look = look;
+    fill(control("caption"), element("span", {}, marked(caption)));
+    fill(control("progress"), steps.map((_, place) => element("i", { class: place <= number ? "is-done" : "" })));
+    control("progress").ariaLabel = `Step ${number + 1} of ${steps.length}`;
+    control("back").disabled = number === 0;
+    const isEmbedded = document.body.matches(".is-embedded");
+    Object.assign(control("next"), { textContent: !isLast || isEmbedded ? "Next" : this.sequel ? "Next story" : "Sandbox", disabled: isLast && isEmbedded });
+    document.body.dataset.step = number + 1;
+    history.replaceState(null, "", link(["story", name], ["step", number + 1]));
+  }
+
+  /** A long wait is played faster, so that no step needs much more than six seconds. */
+  play(seconds) {
+    const { film, start, end } = this.take;
+    this.time = Math.min(end, film.advance(this.time, seconds, Math.max(1, (end - start) / 1200)));
+    this.player.ring.draw(film.scene(this.time));
+    if (this.time >= end) [this.player.onFrame, this.player.state] = [null, "ready"];
+  }
+
+  takeOf(number) {
+    const { story } = this;
+    const before = number > 0 && !story.steps[number].setup ? this.takeOf(number - 1) : Promise.resolve(null);
+    return (this.takes[number] ??= before.then((take) => this.shoot(story, number, take)));
+  }
+
+  async shoot(story, number, before) {
+    const step = story.steps[number];
+    const { actions: opening = [], start: begin = 0, ...setup } = step.setup ?? {};
+    const start = before?.end ?? begin;
+    const actions = [...(before?.run.actions ?? opening), ...(step.enter ?? []).map((line) => [start, line])];
+    const run = { setup: before?.run.setup ?? setup, actions };
+    const look = { hides: [], showsRevisions: false, ...before?.look, ...step.look };
+    for (const horizon of horizons) {
+      const isKnown = before && !step.enter && before.film.end >= start + horizon - 1000;
+      const film = isKnown ? before.film : await this.player.simulator.film(run, start, horizon);
+      const end = firstMoment(film, start + (step.after ?? 0), step);
+      if (end === null) continue;
+      const { members } = film.scene(end);
+      const named = (role) => members.filter((member) => member.role === role).sort((one, other) => other.term - one.term)[0]?.name;
+      return { run, film, start, end, look, caption: step.say.replace(/\{(\w+)\}/g, (_, role) => named(role)) };
+    }
+    throw new Error(`step ${number + 1} of this story does not happen as its caption says. This is a bug`);
+  }
+}
+
+/** The end of a step: `linger` milliseconds after `until` has become true. There, `claim` must be true. */
+function firstMoment(film, start, { until = () => true, linger = 0, claim = until }) {
+  for (let time = start; time + linger + 2 * film.latency <= film.end; time += 5) {
+    if (until(film.scene(time))) return claim(film.scene(time + linger)) ? time + linger : null;
+  }
+  return null;
+}
