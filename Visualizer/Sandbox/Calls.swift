@@ -36,8 +36,8 @@ struct Call {
         case "get": self.init(.range, try words.get(), "") { (reply: RangeResponse) in reply.lines }
         case "del":
             let delete = try words.delete()
-            self.init(.deleteRange, delete, "del \(delete.key.lossyText)") { (reply: DeleteRangeResponse) in reply.lines
-            }
+            let label = "del \(delete.key.lossyText)"
+            self.init(.deleteRange, delete, label) { (reply: DeleteRangeResponse) in reply.lines }
         case "txn": self.init(.txn, try words.transaction(lastLease), "txn") { (reply: TxnResponse) in reply.lines }
         case "compact":
             let revision = Revision(rawValue: try Words.number(words.take("a revision"), in: 0...Int64.max))
@@ -165,7 +165,8 @@ extension Words {
         else { throw Mistake("a comparison looks like this: value(\"x\") = \"1\"") }
         defer { rest = [] }
         var compare = Compare(result: result, key: ByteSlice(utf8: String(rest[0][open...].dropFirst().dropLast())))
-        func number() throws(Mistake) -> Int64 { try Self.number(rest[2], in: 0...Int64.max) }
+        // The trace has this number as an `Int`, which has 32 bits in the browser.
+        func number() throws(Mistake) -> Int64 { try Self.number(rest[2], in: 0...Int64(Int32.max)) }
         (compare.target, compare.targetUnion) =
             switch String(rest[0][..<open]) {
             case "value", "val": (.value, .value(ByteSlice(utf8: rest[2])))

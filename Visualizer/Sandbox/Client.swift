@@ -52,7 +52,7 @@ extension Sandbox {
         switch reply {
         case .error(let why): print("Error: \(why)", isError: true, for: line)
         case .response(let bytes):
-            if call.method == .put { notePromise(for: line) }
+            notePromise(for: line)
             if call.method == .leaseGrant, let granted = try? LeaseGrantResponse(decoding: bytes) {
                 lastLease = granted.id
             }
@@ -62,7 +62,7 @@ extension Sandbox {
         }
     }
 
-    /// Tells the referee which entry a confirmed put has become.
+    /// Tells the referee which entry a confirmed request has become. A read has none.
     private func notePromise(for line: Int) {
         guard let place = entries.first(where: { $0.line == line })?.place else { return }
         referee.promise(place, label: lines[line].label)

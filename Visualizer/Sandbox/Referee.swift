@@ -18,7 +18,7 @@ struct Referee {
     private var promised: [(place: Raft.Position, label: String)] = []
     private(set) var loss: Loss?
 
-    /// A member has confirmed a put, which has this index and term.
+    /// A member has confirmed a write, which has this index and term.
     mutating func promise(_ place: Raft.Position, label: String) { promised.append((place, label)) }
 
     mutating func inspect(_ cluster: Cluster) {
@@ -28,8 +28,8 @@ struct Referee {
             for (place, label) in promised where log.first <= place.index && place.index <= log.committed {
                 guard !log.contains(place) else { continue }
                 let words =
-                    "The client got OK for \(label), which was entry \(place.index). "
-                    + "But \(cluster.name(of: id)) has committed another entry in that place."
+                    "The write `\(label)` was confirmed as entry \(place.index). "
+                    + "But \(cluster.name(of: id)) has committed another entry with that index."
                 return loss = Loss(time: cluster.now, words: words)
             }
         }

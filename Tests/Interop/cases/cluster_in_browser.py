@@ -217,7 +217,7 @@ def etcdctl():
     visit("stories")
     lines = ["put a 1", "put ab 'two words'", "put a 3 --prev-kv", "get a", "get none", "get a --prefix", "get a --prefix --keys-only",
              "get a b --limit=1", "get a --rev=2", "get '' --prefix", "put größe 五", "get größe --consistency=s", "del a --prev-kv", "del none",
-             'txn value("ab") = "two words" then put c 1; get c else get ab', 'txn mod("c") > "4294967297"; ver("c") = "1" then put d 1 else del c',
+             'txn value("ab") = "two words" then put c 1; get c else get ab', 'txn mod("c") > "2147483647"; ver("c") = "1" then put d 1 else del c',
              "compact 4", "lease grant 500", "put e 1 --lease={}", "lease list", "lease keep-alive --once {}", "lease revoke {}", "get e",
              "lease timetolive {}", "get a --rev=2", "get a --rev=4294967299", "put f 1 --lease=7fffffffffff"]
     film = run([line.format("last") for line in lines])
