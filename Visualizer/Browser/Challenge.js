@@ -57,8 +57,8 @@ export class Challenge {
   words(loss, progress) {
     const { rule, hints, lesson } = this.task;
     if (loss) return `*You have lost a confirmed write.* ${loss.text} ${lesson}`;
-    if (this.isRuleOn) return `*The rule is on:* ${rule} Whatever you do now, no confirmed write is lost.`;
-    if (!this.showsHints) return `*This rule is off:* ${rule} Lose a write that got OK. Timers run out only when you click a member and say so.`;
+    if (this.isRuleOn) return `*The rule is on:* “${rule}” Whatever you do now, no confirmed write is lost.`;
+    if (!this.showsHints) return `*This rule is off:* “${rule}” Your task is to lose a write that got OK. Timers run out only when you click a member and say so.`;
     if (progress === null) return "*The hints begin with a fresh cluster.* Go on in your own way, or start again.";
     return progress < hints.length ? `*Hint ${progress + 1} of ${hints.length}.* ${hints[progress].say}` : "*Now watch.*";
   }

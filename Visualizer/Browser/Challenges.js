@@ -10,7 +10,7 @@ const hint = (enter, say) => ({ enter, say });
 export const challenges = [
   {
     name: "majority", title: "No majority", about: "One member is enough to commit an entry or to win an election.",
-    rule: "only more than half of the members can elect a leader or commit an entry.",
+    rule: "It takes more than half of the members to elect a leader or to commit an entry.",
     lesson: "Any two majorities share a member. Two minorities need not.",
     hints: [
       hint("isolate n1", "A member can now decide alone, so two can decide differently. Cut the leader off."),
@@ -20,7 +20,7 @@ export const challenges = [
   },
   {
     name: "compare-logs", title: "A vote for anybody", about: "Members vote without looking at the candidate's log.",
-    rule: "a member votes only for a candidate whose log is at least as recent as its own.",
+    rule: "A member votes only for a candidate whose log is at least as recent as its own.",
     lesson: "With the rule, n2 refuses a candidate that lacks the write.",
     hints: [
       hint("isolate n3", "You need a candidate that has missed something. Cut n3 off."),
@@ -32,18 +32,18 @@ export const challenges = [
   },
   {
     name: "replace-conflicts", title: "A stubborn follower", about: "A follower keeps its own entries where the leader has others.",
-    rule: "a follower replaces entries that differ from those of its leader.",
+    rule: "A follower replaces entries that differ from those of its leader.",
     lesson: "With the rule, n1 drops its entry, and never confirms it.",
     hints: [
-      hint("isolate n1", "You need two logs that differ in one place. Cut the leader off."),
+      hint("isolate n1", "You need two logs that differ at one index. Cut the leader off."),
       hint("put x 1 --endpoints=n1", "Write at n1. It cannot commit the entry, and the client waits."),
-      hint("timeout n2", "Let the timer of n2 run out. A new leader puts an entry of its own in the same place."),
-      hint("heal", "Heal the links. n1 will hear that this place is committed. But with which entry?"),
+      hint("timeout n2", "Let the timer of n2 run out. A new leader puts an entry of its own at the same index."),
+      hint("heal", "Heal the links. n1 will hear that this index is committed. But with which entry?"),
     ],
   },
   {
     name: "sync-before-reply", title: "A hasty follower", about: "A follower says “got it” before its disk has the entry.",
-    rule: "a member confirms an entry or a vote only when it is on its disk.",
+    rule: "A member confirms an entry or a vote only when it is on its disk.",
     lesson: "With the rule, n3 stays silent, and the client gets no OK.",
     hints: [
       hint("isolate n2", "Make the leader depend on n3 alone. Cut n2 off."),
@@ -58,7 +58,7 @@ export const challenges = [
   },
   {
     name: "sync-before-commit", title: "A hasty leader", about: "A leader counts its own copy before its disk has it.",
-    rule: "a leader counts its own copy of an entry only when it is on disk.",
+    rule: "A leader counts its own copy of an entry only when it is on disk.",
     lesson: "With the rule, n1 waits for a second disk, and the client gets no OK.",
     hints: [
       hint("isolate n2", "Make the leader's own copy count. Cut n2 off."),

@@ -29,6 +29,8 @@ export const revision = (who, number) => about(who, (member) => member.revision 
 export const logs = (who, label, state) => about(who, ({ entries }) => entries.some((entry) => entry.label === label && (!state || entry.state === state)));
 export const holds = (who, term, index) => about(who, ({ entries }) => entries.some((entry) => entry.term === term && entry.index === index));
 export const logLength = (who, length) => about(who, ({ entries }) => entries.length === length);
+/** The store has exactly these revisions, as in "2 3". */
+export const remembers = (who, text) => about(who, ({ history }) => history.map((version) => version.revision).join(" ") === text);
 export const sameLogs = ({ members }) => new Set(members.map(({ entries }) => JSON.stringify(entries))).size === 1;
 /** The keys are exactly these, as in "x=1 y=2". */
 export const stores = (who, text) => about(who, ({ keys }) => keys.map(({ key, value }) => `${key}=${value}`).join(" ") === text);

@@ -10,7 +10,7 @@ export const control = (id) => document.getElementById(id);
 
 /** Text in which `this` is a command, and *this* is a new word. */
 export function marked(text) {
-  return text.replace(/(term|revision|place|entry) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
+  return text.replace(/(term|revision|entry) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
 }
 
 export class Player {
@@ -30,7 +30,7 @@ export class Player {
       before = now;
     };
     requestAnimationFrame(frame);
-    control("replay").addEventListener("close", () => this.closeDetails());
+    control("replay").addEventListener("close", () => control("replay").querySelector("iframe").remove());
   }
 
   get isCalm() { return matchMedia("(prefers-reduced-motion: reduce)").matches; }
@@ -54,17 +54,15 @@ export class Player {
     const script = (type, text) => `<script type="${type}">${text}</${"script"}>\n`;
     const data = film.sandbox.replay.map((part) => script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c")));
     const modules = script("importmap", document.querySelector('[type="importmap"]').textContent);
-    const page = new Blob([bytes, modules, script("module", 'import "Start.js";'), ...data], { type: "text/html" });
+    const srcdoc = [new TextDecoder().decode(bytes), modules, script("module", 'import "Start.js";'), ...data].join("");
     const now = film.stepAt(time);
-    const step = film.chapter.steps.findLast((each) => each.from <= now && each.isMajor)?.from ?? now;
-    const fields = new URLSearchParams({ event: step + 1, view: '"details"', theme: JSON.stringify(document.documentElement.dataset.theme ?? "") });
-    this.details = URL.createObjectURL(page);
-    control("replay").append(element("iframe", { src: `${this.details}#${fields}`, title: "The replay of this run" }));
+    const onload = ({ target: { contentWindow: { viewer }, contentDocument } }) => {
+      // The way back to the ring is the button of the dialog.
+      contentDocument.getElementById("view").style.display = "none";
+      viewer.change({ view: "details", theme: document.documentElement.dataset.theme ?? "" });
+      viewer.go(film.chapter.steps.findLast((step) => step.from <= now && step.isMajor)?.from ?? now);
+    };
+    control("replay").append(element("iframe", { srcdoc, onload, title: "The replay of this run" }));
     control("replay").showModal();
-  }
-
-  closeDetails() {
-    control("replay").querySelector("iframe").remove();
-    URL.revokeObjectURL(this.details);
   }
 }

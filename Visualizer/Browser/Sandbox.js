@@ -132,7 +132,9 @@ export class Sandbox {
     this.shown = this.time;
     this.scene = film.scene(this.time);
     this.player.ring.draw(this.player.isCalm && this.isPlaying ? { ...this.scene, flights: [] } : this.scene);
-    tell(control("told"), film.headlineAt(film.stepAt(this.time)), "The members have started, and wait for a leader.");
+    const headline = film.headlineAt(film.stepAt(this.time));
+    const opening = this.begin > 0 ? "n1 leads. Click a member, a link or a message." : "The members have started, and wait for a leader.";
+    tell(control("told"), headline?.time / 1000 >= this.begin && headline, opening);
     Object.assign(control("time"), { min: this.begin, max: Math.max(10_000, Math.ceil(this.furthest)), value: this.time });
     const clock = `${(this.time / 1000).toFixed(1)} s`;
     if (control("clock").textContent !== clock) control("clock").textContent = control("time").ariaValueText = clock;

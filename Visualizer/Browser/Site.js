@@ -28,9 +28,11 @@ const lists = {
 
 function showList(name) {
   const [title, about, field, items] = lists[name];
-  const card = (item, number) => element("li", { class: `hue${number % 4}` }, element("a", { href: link([field, item.name]) },
-    element("i", { "aria-hidden": true }, number + 1), element("b", {}, item.title), element("span", {}, item.about)));
-  fill(control("contents"), element("h2", {}, title), element("p", {}, about), element("ol", {}, items.map(card)));
+  const card = (item, sign, colour, href) => element("li", { class: colour }, element("a", { href },
+    element("i", { "aria-hidden": true }, sign), element("b", {}, item.title), element("span", {}, item.about)));
+  const cards = items.map((item, number) => card(item, number + 1, `hue${number % 4}`, link([field, item.name])));
+  const last = card({ title: "The sandbox", about: "A cluster of your own, to break and to repair." }, "→", "hue-none", link(["sandbox", ""]));
+  fill(control("contents"), element("h2", {}, title), element("p", {}, about), element("ol", {}, cards, last));
   player.state = "ready";
   return ["", "A cluster in a tab"];
 }

@@ -9,7 +9,8 @@
 // READ NEXT  Claims.js
 
 import {
-  both, count, flies, holds, is, isLost, lease, logLength, logs, not, printed, quiet, revision, sameLogs, stores, timer, voted, waits, writes,
+  both, count, flies, holds, is, isLost, lease, logLength, logs, not, printed, quiet, remembers, revision, sameLogs, stores, timer, voted,
+  waits, writes,
 } from "Claims.js";
 
 /** A cluster that n1 leads, and in which these lines were entered earlier. */
@@ -24,25 +25,25 @@ const votes = { hides: ["logs", "client"], mutes: ["", "commit", "got it"] };
 
 const oneServer = [
   { setup: { ...led(1), actions: [] }, look: { hides: [...simple.hides, "roles"] }, claim: stores("n1", ""),
-    say: "This is a server that stores keys and values. It is no drawing: the code of a real database is running in your browser." },
+    say: "This is a server that stores keys and values. It is more than a drawing: the code of a real database is running in your browser." },
   { enter: ["put x 1"], until: printed("OK"), claim: stores("n1", "x=1"),
     say: "The client writes `x=1`. The server saves it on its disk and answers OK." },
   { enter: ["get x"], until: printed("x\n1"), say: "The client reads `x` and gets 1. So far, one server is enough." },
   { enter: ["kill n1"], after: 100, claim: is("n1", "down"), say: "Then the power fails." },
   { enter: ["get x"], until: noAnswer(), say: "The client asks again, and waits in vain. Everything that depends on this server stands still." },
   { setup: led(3), look: simple, after: 600, claim: both(is("n1", "leader"), count("follower", 2)),
-    say: "So we use three servers, the *members* of a *cluster*. One is the *leader*, and the others follow it." },
+    say: "Let us use three servers instead, the *members* of a *cluster*. One is the *leader*, and the others follow it." },
   { enter: ["put x 1"], until: both(printed("OK"), stores("all", "x=1"), quiet),
     say: "The leader copies each write to its followers. It answers OK as soon as two of the three have it: a *majority*." },
   { enter: ["kill n1"], after: 100, until: both(count("leader", 1), quiet),
     say: "Now the power fails again. The other two notice the silence, and choose {leader} as their new leader." },
-  { enter: ["get x"], until: both(printed("x\n1"), quiet), say: "The client gets its answer. One member is gone, but no data." },
+  { enter: ["get x"], until: both(printed("x\n1"), quiet), say: "The client gets its answer. One member is gone, but the data are still there." },
   { enter: ["kill follower", "put x 2"], until: noAnswer(), claim: both(noAnswer(), stores("all", "x=1"), count("down", 2)),
     say: "A second member fails. The last one is healthy and has all the data, yet it confirms no write. Why not?" },
   { setup: led(3, "put x 1"), look: simple, enter: ["isolate n1"], until: both(count("leader", 2), quiet),
-    say: "Because silence has two meanings. Here the others are alive, and only the cables are cut. To n1, this looks just the same." },
+    say: "Because silence can mean two things. Here n1 hears nothing either, but the others are alive, and only the cables are cut." },
   { enter: ["put x 3"], until: both(printed("OK"), quiet), claim: both(printed("OK"), stores("n1", "x=1"), stores("leader", "x=3")),
-    say: "The other two go on writing. If n1 did too, there would be two truths. So only a majority may decide, and there can be only one." },
+    say: "The other two go on writing. If n1 did too, `x` would have two values. That is why a write needs a majority: there can only be one." },
   { setup: led(4), look: simple, enter: ["kill n3", "kill n4", "put x 1"], until: noAnswer(),
     say: "Would four members be better? No: a majority of four is three. Two failures still stop the cluster." },
   { setup: led(5), look: simple, enter: ["kill n3", "kill n4", "put x 1"], until: both(printed("OK"), quiet),
@@ -66,7 +67,7 @@ const election = [
     say: "The leader sends *heartbeats*, the small dots. Each one refills a timer, so no follower starts an election." },
   { enter: ["kill n1"], until: timer("any", 0, 0.3), claim: both(is("n1", "down"), count("follower", 2)),
     say: "The leader crashes. The heartbeats stop, and the timers drain." },
-  { until: both(is("leader", "leader", 3), quiet), say: "{leader} runs out first, and wins term 3 with two votes. Each term has its own colour." },
+  { until: both(is("leader", "leader", 3), quiet), say: "The timer of {leader} runs out first, and it wins term 3 with two votes. Each term has its own colour." },
   { enter: ["start n1"], until: both(is("n1", "follower", 3), quiet),
     say: "n1 returns. It hears of a term that is higher than its own, and follows. The higher term always wins." },
   { setup: led(3), look: votes, enter: ["kill n1", "timeout n2", "timeout n3"], until: flies("no"),
@@ -77,24 +78,25 @@ const election = [
 
 const write = [
   { setup: { ...led(3), actions: [[0, "timeout n1"], [700, "slow-disk n3 700"]] }, look: { hides: ["timers"] }, after: 50, claim: logLength("all", 1),
-    say: "Each member keeps a *log*, a list of entries. Below each box are its term and its place. The first is empty: a new leader always adds one." },
-  { enter: ["put x 1"], until: logs("n1", "x=1", "fresh"), claim: both(logs("n1", "x=1", "fresh"), stores("all", "")),
+    say: "Each member keeps a *log*, a numbered list of entries. A new leader adds an empty one, the box with the crown. `2/4` means term 2, *index* 4." },
+  { enter: ["put x 1"], until: logs("n1", "x=1", "fresh"), linger: 25, claim: both(logs("n1", "x=1", "fresh"), stores("all", "")),
     say: "The client sends `put x 1`. The leader appends it to its log. The box is dashed, because the entry is only in memory." },
   { until: logs("n1", "x=1", "stored"), claim: both(logs("n1", "x=1", "stored"), flies("x=1")),
     say: "The leader writes the entry to its disk, and at the same time sends it to both followers. That makes one safe copy." },
   { until: both(logs("n2", "x=1", "fresh"), logs("n3", "x=1", "fresh")), linger: 20,
     say: "The followers append it, too. They stay silent until their disks have it, and the disk of n3 is slow today." },
   { until: flies("got it", "n2"), claim: both(logs("n2", "x=1", "stored"), logs("n3", "x=1", "fresh")), say: "The disk of n2 is done, and n2 tells the leader." },
-  { until: logs("n1", "x=1", "committed"), claim: both(stores("n1", "x=1"), logs("n3", "x=1", "fresh")),
+  { until: logs("n1", "x=1", "committed"), linger: 35, claim: both(stores("n1", "x=1"), logs("n3", "x=1", "fresh")),
     say: "Two disks of three: the entry is *committed*, and its box fills. Only now does the leader *apply* it, so that `x` becomes 1." },
   { until: printed("OK"), claim: both(printed("OK"), logs("n3", "x=1", "unsaved")),
     say: "The client gets OK without waiting for n3. Whichever member fails now, one of the other two has the write." },
   { until: both(sameLogs, stores("all", "x=1"), quiet), say: "The followers have learned of the commit, and the slow disk catches up. Equal logs lead to equal data." },
-  { enter: ["heal", "put y 2"], until: both(logs("n2", "y=2", "stored"), logs("n3", "y=2", "stored")), claim: both(logs("all", "y=2", "stored"), waits()),
+  { enter: ["heal", "put y 2"], until: both(logs("n2", "y=2", "stored"), logs("n3", "y=2", "stored")), linger: 15,
+    claim: both(logs("all", "y=2", "stored"), waits()),
     say: "A second write reaches all three disks. But before the leader hears of that …" },
   { enter: ["kill n1"], until: noAnswer(), say: "… it crashes. The client gets no answer, and gives up. Has its write failed?" },
   { enter: ["get y"], until: printed("y\n2"), say: "No. The new leader had the entry in its log, and has committed it." },
-  { setup: led(3), look: { hides: ["timers"] }, enter: ["isolate n1", "put y 2"], until: logs("n1", "y=2", "stored"),
+  { setup: led(3), look: { hides: ["timers"] }, enter: ["isolate n1", "put y 2"], until: flies("y=2"), claim: both(logs("n1", "y=2"), isLost("y=2")),
     say: "Once more, with a small difference: this time the entry does not get out." },
   { enter: ["kill n1", "heal"], until: noAnswer(), claim: both(noAnswer(), stores("all", "")), say: "The leader crashes, and the client sees exactly the same: no answer." },
   { enter: ["get y"], until: printed(""), say: "But now the write is gone. OK means that it happened. No answer means that the client cannot know, and has to read." },
@@ -113,23 +115,23 @@ const partition = [
   { enter: ["put x 3"], until: both(printed("OK"), quiet), claim: both(printed("OK"), stores("leader", "x=3")),
     say: "The leader of term 3 can. It commits `x=3` on two disks." },
   { until: noAnswer("put x 2"), claim: both(noAnswer("put x 2"), holds("n1", 2, 6), holds("n2", 3, 6), holds("n3", 3, 6)),
-    say: "The logs now disagree: place 6 is of term 2 at n1, and of term 3 at the others. The client has given up on `x=2`." },
+    say: "The logs now disagree: entry 6 is of term 2 at n1, and of term 3 at the others. The client has given up on `x=2`." },
   { enter: ["heal"], until: is("n1", "follower", 3), claim: both(count("leader", 1), logs("n1", "x=2")),
-    say: "The network heals. With the first heartbeat of term 3, n1 learns that its time is over, and steps down." },
+    say: "The network heals. With the first heartbeat of term 3, n1 learns of the newer term, and steps down." },
   { until: flies("2 entries"), say: "The leader sends what n1 lacks, beginning after the last entry on which they agree." },
   { until: logs("n1", "x=3"), claim: not(logs("n1", "x=2")), say: "n1 throws `x=2` away, and takes the leader's entries. That breaks no promise: `x=2` was never confirmed." },
   { until: both(sameLogs, stores("all", "x=3"), quiet), say: "All logs are equal again. Every write that got an OK is still there." },
 ];
 
 const staleRead = [
-  { setup: led(3, "put x 1"), after: 100, claim: stores("all", "x=1"), say: "Every member has a copy of the data. So any of them could answer a read at once, couldn't it?" },
+  { setup: led(3, "put x 1"), after: 100, claim: stores("all", "x=1"), say: "Every member has a copy of the data. Why should it not answer a read at once?" },
   { enter: ["isolate n1"], until: both(count("leader", 2), quiet), say: "Let us cut n1 off. The others elect {leader}, while n1 believes that it still leads." },
   { enter: ["put x 2"], until: both(printed("OK"), quiet), claim: both(printed("OK"), stores("n1", "x=1")),
     say: "The client writes `x=2` at the new leader, and gets OK. n1 knows nothing of it." },
   { enter: ["get x --consistency=s --endpoints=n1"], until: printed("x\n1"),
     say: "Now it asks n1 to answer from its own copy, and gets 1: a *stale read*. The client's own write seems undone." },
   { enter: ["get x --endpoints=n1"], until: flies("still leader?"), claim: isLost("still leader?"),
-    say: "That was a special request. For a normal read, n1 first asks the others whether it is still their leader." },
+    say: "It had asked for that with `--consistency=s`. For a normal read, n1 first asks the others whether it is still their leader." },
   { until: noAnswer(), say: "No majority replies, so n1 does not answer. No answer is better than a false one." },
   { enter: ["get x"], until: flies("still leader?", "n2"), say: "The client tries {leader}. It notes how far its log is committed, the *read index*, and asks the same question." },
   { until: flies("yes"), say: "One yes makes a majority. No newer leader can have committed anything before the read began." },
@@ -141,26 +143,29 @@ const staleRead = [
 
 const written = (number) => both(printed("OK", "put"), revision("all", number), quiet);
 const watch = [
-  { setup: led(3), look: { hides: ["timers", "terms"], showsRevisions: true }, after: 100, claim: revision("all", 1),
+  { setup: led(3), look: { hides: ["timers", "terms"], mutes: ["commit", "got it", "still leader?", "yes"], showsRevisions: true }, after: 100, claim: revision("all", 1),
     say: "etcd counts the changes of its data. The count is the *revision*, and an empty store has revision 1." },
-  { enter: ["put x a"], until: written(2), say: "`put x a` makes revision 2, on every member, because all apply the same log in the same order." },
+  { enter: ["put x a"], until: written(2), say: "`put x a` makes revision 2 on every member, because all apply the same log. In this story, each box is a revision." },
   { enter: ["put y b"], until: written(3), say: "There is one count for all keys. `put y b` makes revision 3." },
-  { enter: ["put x c"], until: written(4), say: "`put x c` makes revision 4. It does not overwrite the old value, but adds a new one." },
-  { enter: ["get x --rev=2"], until: printed("x\na"), say: "So the client can read the past. At revision 2, `x` was `a`." },
+  { enter: ["put x c"], until: written(4), claim: both(written(4), remembers("all", "2 3 4")),
+    say: "`put x c` makes revision 4. The old value of `x` is not overwritten: it stays in the history." },
+  { enter: ["get x --rev=2"], until: printed("x\na"), say: "The client can therefore read the past. At revision 2, `x` was `a`." },
   { enter: ["watch x --endpoints=n2"], after: 150, claim: waits("watch"), say: "To learn of changes, it need not ask again and again. It opens a *watch* on `x`, here at n2." },
   { enter: ["put x d"], until: both(written(5), printed("PUT\nx\nd", "watch")), say: "`x` changes. As soon as n2 has applied revision 5, it sends the change to the watch." },
   { enter: ["kill n2", "put x e"], until: written(6), claim: both(written(6), printed("PUT\nx\nd", "watch")),
     say: "n2 crashes, and the watch ends with it. The client misses `x=e` at revision 6." },
   { enter: ["watch x --rev=6 --endpoints=n3"], until: printed("PUT\nx\ne", "watch"),
     say: "But it knows where it stopped. It asks n3 for everything from revision 6 on, and has no gap. Kubernetes is built on this." },
-  { enter: ["compact 6"], until: both(printed("compacted"), quiet), say: "The history cannot grow forever. A *compaction* forgets what was replaced before revision 6." },
+  { enter: ["compact 6"], until: both(printed("compacted"), remembers("all", "3 6"), quiet),
+    say: "The history cannot grow forever. A *compaction* forgets what was replaced before revision 6." },
   { enter: ["get x --rev=2"], until: printed("has been compacted"), say: "A client that asks for the forgotten past gets an error, and never a wrong answer." },
 ];
 
+const leaseChecks = ["still leader?", "yes"];
 const holding = { ...led(3, "lease grant 5"), start: 1900 };
 holding.actions.push([1300, "put boss A --lease=last"]);
 const leases = [
-  { setup: led(3), look: { hides: ["timers"] }, after: 100, claim: stores("all", ""),
+  { setup: led(3), look: { hides: ["timers"], mutes: leaseChecks }, after: 100, claim: stores("all", ""),
     say: "A program wants to announce that it is the boss. But if it crashes, who takes the announcement down?" },
   { enter: ["lease grant 5"], until: both(printed("granted with TTL(5s)"), quiet), claim: both(lease(4000, 5000), logs("all", "lease", "committed")),
     say: "It asks for a *lease* of five seconds. The lease goes through the log like any write, and the leader starts to count down." },
@@ -173,12 +178,12 @@ const leases = [
   { until: flies("revoke"), claim: both(flies("revoke"), stores("all", "boss=A")),
     say: "The leader does not simply delete the key. It appends an entry that *revokes* the lease." },
   { until: both(stores("all", ""), quiet), claim: both(stores("all", ""), logs("all", "revoke", "committed")),
-    say: "When that entry is committed, every member deletes `boss`, at the same place in its history." },
+    say: "When that entry is committed, every member deletes `boss`, at the same revision." },
   { enter: ["get boss"], until: printed(""), say: "The position is free, and another program can take it. Locks in etcd work like this." },
-  { setup: holding, look: { hides: [] }, until: lease(0, 1500), say: "Once more. This time, the lease has only a second and a half left when …" },
+  { setup: holding, look: { mutes: leaseChecks }, until: lease(0, 1500), say: "Once more. This time, the lease has only a second and a half left when …" },
   { enter: ["kill n1"], after: 4000, claim: both(count("leader", 1), stores("all", "boss=A")),
     say: "… the leader crashes. {leader} cannot know how much time was left, so it starts the lease again. The key outlives its time." },
-  { until: both(stores("all", ""), quiet), say: "Then it goes. A lease may end late, but the new leader never ends it early." },
+  { until: both(stores("all", ""), quiet), say: "Then the key is deleted. A lease may end late, but the new leader never ends it early." },
 ];
 
 export const stories = [

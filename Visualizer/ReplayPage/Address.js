@@ -11,6 +11,8 @@ import { defaults } from "Viewer.js";
 
 export function connectAddress(viewer) {
   read(viewer);
+  // Inside the cluster in a browser tab, a replay has no address of its own.
+  if (location.protocol === "about:") return;
   viewer.onDraw.push(() => write(viewer));
   addEventListener("hashchange", () => read(viewer));
 }

@@ -87,15 +87,12 @@ export class Film {
     // The first entries of every log name the founding members, and would only distract.
     const entries = own.entries.filter((entry) => entry.term > 1 || entry.command !== "conf").sort((one, other) => one.index - other.index)
       .filter((entry) => role !== "down" || entry.index <= log.durable || log.durable < 0)
-      .map((entry) => ({
-        index: entry.index, term: entry.term, label: this.label(entry),
-        state: stateOf(entry, log),
-      }));
+      .map((entry) => ({ index: entry.index, term: entry.term, label: this.label(entry), state: stateOf(entry, log) }));
     const newest = new Map(own.revisions.map((revision) => [revision.key, revision]));
     return {
       name, role, term, entries, vote: this.names[own.votes[0]?.candidate], revision: own.stores[0]?.revision,
       keys: [...newest.values()].filter((revision) => !revision.isDeletion).sort((one, other) => (one.key < other.key ? -1 : 1)),
-      disk: own.faults.find(({ fault }) => fault !== "links cut")?.fault, isUnrecorded: !this.sandbox && own.unrecorded.length > 0,
+      history: own.revisions, disk: own.faults.find(({ fault }) => fault !== "links cut")?.fault, isUnrecorded: !this.sandbox && own.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
       countdown: own.timers[0] && { ...own.timers[0], pausedAt: role === "paused" ? this.timeOf(from) : Infinity },
       leaseEnd: role === "leader" && own.leases.length === 1 && this.leaseEnd(own.leases[0], column, from, step),

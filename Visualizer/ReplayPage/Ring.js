@@ -6,7 +6,7 @@
 // READ NEXT  RingLayout.js
 
 import { element, fill, keyed, set, shape } from "Elements.js";
-import { ringLayout } from "RingLayout.js";
+import { detour, pointBetween, ringLayout } from "RingLayout.js";
 import { createMember, hue, shortened, updateMember } from "RingMember.js";
 
 export class Ring {
@@ -16,9 +16,9 @@ export class Ring {
   look = { hides: [], mutes: [], showsRevisions: false };
 
   constructor(root) {
-    this.layers = Object.fromEntries(["wires", "client", "members", "flights"].map((name) => [name, shape("g", { class: `ring-${name}` })]));
+    this.layers = Object.fromEntries(["wires", "client", "dots", "members", "flights"].map((name) => [name, shape("g", { class: `ring-${name}` })]));
     this.svg = shape("svg", { role: "group", "aria-label": "The cluster" }, Object.values(this.layers));
-    this.layers.flights.setAttribute("aria-hidden", true);
+    for (const layer of [this.layers.dots, this.layers.flights]) layer.setAttribute("aria-hidden", true);
     root.append(this.svg);
     const measure = () => {
       this.space = { width: root.clientWidth, height: root.clientHeight };
@@ -32,7 +32,7 @@ export class Ring {
     this.scene = scene;
     const layout = (this.layout = ringLayout(scene.members.length, this.space));
     this.places = new Map([["", layout.client], ...scene.members.map(({ name }, number) => [name, layout.places[number]])]);
-    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: this.choose ? "is-open" : "" });
+    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: `${this.choose ? "is-open" : ""} ${scene.members.length > 5 ? "is-crowded" : ""}` });
     this.drawWires(scene);
     this.drawClient(scene);
     keyed(this.layers.members, scene.members, ({ name }) => name, ({ name }) => this.createMember(name), (node, member) => {
@@ -41,8 +41,12 @@ export class Ring {
     });
     // Of the messages that wait for a disk, only votes are shown. Acknowledgements would pile up.
     const flights = scene.flights.filter(({ from, to, start, type }) =>
-      this.places.has(from) && this.places.has(to) && (start <= scene.time || type === "voteResp"));
-    keyed(this.layers.flights, flights, ({ key }) => key, (flight) => this.createFlight(flight), (node, flight) => this.move(node, flight, scene));
+      this.places.has(from) && this.places.has(to) && (start <= scene.time || type === "voteResp"))
+      .map((flight) => (this.look.mutes?.includes(flight.word) ? { ...flight, kind: "dot" } : flight));
+    for (const [layer, isDot] of [[this.layers.dots, true], [this.layers.flights, false]]) {
+      keyed(layer, flights.filter(({ kind }) => (kind === "dot") === isDot), ({ key }) => key,
+        (flight) => this.createFlight(flight), (node, flight) => this.move(node, flight, scene));
+    }
   }
 
   createMember(name) {
@@ -65,8 +69,9 @@ export class Ring {
     const length = Math.hypot(other.x - one.x, other.y - one.y) || 1;
     const [dx, dy, margin] = [(other.x - one.x) / length, (other.y - one.y) / length, this.layout.radius + 18];
     const aside = width && 0.3 * width * Math.abs(dy) + 16 * Math.abs(dx);
-    const way = margin + fraction * (length - 2 * margin);
-    return `${(one.x + dx * way - dy * aside).toFixed(1)} ${(one.y + dy * way + dx * aside).toFixed(1)}`;
+    const bend = from === "" ? detour(this.layout, other) : to === "" ? -detour(this.layout, one) : 0;
+    const { x, y } = pointBetween(one, other, (margin + fraction * (length - 2 * margin)) / length, bend);
+    return `${(x - dy * aside).toFixed(1)} ${(y + dx * aside).toFixed(1)}`;
   }
 
   drawWires({ members }) {
@@ -95,8 +100,9 @@ export class Ring {
     if (this.look.hides.includes("client")) return fill(this.layers.client);
     const row = (number, classes, text) => shape("text", { class: classes, x: textX, y: textY + 19 + 23 * (number - shown.length), "text-anchor": anchor }, text);
     const wired = new Set((this.places.size === 2 ? [...this.places.keys()].slice(1) : shown.map(({ member }) => member)).filter((member) => this.places.has(member)));
+    const way = (member) => Array.from({ length: 21 }, (_, number) => this.between("", member, number / 20));
     fill(this.layers.client,
-      [...wired].map((member) => shape("path", { class: "line-to-client", d: `M${this.between("", member, -0.06)}L${this.between("", member, 1)}` })),
+      [...wired].map((member) => shape("path", { class: "line-to-client", d: `M${way(member).join("L")}` })),
       shape("g", { class: "client", transform: `translate(${x} ${y})` },
         shape("rect", { x: -25, y: -24, width: 50, height: 34, rx: 5 }), shape("path", { d: "M-32 17h64M-15-13l7 6-7 6m12 0h9" }),
         shape("text", { y: 40 }, "client")),
@@ -110,8 +116,7 @@ export class Ring {
       }));
   }
 
-  createFlight(original) {
-    const flight = this.look.mutes?.includes(original.word) ? { ...original, kind: "dot" } : original;
+  createFlight(flight) {
     const word = shortened(flight.word, 13);
     const width = Math.max(flight.kind === "entry" ? 44 : 0, 22 + 8.6 * word.length);
     const body = flight.kind === "dot" ? [shape("circle", { class: "reach", r: 16 }), shape("circle", { r: flight.type === "heartbeat" ? 5.5 : 3.5 })]
@@ -134,9 +139,11 @@ export class Ring {
 
 /** The output of etcdctl in one line. */
 function summary({ text, isError }) {
-  if (isError) return text.includes("deadline exceeded") ? "no answer" : text.replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "");
+  if (isError && text.includes("deadline exceeded")) return "no answer";
+  if (isError) return text.replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "").replace("has been ", "");
   const lines = text.replace(/^lease [0-9a-f]{16} /, "").split("\n");
-  return text === "" ? "no such key" : lines.length === 2 ? lines.join("=") : lines.join(" ");
+  if (lines[0] === "PUT") return `PUT ${lines.slice(-2).join("=")}`;
+  return text === "" ? "no such key" : lines.length === 2 && lines[0] !== "DELETE" ? lines.join("=") : lines.join(" ");
 }
 
 /** Shows what happens and why. Both come from the same source as the lines of the timeline. */

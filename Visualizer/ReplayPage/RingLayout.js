@@ -10,7 +10,7 @@ const cardHeight = 104;
 export function ringLayout(count, { width, height }) {
   if (width < 600 || width < height) return count > 3 ? tall(count) : narrow(count);
   // In a small frame, shorter cards leave the letters larger.
-  return count === 1 ? alone() : wide(count, width < 2 * height ? 195 : 300);
+  return count === 1 ? alone() : wide(count, width < 2 * height ? 195 : 300, width / height);
 }
 
 function alone() {
@@ -22,32 +22,48 @@ function beside(x, y, isLeft, gap, cardWidth) {
   return { x, y, isLeft, cardX: isLeft ? x - gap - cardWidth : x + gap, cardY: y - cardHeight / 2 };
 }
 
-function wide(count, cardWidth) {
-  const [radius, centre] = [count > 5 ? 36 : 46, cardWidth + 300];
-  const [rx, ry, middle] = count > 3 ? [215, 208, count % 2 ? 335 : 310] : [225, 215, 305];
+/** A large ring becomes an ellipse if the space is wide enough. */
+function wide(count, cardWidth, aspect) {
+  const stretched = Math.round(Math.max(215, Math.min(330, 295 * aspect - cardWidth - 85)));
+  const [rx, ry, middle] = count > 3 ? [stretched, 208, count % 2 ? 335 : 310] : [225, 215, 305];
+  const [radius, centre] = [count > 5 ? 38 : 46, cardWidth + rx + 80];
   const points = count === 2 ? [[190, 330], [-190, 330]] : angles(count).map((angle) => [rx * Math.sin(angle), middle - ry * Math.cos(angle)]);
   const places = points.map(([x, y]) => beside(centre + x, y, x < -1, radius + 30, cardWidth));
-  if (count > 5) places[0].cardY -= 50;
-  const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 62 : 90];
+  if (count > 5) places[0].cardY -= 55;
+  const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
   return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client };
 }
 
-const clientOnTop = { x: 46, y: 48, textX: 96, textY: 52, anchor: "start", letters: 32 };
-
 function narrow(count) {
-  const below = (x, y) => ({ x, y, cardX: Math.min(244, x - 95), cardY: y + 56 });
-  const places = [count === 1 ? { x: 220, y: 270, cardX: 280, cardY: 218 } : { x: 190, y: 180, cardX: 248, cardY: 124 }, below(345, 372), below(100, 372)];
-  return { width: 440, height: 535, radius: 38, cardWidth: 192, cellWidth: 50, places: places.slice(0, count), client: clientOnTop };
+  const below = (x, y) => ({ x, y, cardX: Math.min(244, x - 95), cardY: y + 60 });
+  const places = [count === 1 ? { x: 180, y: 270, cardX: 240, cardY: 218 } : { x: 190, y: 180, cardX: 248, cardY: 124 }, below(345, 372), below(100, 372)];
+  const client = { x: 46, y: 48, textX: 96, textY: 52, anchor: "start", letters: 32 };
+  return { width: 440, height: 540, radius: 38, cardWidth: 192, cellWidth: 50, places: places.slice(0, count), client };
 }
 
 /** The ring is stretched, so that the cards fit on both sides. */
 function tall(count) {
   const places = angles(count).map((angle, number) => {
     const side = Math.round(100 * Math.sin(angle)) / 100;
-    return beside(290 + Math.sign(side) * 30 + 62 * side, 150 + 135 * Math.min(number, count - number), side < 0, 42, 156);
+    return beside(290 + Math.sign(side) * 36 + 52 * side, 185 + 135 * Math.min(number, count - number), side < 0, 44, 156);
   });
-  return { width: 580, height: 215 + 135 * Math.floor(count / 2), radius: 27, cardWidth: 156, cellWidth: 40, places, client: clientOnTop };
+  const client = { x: 190, y: 48, textX: 240, textY: 52, anchor: "start", letters: 32 };
+  return { width: 580, height: 250 + 135 * Math.floor(count / 2), radius: 27, cardWidth: 156, cellWidth: 40, places, client };
+}
+
+/** The point at a fraction of the way between two places. Its middle lies `bend` pixels to the right of the straight line. */
+export function pointBetween(one, other, fraction, bend) {
+  const [dx, dy] = [other.x - one.x, other.y - one.y];
+  const aside = (4 * fraction * (1 - fraction) * bend) / (Math.hypot(dx, dy) || 1);
+  return { x: one.x + dx * fraction - dy * aside, y: one.y + dy * fraction + dx * aside };
+}
+
+/** How far the way from the client to a member has to bend, so that it does not seem to lead through another member. */
+export function detour({ client, places, radius }, goal) {
+  const fractions = Array.from({ length: 19 }, (_, number) => (number + 1) / 20);
+  const isNear = (point) => places.some((place) => place !== goal && Math.hypot(place.x - point.x, place.y - point.y) < radius + 24);
+  return [0, 30, -30, 60, -60, 90, -90].find((bend) => !fractions.some((fraction) => isNear(pointBetween(client, goal, fraction, bend)))) ?? 0;
 }
 
 function angles(count) { return Array.from({ length: count }, (_, number) => (2 * Math.PI * number) / count); }

@@ -38,7 +38,7 @@ export function updateMember(node, member, place, layout, look) {
   set(timer, { r: radius + 8, "stroke-dasharray": `${hasTimer ? member.timer.toFixed(3) : 0} 1`, visibility: hasTimer && member.timer > 0 ? "visible" : "hidden" });
   set(track, { r: radius + 8, visibility: hasTimer ? "visible" : "hidden" });
   // The timer moves in every frame, and all the rest seldom.
-  const state = JSON.stringify([{ ...member, timer: 0, countdown: 0, lease: member.lease && Math.ceil(member.lease / 100) }, place, look]);
+  const state = JSON.stringify([{ ...member, timer: 0, countdown: 0, lease: member.lease && Math.ceil(member.lease / 100) }, place, layout.cardWidth, look]);
   if (node.state === state) return;
   node.state = state;
   const role = look.hides.includes("roles") && member.role !== "down" ? "alone" : member.role;
@@ -51,12 +51,11 @@ export function updateMember(node, member, place, layout, look) {
   updateCard(card, member, place, layout, look);
 }
 
-function updateCard(card, member, place, { cardWidth, cellWidth }, { hides, showsRevisions }) {
+function updateCard(card, member, place, layout, { hides, showsRevisions }) {
+  const { cardWidth } = layout;
   const [status, disk, cells, data] = card.children;
   const hasLog = !hides.includes("logs");
-  const entries = hasLog ? member.entries.slice(-Math.floor((cardWidth - 24) / (cellWidth + 4))) : [];
   // A card on the left ends at its member.
-  const left = place.isLeft ? cardWidth - 24 - entries.length * (cellWidth + 4) : 0;
   const edge = { x: place.isLeft ? cardWidth : 0, "text-anchor": place.isLeft ? "end" : "start" };
   // Without a log, the card is shorter. If it shows terms, the disk has the vote instead.
   const hasVote = !hasLog && !hides.includes("terms");
@@ -65,27 +64,43 @@ function updateCard(card, member, place, { cardWidth, cellWidth }, { hides, show
   set(status, edge);
   fill(status, !hides.includes("roles") && shape("tspan", { class: "part" }, member.role), remarks(member, hides, cardWidth < 300));
   set(disk, { transform: `translate(${place.isLeft ? cardWidth - 18 : 0} 35)`, visibility: hasLog || hasVote ? "visible" : "hidden" });
-  keyed(cells, entries, (entry) => `${entry.term}/${entry.index}`, () => createCell(cellWidth), (node, entry, number) => {
-    node.style.translate = `${left + (place.isLeft ? 0 : 28) + number * (cellWidth + 4)}px 28px`;
-    const [box, label, index] = node.children;
-    const text = shortened(entry.label, 7);
-    set(node, { class: `cell is-${entry.state} ${hue(entry.term)}` });
-    set(box, { width: cellWidth });
-    set(label, { x: cellWidth / 2, "font-size": Math.min(17, (1.5 * cellWidth) / Math.max(1, text.length)) }, text);
-    set(index, { x: cellWidth / 2 }, `${entry.term}/${entry.index}`);
-  });
-  const keys = member.keys.map(({ key, value }) => `${key}=${value}`).join("  ");
-  const note = member.lease !== false ? `lease ${(Math.ceil(member.lease / 100) / 10).toFixed(1)} s` : showsRevisions ? `rev ${member.revision}` : "";
+  updateCells(cells, hasLog ? boxes(member, showsRevisions) : [], place, layout);
   if (hasVote) {
     set(data, { ...edge, x: edge.x + (place.isLeft ? -28 : 28), y: 53, class: "data" });
     return fill(data, shape("tspan", { class: "aside" }, member.vote ? `voted for ${member.vote}` : "no vote"));
   }
-  set(data, { ...edge, y: hasLog ? 102 : 46, class: hasLog ? "data" : "data large" });
-  fill(data, shortened(keys, Math.max(7, Math.floor(cardWidth / 10.5) - note.length)), note && shape("tspan", { class: "aside", dx: keys ? 10 : 0 }, note));
+  const note = member.lease !== false ? `lease ${(Math.ceil(member.lease / 100) / 10).toFixed(1)} s` : showsRevisions ? `revision ${member.revision}` : "";
+  const keys = shortened(member.keys.map(({ key, value }) => `${key}=${value}`).join(" "), Math.max(7, Math.floor((cardWidth - 7.5 * note.length) / 11)));
+  set(data, { ...edge, y: hasLog ? 104 : 46, class: hasLog ? "data" : "data large" });
+  fill(data, keys, note && shape("tspan", { class: "aside", dx: keys ? 10 : 0 }, note));
 }
 
-function createCell(width) {
-  return shape("g", {}, shape("rect", { width, height: 36, rx: 7 }), shape("text", { y: 23.5 }), shape("text", { class: "index", y: 51 }));
+/** The entries of the log, or else the revisions of the store. Those that a later one has replaced are pale. */
+function boxes({ entries, history, keys }, showsRevisions) {
+  if (!showsRevisions) return entries.map((entry) => ({ ...entry, below: `${entry.term}/${entry.index}`, colour: hue(entry.term) }));
+  return history.map((version) => ({
+    label: `${version.key}=${version.value}`, below: `rev ${version.revision}`, colour: "hue2", state: keys.includes(version) ? "committed" : "stored",
+  }));
+}
+
+/** As many of the newest boxes as fit. The empty entry with which a leader begins its term has a crown. */
+function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
+  const shown = all.slice(-Math.floor((cardWidth - 24) / (width + 4)));
+  const left = isLeft ? cardWidth - 24 - shown.length * (width + 4) : 28;
+  const create = ({ below }) => shape("g", {}, shape("rect", { height: 36, rx: 7 }), shape("path", {}), shape("text", {}), shape("text", { class: "index", y: 52 }, below));
+  keyed(cells, shown, ({ below }) => below, create, (node, { label, state, colour }, number) => {
+    const [box, crown, text, below] = node.children;
+    // A long label has the key above the value.
+    const lines = (label.length > 5 ? label.split(/(?<=^[^= ]+)(?:(?==)| )/) : [label]).map((line) => shortened(line, 7));
+    const size = Math.min(lines.length > 1 ? 14 : 17, (1.62 * width) / Math.max(1, ...lines.map((line) => line.length)));
+    node.style.translate = `${left + number * (width + 4)}px 28px`;
+    set(node, { class: `cell is-${state} ${colour}` });
+    set(box, { width });
+    set(crown, { d: label === "" ? emblems.leader : "", transform: `translate(${width / 2} 20) scale(.8)` });
+    set(text, { "font-size": size });
+    fill(text, lines.map((line, row) => shape("tspan", { x: width / 2, y: 18 + 0.34 * size + 14 * (row - (lines.length - 1) / 2) }, line)));
+    set(below, { x: width / 2 });
+  });
 }
 
 function remarks(member, hides, isTight) {

@@ -9,6 +9,7 @@ With ETCD_PICTURES, a folder, each step of each story is saved there in three si
 """
 import http.server
 import json
+import math
 import os
 import random
 import re
@@ -31,8 +32,19 @@ DATA = re.compile(r'<script type="application/json">(.*?)</script>\n')
 SETTLED = "['ready', 'failed'].includes(document.body?.dataset.state)"
 
 
-def visit(address, page=PAGE):
+def load(address, page=PAGE):
     browser.load(f"file://{page}#{address}", SETTLED)
+
+
+def visit(address):
+    """Changes the address without loading the page again."""
+    browser.evaluate(f"history.replaceState(null, '', {json.dumps('#' + address)}); dispatchEvent(new Event('hashchange'))")
+    browser.wait_for(SETTLED)
+
+
+def resize(size):
+    browser.resize(*SIZES[size])
+    browser.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
 
 
 def settle():
@@ -64,7 +76,6 @@ def build():
 
 
 def native():
-    visit("stories")
     demos = [line.split()[0] for line in visualizer("demo", "--list").splitlines()]
     seeds = [1, 2**32 + 5, 2**64 - 59]
     for demo in demos:
@@ -81,24 +92,22 @@ def native():
     return f"{len(demos)} demos with {len(seeds)} seeds have the traces of the native program, and the same sentences"
 
 
-def tell(name, count, page=PAGE, folder=None):
-    visit(f"story={name}", page)
+def tell(name, count, folder=None):
+    visit(f"story={name}")
     for step in range(1, count + 1):
         browser.wait_for(f"document.body.dataset.step === '{step}' || document.body.dataset.state === 'failed'")
         settle()
         expect(not re.search(r"undefined|[{}`*]|cannot print", browser.text("main > :not([hidden])")), f"{name} {step}: {browser.text('#caption')}")
         for size in SIZES if folder else []:
-            browser.resize(*SIZES[size])
-            browser.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+            resize(size)
             browser.screenshot(os.path.join(folder, f"{size}-{name}-{step:02}.png"))
         if step < count:
             browser.click("#next")
 
 
 def stories():
-    visit("stories")
     lengths = browser.evaluate("site.stories.map(({ name, steps }) => [name, steps.length])")
-    same(len(browser.texts("#contents li a")), len(lengths), "the list of stories")
+    same(len(browser.texts("#contents li a")), len(lengths) + 1, "the list of stories, and the sandbox")
     expect(browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), "a caption has no claim")
     for name, count in lengths:
         tell(name, count, folder=os.environ.get("ETCD_PICTURES"))
@@ -107,9 +116,8 @@ def stories():
 
 def false_caption():
     """A story that does not happen as its caption says shows a problem instead."""
-    visit("story=one-server")
     browser.evaluate("site.stories[0].steps[2].enter = ['get y']")
-    browser.click("#next")
+    visit("story=one-server&step=2")
     browser.click("#next")
     browser.wait_for("document.body.dataset.state === 'failed'")
     expect("step 3 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem"))
@@ -119,7 +127,9 @@ def story_controls():
     """Back, the keyboard, motion, the details of the same moment, and taking over."""
     motion("no-preference")
     visit("story=write&step=2")
-    browser.evaluate("window.places = new Set(); setInterval(() => places.add(document.querySelector('.flight.is-entry')?.getAttribute('transform')), 5)")
+    browser.evaluate("""window.places = new Set();
+        new MutationObserver(() => places.add(document.querySelector(".flight.is-entry")?.getAttribute("transform")))
+            .observe(document.querySelector(".ring-flights"), { subtree: true, attributes: true })""")
     browser.press("ArrowRight")
     browser.wait_for("document.body.dataset.step === '3' && document.body.dataset.state === 'ready'")
     expect(browser.evaluate("places.size") > 2, "the entry does not move")
@@ -128,7 +138,7 @@ def story_controls():
     browser.wait_for("location.hash === '#story=write&step=2'")
     browser.click("#story-details")
     sentence = browser.wait_for("document.querySelector('iframe').contentDocument?.querySelector('.what')?.textContent")
-    expect("n1 appends entry 5" in sentence, f"the details say: {sentence}")
+    expect("entry 5" in sentence, f"the details say: {sentence}")
     browser.click("#replay button")
     browser.click("#take-over")
     browser.wait_for("site.sandbox.scene && document.body.dataset.state === 'ready'")
@@ -183,7 +193,7 @@ def controls():
     same(browser.texts(".called"), ["n1", "n2", "n3"], "the members")
     picture = "[document.querySelector('.ring-members').textContent, document.querySelector('main #output').textContent]"
     before = browser.evaluate(picture)
-    visit(browser.wait_for("location.hash === site.sandbox.link && location.hash")[1:])
+    load(browser.wait_for("location.hash === site.sandbox.link && location.hash")[1:])
     same(browser.evaluate(picture), before, "the run behind the link")
     wait(1000 - browser.evaluate("site.sandbox.time") + 100)
     browser.click('.member[data-name="n1"] .body')
@@ -212,9 +222,26 @@ def dropping():
     same(browser.evaluate("[site.sandbox.isPlaying, document.documentElement.dataset.theme]"), [False, "dark"], "the settings")
 
 
+def keyboard():
+    """The keyboard reaches a member and its menu, and a screen reader learns what has changed."""
+    visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=2000")
+    focused = "document.activeElement.ariaLabel"
+    for _ in range(10):
+        if not (browser.evaluate(focused) or "").startswith("n2"):
+            browser.press("Tab")
+    same(browser.evaluate(focused), "n2: follower in term 2, 2 of 2 entries committed, x is 1", "the name of the member")
+    for key in ("Enter", "ArrowDown", "Enter"):
+        browser.press(key)
+    settle()
+    wait(10)
+    expect(browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), browser.text("#told"))
+    nodes = browser.call("Accessibility.getFullAXTree")["nodes"]
+    controls = [node for node in nodes if not node["ignored"] and node["role"]["value"] in ("button", "link", "slider", "combobox", "textbox")]
+    expect(len(controls) > 15 and all(node["name"]["value"] for node in controls), f"one of {len(controls)} controls has no name")
+
+
 def etcdctl():
     """The prompt prints what etcdctl prints."""
-    visit("stories")
     lines = ["put a 1", "put ab 'two words'", "put a 3 --prev-kv", "get a", "get none", "get a --prefix", "get a --prefix --keys-only",
              "get a b --limit=1", "get a --rev=2", "get '' --prefix", "put größe 五", "get größe --consistency=s", "del a --prev-kv", "del none",
              'txn value("ab") = "two words" then put c 1; get c else get ab', 'txn mod("c") > "2147483647"; ver("c") = "1" then put d 1 else del c',
@@ -277,7 +304,6 @@ def challenges():
 
 
 def monkey():
-    visit("stories")
     generator, confirmed = random.Random(1), 0
     commands = ["put x {n} --endpoints={a}"] * 4 + ["timeout {a}"] * 3 + ["heal", "start"] * 2 + [
         "kill {a}", "pause {a}", "isolate {a}", "cut {a} {b}", "drop {a} {b}", "hang-disk {a}", "slow-disk {a} 300", "get x --endpoints={a}"]
@@ -300,7 +326,6 @@ def monkey():
 
 def timers():
     """A timer of the ring runs out exactly when the member's does."""
-    visit("stories")
     actions = [[4000, "kill leader"], [7000, "start"], [8000, "isolate leader"]]
     for style in ("etcd", "paper"):
         wanted = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
@@ -311,7 +336,6 @@ def timers():
 
 def memory():
     """Neither the memory nor the film grows with the time, although one member never stops campaigning."""
-    visit("stories")
     wanted = json.dumps({"setup": {"members": 3, "seed": 1, "style": "paper"}, "actions": [[3000, "put x 1"], [4000, "isolate follower"]]})
     # An hour of watching at the normal speed is 800 simulated seconds.
     early, late = (browser.evaluate(f"""site.player.simulator.film({wanted}, {time}).then((film) =>
@@ -319,6 +343,65 @@ def memory():
                    for time in (40_000, 800_000 if results.JUDGES_TIMES else 160_000))
     expect(late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [1, 1, 1], f"first {early}, then {late}")
     return f"{late[0] >> 20} MiB, and {late[1]} events in the film"
+
+
+#: The parts of the page that leave the window, or cover each other.
+COLLISIONS = """(() => {
+  const parts = [...document.querySelectorAll(".body, .cell rect, .status, .data, .client, .asked, .result, #terminal, #caption, #told, .transport")]
+    .map((node) => [node.getAttribute("class") ?? (node.id || "box"), node.getBoundingClientRect()]).filter(([, box]) => box.width > 0 && box.height > 0);
+  const overlap = (one, other) => Math.min(Math.min(one.right, other.right) - Math.max(one.left, other.left), Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top));
+  return parts.flatMap(([name, box], number) => [
+    ...(box.left < 0 || box.top < 0 || box.right > innerWidth || box.bottom > innerHeight ? [`${name} leaves the window`] : []),
+    ...parts.slice(number + 1).filter(([, other]) => overlap(box, other) > 4).map(([other]) => `${name} covers ${other}`)]);
+})()"""
+
+
+def layout():
+    """One to seven members with full logs fit a phone, a laptop and a projector."""
+    puts = "".join(f"&do=1000:put+key{number}+value" for number in range(6))
+    wrong = []
+    for count in range(1, 8):
+        visit(f"sandbox&members={count}&do=0:timeout+n1{puts}&at=2000")
+        for size in SIZES:
+            resize(size)
+            wrong += [f"{count} members on a {size}: {collision}" for collision in set(browser.evaluate(COLLISIONS))]
+    expect(not wrong, "; ".join(wrong))
+
+
+#: How people who lack one kind of cone see linear red, green and blue (Machado, Oliveira and Fernandes, 2009).
+VISIONS = {
+    "normal": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
+    "protanopia": [(0.152, 1.053, -0.205), (0.115, 0.786, 0.099), (-0.004, -0.048, 1.052)],
+    "deuteranopia": [(0.367, 0.861, -0.228), (0.280, 0.673, 0.047), (-0.012, 0.043, 0.969)],
+    "tritanopia": [(1.256, -0.077, -0.179), (-0.078, 0.931, 0.148), (0.005, 0.691, 0.304)],
+}
+
+
+def seen(colour, vision):
+    """A CSS colour as the coordinates L*, a* and b*, in which a distance of 2 is just visible."""
+    def times(matrix, vector):
+        return [max(0, sum(weight * part for weight, part in zip(row, vector))) for row in matrix]
+
+    linear = [((int(part) / 255 + 0.055) / 1.055) ** 2.4 for part in re.findall(r"\d+", colour)]
+    x, y, z = (part ** (1 / 3) for part in times([(0.434, 0.376, 0.190), (0.213, 0.715, 0.072), (0.018, 0.109, 0.873)], times(VISIONS[vision], linear)))
+    return 116 * y - 16, 500 * (x - y), 200 * (y - z)
+
+
+def colours():
+    nearest = []
+    for theme in ("light", "dark"):
+        visit(f"stories&theme={theme}")
+        ground, *inks = browser.evaluate("""["ground", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"].map((name) => {
+            document.body.style.color = `var(--${name})`;
+            return getComputedStyle(document.body).color; })""")
+        for ink in inks:
+            darker, lighter = sorted(((seen(colour, "normal")[0] + 16) / 116) ** 3 + 0.05 for colour in (ink, ground))
+            expect(lighter / darker >= 4.5, f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme")
+        for vision in VISIONS:
+            terms = [seen(colour, vision) for colour in inks[3:]]
+            nearest.append(min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms))))
+            expect(nearest[-1] > 20, f"with {vision}, two neighbouring terms differ by only {nearest[-1]:.0f} in the {theme} theme")
+    return f"all text has a contrast of 4.5, and neighbouring terms differ by at least {min(nearest):.0f} for colour-blind readers"
 
 
 def recorded():
@@ -393,23 +476,33 @@ def firefox():
 def published():
     expect(os.path.getsize(PUBLISHED) <= 3_000_000, "the page in the repository has more than 3 MB")
     browser.requests.clear()
-    visit("story=election&embed", PUBLISHED)
+    load("story=election&embed", PUBLISHED)
     first = browser.evaluate("performance.now()")
-    tell("election", 7, PUBLISHED)
+    tell("election", 7)
     expect(all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), "the page uses the network")
     expect(not results.JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms")
     return f"the copy in the repository works offline; its first picture needs {first:.0f} ms"
 
 
+def in_new_page(test):
+    # Without motion, a step ends at once, and the sandbox begins paused.
+    motion("reduce")
+    browser.resize(*SIZES["projector"])
+    load("stories")
+    return test() or test.__doc__
+
+
 def main():
     global browser
-    tests = [build, native, stories, false_caption, story_controls, controls, dropping, etcdctl, mistakes, challenges, monkey, timers, memory,
-             recorded, firefox, published]
-    with Browser(*SIZES["projector"]) as browser:
-        for test in results.chosen(tests):
-            # Without motion, a step ends at once, and the sandbox begins paused.
-            motion("reduce")
-            results.run(test)
+    tests = results.chosen([build, native, stories, false_caption, story_controls, controls, dropping, keyboard, etcdctl, mistakes, challenges,
+                            monkey, timers, memory, layout, colours, recorded, firefox, published])
+    if build in tests:
+        tests.remove(build)
+        if not results.run(build):
+            results.finish()
+    with Browser() as browser:
+        for test in tests:
+            results.run(in_new_page, test, name=test.__name__)
     results.finish()
 
 

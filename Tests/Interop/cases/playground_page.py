@@ -121,6 +121,19 @@ def buttons():
         live.desk.run("heal")
 
 
+def ring():
+    """The page opens with the ring, which follows the members."""
+    browser().load(playground().address, "Boolean(document.querySelector('.member.is-leader'))")
+    playground().type("put ring round", "ok")
+    browser().wait_for("[...document.querySelectorAll('.member .data')].filter((data) => data.textContent.includes('ring=')).length === 3")
+    press("isolate", "n3", "n3")
+    browser().wait_for("document.querySelectorAll('.wire.is-cut').length === 2")
+    screenshot("ring")
+    press("heal", "n3", "All faults have ended.")
+    browser().wait_for("!document.querySelector('.wire.is-cut')")
+    wait_for(lambda: playground().desk.run("status").count("follower") == 2, "the members to serve again")
+
+
 def faults():
     return re.findall(r"^n\d: .*", playground().desk.run("status"), re.M)
 
@@ -174,5 +187,5 @@ def end():
 
 
 if __name__ == "__main__":
-    results.run_all([strangers, buttons, speed, file, end])
+    results.run_all([strangers, ring, buttons, speed, file, end])
     results.finish()

@@ -34,11 +34,12 @@ class Browser:
         flags = ["--headless", "--remote-debugging-pipe", f"--user-data-dir={self.profile}", "--no-sandbox", "--disable-gpu",
                  "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
                  "--disable-extensions", "--disable-crash-reporter", "--no-proxy-server",
+                 "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
                  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]
         # The browser expects the pipes as descriptors 3 and 4. A sanitizer's library is not meant for it.
         self.process = subprocess.Popen(
-            ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags], stdin=commands, stdout=replies,
-            stderr=subprocess.DEVNULL, process_group=0, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
+            ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"], stdin=commands,
+            stdout=replies, stderr=subprocess.DEVNULL, process_group=0, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
         os.close(commands)
         os.close(replies)
         self.number, self.unread, self.session, self.errors, self.requests = 0, b"", None, [], []
