@@ -27,39 +27,31 @@ extension StateMachine {
 
     /// Returns the error if the change was rejected.
     private mutating func changeInMemory(_ command: Command) throws(StopReason) -> APIError? {
-        func change<Request: WireMessage>(
-            _: Request.Type, _ body: (inout Auth, Request) throws(APIError) -> Void
-        ) throws(StopReason) -> APIError? {
+        func change<Request: WireMessage>(_ body: (Request) throws(APIError) -> Void) throws(StopReason) -> APIError? {
             let request = try command.request(Request.self)
-            do { try body(&auth, request) } catch { return error }
+            do { try body(request) } catch { return error }
             return nil
         }
         return switch command.kind {
-        case .authEnable: try change(AuthEnableRequest.self) { auth, _ throws(APIError) in try auth.enable() }
-        case .authDisable: try change(AuthDisableRequest.self) { auth, _ in auth.disable() }
-        case .authUserAdd:
-            try change(AuthUserAddRequest.self) { auth, request throws(APIError) in try auth.add(request) }
+        case .authEnable: try change { (_: AuthEnableRequest) throws(APIError) in try auth.enable() }
+        case .authDisable: try change { (_: AuthDisableRequest) in auth.disable() }
+        case .authUserAdd: try change { (request: AuthUserAddRequest) throws(APIError) in try auth.add(request) }
         case .authUserDelete:
-            try change(AuthUserDeleteRequest.self) { auth, request throws(APIError) in try auth.delete(request) }
+            try change { (request: AuthUserDeleteRequest) throws(APIError) in try auth.delete(request) }
         case .authUserChangePassword:
-            try change(AuthUserChangePasswordRequest.self) { auth, request throws(APIError) in
-                try auth.changePassword(request)
-            }
+            try change { (request: AuthUserChangePasswordRequest) throws(APIError) in try auth.changePassword(request) }
         case .authUserGrantRole:
-            try change(AuthUserGrantRoleRequest.self) { auth, request throws(APIError) in try auth.grantRole(request) }
+            try change { (request: AuthUserGrantRoleRequest) throws(APIError) in try auth.grantRole(request) }
         case .authUserRevokeRole:
-            try change(AuthUserRevokeRoleRequest.self) { auth, request throws(APIError) in try auth.revokeRole(request)
-            }
-        case .authRoleAdd:
-            try change(AuthRoleAddRequest.self) { auth, request throws(APIError) in try auth.add(request) }
+            try change { (request: AuthUserRevokeRoleRequest) throws(APIError) in try auth.revokeRole(request) }
+        case .authRoleAdd: try change { (request: AuthRoleAddRequest) throws(APIError) in try auth.add(request) }
         case .authRoleDelete:
-            try change(AuthRoleDeleteRequest.self) { auth, request throws(APIError) in try auth.delete(request) }
+            try change { (request: AuthRoleDeleteRequest) throws(APIError) in try auth.delete(request) }
         case .authRoleGrantPermission:
-            try change(AuthRoleGrantPermissionRequest.self) { auth, request throws(APIError) in
-                try auth.grantPermission(request)
+            try change { (request: AuthRoleGrantPermissionRequest) throws(APIError) in try auth.grantPermission(request)
             }
         default:
-            try change(AuthRoleRevokePermissionRequest.self) { auth, request throws(APIError) in
+            try change { (request: AuthRoleRevokePermissionRequest) throws(APIError) in
                 try auth.revokePermission(request)
             }
         }
