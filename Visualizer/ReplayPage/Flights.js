@@ -70,7 +70,7 @@ function look(film, message) {
   const { entries: all } = film.chapter.tables;
   const known = all.slice(0, countBefore(all, (entry) => entry.from > message.from)).slice(-500);
   const entry = known.findLast((each) => each.member === message.member && each.index === message.index + 1);
-  return { kind: "entry", word: entry ? film.label(entry) : "", term: entry?.term ?? message.term };
+  return { kind: "entry", word: entry ? film.label(entry) : "entry", term: entry?.term ?? message.term };
 }
 
 function ofClient({ latency }, { text, member, time, outputs }) {

@@ -7,7 +7,7 @@
 
 import { element, fill, keyed, set, shape } from "Elements.js";
 import { detour, pointBetween, ringLayout } from "RingLayout.js";
-import { createMember, hue, shortened, updateMember } from "RingMember.js";
+import { createMember, emblems, hue, shortened, updateMember } from "RingMember.js";
 
 export class Ring {
   /** Called with `{ member }`, `{ link }` or `{ flight }`, and the element. */
@@ -120,7 +120,8 @@ export class Ring {
     const word = shortened(flight.word, 13);
     const width = Math.max(flight.kind === "entry" ? 44 : 0, 22 + 8.6 * word.length);
     const body = flight.kind === "dot" ? [shape("circle", { class: "reach", r: 16 }), shape("circle", { r: flight.type === "heartbeat" ? 5.5 : 3.5 })]
-      : [shape("rect", { x: -width / 2, y: -15, width, height: 30, rx: flight.kind === "entry" ? 7 : 15 }), shape("text", { y: 5.5 }, word)];
+      : [shape("rect", { x: -width / 2, y: -15, width, height: 30, rx: flight.kind === "entry" ? 7 : 15 }),
+        word ? shape("text", { y: 5.5 }, word) : shape("path", { d: emblems.leader, transform: "translate(0 2) scale(.8)" })];
     const node = shape("g", { class: `flight is-${flight.kind} ${hue(flight.term)}` }, shape("title", {}, flight.title), body);
     node.span = flight.kind === "dot" ? 0 : width;
     if (flight.from && flight.to) node.addEventListener("pointerdown", () => this.choose?.({ flight }, node));

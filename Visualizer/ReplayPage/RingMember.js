@@ -26,7 +26,7 @@ export function createMember() {
       shape("g", { class: "cells" }), shape("text", { class: "data", y: 102 })));
 }
 
-const emblems = {
+export const emblems = {
   leader: "M-10 5l-2-11 7 5 5-8 5 8 7-5-2 11z", down: "M-5-6l10 10m0-10l-10 10", paused: "M-4-7v11m8-11v11",
 };
 
