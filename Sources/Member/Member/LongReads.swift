@@ -106,7 +106,7 @@ struct LongReads {
     /// The memory that all reads hold.
     fileprivate(set) var heldBytes = 0
     /// The users of a replaced database. Freeing all of them would delay a turn, so each turn frees one part.
-    var discarded: [Any] = []
+    var discarded: [Retained] = []
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
     fileprivate var comparison: HashCursor?
 
