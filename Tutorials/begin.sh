@@ -10,12 +10,16 @@
 TUTORIALS=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 programs=${TUTORIALS%/*}/bin
 [[ -e $programs ]] || programs=${TUTORIALS%/*}/.build/release
+[[ -e $programs || ! -e ${TUTORIALS%/*}/.build/archived ]] || programs=${TUTORIALS%/*}/.build/archived/bin # quickstart.sh --archive
 programs=${ETCD_PROGRAMS:-$programs}
-[[ -e $programs/etcd ]] || echo "There is no etcd in $programs. $TUTORIALS/01-first-keys.md says how to build it." >&2
+# quickstart.sh builds only some of them.
+for program in etcd etcdutl visualizer; do
+    [[ -e $programs/$program ]] || echo "There is no $program in $programs. $TUTORIALS/01-first-keys.md says how to build it." >&2
+done
 export PATH=$programs:$PATH
 
 # These variables would change what the programs do, and the language would change the order in which `sort` prints.
-unset programs "${!ETCD@}"
+unset program programs "${!ETCD@}"
 export LC_ALL=C.UTF-8
 cd "$(mktemp -d)" || return
 
