@@ -4,14 +4,22 @@ Tutorials/operations/Dockerfile makes an image from the archive. Its base is on 
 buildah gets one under the same name that contains only a static busybox. The commands then run in this image as guides
 write them, after `docker run` or `docker exec`. The labs of the archive need Python, so one of them runs outside the
 image.
+
+A release is tried with the scripts that GitHub's workflow calls. A folder takes the place of the registry, a script that of the
+program `gh`, and an empty image that of the one for the other kind of processor.
 """
+import functools
 import glob
+import http.server
+import json
 import os
 import re
 import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
+import threading
 import time
 import urllib.request
 
@@ -21,7 +29,12 @@ from lib.servers import CHECKOUT, KILLED_WITH_SCRIPT, PROGRAMS, free_ports, work
 
 ARCHIVE = os.path.join(CHECKOUT, ".build", "archive")
 #: Images and containers are in a temporary folder. Without layers of the kernel's, buildah works on every file system.
-BUILDAH = ["buildah", f"--root={work_directory()}/images", f"--runroot={work_directory()}/run", "--storage-driver=vfs"]
+BUILDAH = [shutil.which("buildah"), f"--root={work_directory()}/images", f"--runroot={work_directory()}/run", "--storage-driver=vfs"]
+REGISTRY = f"oci:{work_directory()}/registry"
+#: What `gh` has published, under the path that GitHub gives it.
+RELEASED = os.path.join(work_directory(), "host/owner/repository/releases/latest/download")
+with open(os.path.join(CHECKOUT, "Tutorials/changes.md")) as changes:
+    TAG = "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", changes.read())[1]
 
 
 def output(*command, **options):
@@ -31,14 +44,29 @@ def output(*command, **options):
     return result.stdout.strip()
 
 
+def with_scripts(**scripts):
+    """An environment in which these lines of shell are programs."""
+    folder = tempfile.mkdtemp(dir=work_directory())
+    for name, line in scripts.items():
+        with open(f"{folder}/{name}", "w") as file:
+            file.write(f"#!/bin/bash\n{line}\n")
+        os.chmod(file.name, 0o755)
+    return {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}
+
+
+def release(*arguments):
+    gh = f'[[ "$1 $2 $3" == "release create {TAG}" ]] && mkdir -p {RELEASED} && cp "${{@:8}}" {RELEASED}'
+    environment = {**with_scripts(buildah=f'exec {shlex.join(BUILDAH)} "$@"', gh=gh), "BUILDAH_ISOLATION": "chroot"}
+    return output("bash", "Tutorials/operations/release.sh", *arguments, cwd=CHECKOUT, env=environment)
+
+
 def make_image():
     """Returns a container of an image that the Dockerfile describes."""
     base = output(*BUILDAH, "from", "scratch")
     output(*BUILDAH, "add", base, shutil.which("busybox"), "/bin/busybox")
     output(*BUILDAH, "run", "--isolation=chroot", base, "/bin/busybox", "sh", "-c", "busybox --install -s /bin; mkdir /tmp")
     output(*BUILDAH, "commit", "--rm", base, "docker.io/library/busybox:stable")
-    output(*BUILDAH, "build", "--isolation=chroot", "--layers=false", "--pull-never", "-f", "Tutorials/operations/Dockerfile", "-t", "etcd", ARCHIVE,
-           cwd=CHECKOUT)
+    release("image", TAG, REGISTRY, ARCHIVE)
     return output(*BUILDAH, "from", "--pull-never", "etcd")
 
 
@@ -112,6 +140,50 @@ def check_image():
         server.wait()
 
 
+def check_release(archive):
+    """A release has the archives and images for both processors. A tag that changes.md does not list is refused."""
+    refused = subprocess.run(["bash", "Tutorials/operations/release.sh", "notes", "v0.0.0"], cwd=CHECKOUT, capture_output=True, text=True)
+    assert refused.returncode == 1 and "changes.md" in refused.stderr, refused
+    folder, name = tempfile.mkdtemp(dir=work_directory()), os.path.basename(archive)
+    own, other = sorted(("amd64", "arm64"), key=lambda machine: machine not in name)
+    shutil.copy(os.path.join(CHECKOUT, archive), folder)
+    open(os.path.join(folder, name.replace(own, other)), "w").close()
+    empty = output(*BUILDAH, "from", "scratch")
+    output(*BUILDAH, "config", f"--arch={other}", empty)
+    output(*BUILDAH, "commit", "--rm", empty, f"{REGISTRY}:{TAG}-{other}")
+    release("publish", TAG, REGISTRY, folder)
+
+    registry = REGISTRY.removeprefix("oci:")
+    tags = {image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
+            for image in json.load(open(f"{registry}/index.json"))["manifests"] if "annotations" in image}
+    machines = [image["platform"]["architecture"] for image in json.load(open(f"{registry}/blobs/{tags[TAG]}"))["manifests"]]
+    assert sorted(machines) == ["amd64", "arm64"] and tags["latest"] == tags[TAG], (machines, tags)
+    assert output("sha256sum", "--check", "SHA256SUMS", cwd=RELEASED).count(": OK") == 2
+    assert open(f"{RELEASED}/notes.md").read().strip() == release("notes", TAG) != ""
+
+
+def check_development_container():
+    """It uses the programs of that release, also for the lessons. Without a release, it begins a build."""
+    clone = os.path.join(work_directory(), "clone")
+    for folder in "Tutorials", ".devcontainer":
+        shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))
+    with open(f"{clone}/Tutorials/install.sh", "w") as file:
+        file.write("exit 77\n")
+    handler = type("Quiet", (http.server.SimpleHTTPRequestHandler,), {"log_message": lambda *_: None})
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(handler, directory=f"{work_directory()}/host")) as host:
+        threading.Thread(target=host.serve_forever, daemon=True).start()
+
+        def prepare(repository):
+            environment = {**with_scripts(git=f"echo http://127.0.0.1:{host.server_port}/owner/{repository}.git"), "no_proxy": "127.0.0.1"}
+            return subprocess.run(["bash", ".devcontainer/prepare.sh"], cwd=clone, env=environment, capture_output=True, text=True)
+        without, released = prepare("another"), prepare("repository")
+        host.shutdown()
+    assert without.returncode == 77, without
+    assert "No confirmed write was lost" in released.stdout, released
+    found = output("bash", "-c", "unset ETCD_PROGRAMS; source Tutorials/begin.sh; command -v etcd", cwd=clone, env={**os.environ, "TMPDIR": clone})
+    assert found == f"{clone}/.build/archived/bin/etcd", found
+
+
 def check_completion(folder):
     """bash completes a command of etcdutl."""
     completed = output("bash", "-c", f'PATH=$PWD/{folder}/bin:$PATH; source "$1"; COMP_WORDS=(etcdutl snap); COMP_CWORD=1; _etcdutl; echo $COMPREPLY',
@@ -124,6 +196,8 @@ def main():
                      env={**os.environ, "PROGRAMS": os.path.dirname(PROGRAMS["ours"])})
     folder = archive.removesuffix(".tar.gz")
     results.run(check_image)
+    results.run(check_release, archive)
+    results.run(check_development_container)
     results.run(check_completion, folder)
     results.run(check_labs, os.path.join(CHECKOUT, folder, "Tutorials"))
     results.run(check_quickstart, archive)
