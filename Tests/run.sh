@@ -5,7 +5,7 @@
 #     bash Tests/run.sh quick        the groups that take at most 15 seconds each
 #     bash Tests/run.sh bytes raft   only these groups of Tests/Runner/groups.txt
 #
-#     packages --> releases --> python --> build --> Tests/Runner/runner.py --> N passed, N failed
+#     packages --> releases --> python --> tools --> build --> Tests/Runner/runner.py --> N passed, N failed
 #
 # The last line counts the tests of all groups, and ends with `, N skipped` if some were skipped. A step that fails counts
 # as one failed test, and so does a test whose programs are missing. The exit code is 0 if nothing failed.
@@ -161,6 +161,14 @@ install_python_packages() {
     done <<<"$CLIENT_LIBRARIES"
 }
 
+install_tools() {
+    begin 'mdbook and actionlint, in .build/tools/'
+    local name
+    for name in mdbook actionlint; do
+        bash Tutorials/book/tool.sh "$name" >"$logs/tools.log" 2>&1 </dev/null || stop "Could not install $name." "$logs/tools.log"
+    done
+}
+
 # The tests run the code that we ship, and benchmarks of a debug build mean nothing.
 build() {
     begin "build: everything in release mode${ETCD_TEST_SANITIZE:+, with the $ETCD_TEST_SANITIZE sanitizer}"
@@ -196,5 +204,6 @@ mkdir -p "$logs" "$ETCD_DEBIAN" "$ETCD_PIP"
 install_packages
 unpack_releases
 install_python_packages
+install_tools
 build
 exec python3 Tests/Runner/runner.py --elapsed "$SECONDS" -- "$@"

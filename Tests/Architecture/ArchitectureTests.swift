@@ -50,14 +50,6 @@ struct ArchitectureTests {
         report(files.flatMap(names.missing).map(\.description))
     }
 
-    @Test("the functions in the README's path of a put call each other in this order")
-    func pathOfPut() throws {
-        let readme = try Checkout.text("README.md")
-        let code = { (path: String) in SourceText(path: path, text: try Checkout.text(path)).code }
-        #expect(readme.split(separator: "\n").count { $0.contains("` → ") } > 5, "the path is missing")
-        report(try CallPaths.check(readme: readme, code: code))
-    }
-
     @Test("Tutorials/modules.md and the package have the same modules, imports and settings")
     func package() throws {
         let table = try ModuleTable(page: Checkout.text("Tutorials/modules.md"))

@@ -330,13 +330,4 @@ struct RulesTests {
                 "liba-dev", "libc",
             ])
     }
-
-    @Test("a path of calls names functions that exist and call each other")
-    func callPaths() {
-        let code = ["func a() {", "    b(1)", "}", "func b(_ x: Int) {", "    c", "}", "func c() {}"]
-        func wrong(_ path: String) -> [String] { CallPaths.check(readme: "[A.swift](A.swift) \(path)") { _ in code } }
-        #expect(wrong("`a` → `b`") == [])
-        #expect(wrong("`b` → `c`") == ["`b` in A.swift does not call `c`"])
-        #expect(wrong("`a` → `d`") == ["`a` in A.swift does not call `d`", "A.swift has no function `d`"])
-    }
 }

@@ -1,7 +1,7 @@
 // Files.swift: the parts of the operating system that are not sockets. START HERE.
 //
 // The code of the database does no input or output. It returns effects, such as "write these records", which the server
-// executes (README.md, "The idea"). To execute them, the server uses this module, which calls the C library:
+// executes (Tutorials/source/README.md). To execute them, the server uses this module, which calls the C library:
 //
 //     files       FileSystem, OpenFile, MappedFile     the protocols of module Disk on real files
 //     threads     WorkerThread, BinarySemaphore        for operations that block, such as a sync

@@ -401,8 +401,6 @@ def five():
 
 
 def published():
-    path = "Visualizer/Pictures/leader-dies.html"
-    expect(f"leader-dies.svg)]({path})" in open(f"{CHECKOUT}/README.md").read(), "the first picture of the README is no link to its replay")
     for name, words in (("leader-dies", []), ("follower-repair", ["--predict"])):
         words = ["demo", name, "--format", "html", *words]
         path = f"Visualizer/Pictures/{name}.html"

@@ -215,14 +215,14 @@ struct ProgramTests {
         }
     }
 
-    @Test("the pictures in the README are those that its commands produce")
-    func readme() throws {
+    @Test("the pictures in the repository are those that the commands in contributing.md produce")
+    func publishedPictures() throws {
         var checkout = URL(fileURLWithPath: #filePath)
         for _ in 0..<4 { checkout.deleteLastPathComponent() }
-        let readme = try String(contentsOf: checkout.appendingPathComponent("README.md"), encoding: .utf8)
+        let page = try String(contentsOf: checkout.appendingPathComponent("Tutorials/contributing.md"), encoding: .utf8)
         for name in ["leader-dies", "follower-repair"] {
             let path = "Visualizer/Pictures/\(name).svg"
-            #expect(readme.contains("(\(path))") && readme.contains("visualizer demo \(name) --format svg -o \(path)"))
+            #expect(page.contains("(../\(path))") && page.contains("visualizer demo \(name) --format svg -o \(path)"))
             let shown = try String(contentsOf: checkout.appendingPathComponent(path), encoding: .utf8)
             let made = try visualizer("demo", name, "--format", "svg").text
             #expect(withoutLetterPlaces(made) == withoutLetterPlaces(shown), "\(path) is old")

@@ -1,0 +1,38 @@
+// site.js: runs stories and replays inside the pages, and names the chapters to which the arrows lead.
+//
+// `build` marks a paragraph that consists of a link to such a page as a `.player`. The link remains as its caption, and is all
+// that a reader sees on paper or without JavaScript.
+"use strict";
+
+(() => {
+    const page = document.documentElement;
+    const theme = () => (page.matches(".light, .rust") ? "light" : "dark");
+
+    function addPlayer(player) {
+        const link = player.querySelector("a");
+        // A replay has five views, which need a wide window.
+        const isReplay = !link.pathname.endsWith("/cluster.html");
+        if (isReplay && innerWidth < 900) return;
+        const frame = Object.assign(document.createElement("iframe"), { title: link.textContent, loading: "lazy" });
+        player.classList.toggle("replay", isReplay);
+        const load = () => {
+            const address = isReplay ? link.href : `${link.href}&embed&theme=${theme()}`;
+            if (frame.src !== address) frame.src = address;
+        };
+        load();
+        new MutationObserver(load).observe(page, { attributeFilter: ["class"] });
+        player.prepend(frame);
+    }
+
+    function nameNeighbours() {
+        const chapters = [...document.querySelectorAll("#mdbook-sidebar a")];
+        for (const arrow of document.querySelectorAll(".mobile-nav-chapters")) {
+            const name = chapters.find((chapter) => chapter.href === arrow.href)?.textContent ?? arrow.title;
+            arrow.textContent = arrow.matches(".next") ? `${name} →` : `← ${name}`;
+            arrow.setAttribute("aria-label", `${arrow.title}: ${name}`);
+        }
+    }
+
+    if (!location.pathname.endsWith("/print.html")) document.querySelectorAll(".player").forEach(addPlayer);
+    addEventListener("DOMContentLoaded", nameNeighbours);
+})();
