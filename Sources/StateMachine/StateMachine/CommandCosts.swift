@@ -1,7 +1,7 @@
 // CommandCosts.swift: estimates the work of a command before it is applied.
 //
 // Most commands take a microsecond, and a few take seconds. The member gives those to another thread
-// (Member/Errand.swift), and needs to know beforehand which ones they are:
+// (Member/Job.swift), and needs to know beforehand which ones they are:
 //
 //     command                           grows with
 //     deletion, transaction             the keys in its ranges (MVCC/Costs.swift)
@@ -17,8 +17,9 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Leases
-package import MVCC
+import MVCC
 import Protobuf
+package import Work
 
 extension StateMachine {
     /// Spends about as much of `budget` as applying the command would. Stops counting when it is spent.

@@ -21,6 +21,7 @@ import Protobuf
 import RandomGenerator
 import Testing
 import Watch
+import Work
 
 /// A watcher from the client's point of view.
 private struct ModelWatcher {
@@ -286,7 +287,7 @@ private final class Model {
         try rig.notifyAll()
         try rig.catchUp()
         tally.met["long responses", default: 0] += rig.longReplies
-        tally.met["expensive revisions", default: 0] += rig.errands
+        tally.met["expensive revisions", default: 0] += rig.jobs
         try checkResponses()
         #expect(rig.hub.laggingCount == 0)
         for watcher in watchers {
