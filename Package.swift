@@ -383,8 +383,9 @@ let tools: [Target] = [
     program(
         "playground", in: "Sources/Tools",
         imports: [
-            "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz", "HTTP", "JSON",
-            "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
+            "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz",
+            "HTTP", "JSON", "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles",
+            "TraceModel", "etcd",
             "etcdctl",
         ]),
     program(
@@ -435,6 +436,13 @@ let visualizer: [Target] = [
     module("Exports", in: "Visualizer", imports: ["Diagrams", "JSON", "Trace", "TraceModel"]),
     module("TLAExport", in: "Visualizer", imports: ["JSON", "Trace", "TraceModel"]),
     module("Replay", in: "Visualizer", imports: ["Diagrams", "JSON", "ReplayPage", "Trace", "TraceModel"]),
+    // Visualizer/Browser/build compiles it for the browser.
+    module(
+        "Sandbox", in: "Visualizer",
+        imports: [
+            "Diagrams", "Disasters", "EtcdAPI", "JSON", "Member", "Protobuf", "Raft", "RaftMessages", "Replay",
+            "Simulation", "Trace", "TraceModel", "Watch",
+        ]),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "Containers", "Identifiers"], path: "Visualizer/Catalogue",
         resources: [.embedInCode("Messages.txt")], swiftSettings: strict),
@@ -453,7 +461,8 @@ let visualizer: [Target] = [
         resources: [
             "Page.html", "Page.css", "Start.js", "Chapter.js", "Viewer.js", "Stage.js", "Elements.js", "Axis.js",
             "MembersView.js", "LogsView.js", "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js",
-            "Search.js", "Address.js", "Live.js",
+            "Search.js", "Address.js", "Live.js", "Overview.js", "Film.js", "Flights.js", "Ring.js", "RingLayout.js",
+            "RingMember.js", "Ring.css",
         ].map { .embedInCode($0) }, swiftSettings: strict + unhurried),
     program(
         "visualizer", in: "Visualizer",

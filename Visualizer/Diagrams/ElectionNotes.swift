@@ -14,10 +14,11 @@ extension ElectionScene {
     mutating func describe(_ record: TraceRecord, _ event: Int, _ lane: Int, _ before: Replica) {
         // Most events have no note. Finding words for them would take longer than drawing the picture.
         guard history.isAny(of: Self.described, event) else { return }
-        let sentence = words.sentence(record, before)
+        let (sentence, previous) = (words.sentence(record, before), slots.last(of: lane))
+        defer { if let slot = slots.last(of: lane), slot != previous { noted.append((event, lane, slot)) } }
         switch record.event {
         case .raftStarted(let started): describeStart(started, sentence, event, lane)
-        case .memberStopped: describeEnd(sentence.words, lane)
+        case .memberStopped: describeEnd(sentence.label, lane)
         case .faultInjected(let fault): describe(fault, sentence, event, lane)
         case .timeoutFired(let fired):
             // A candidate without a majority times out again and again. Only the first timeout of a term is drawn.
@@ -28,7 +29,7 @@ extension ElectionScene {
             let y = place(lane, gap: 27)
             actors[lane].campaign = slots.last(of: lane)
             exchange.board.mark(lane, y, .diamond, Palette.vote, tooltip: "\(names[record.member]): election timeout")
-            note(lane, y, sentence.words, Palette.voteInk, isNumbered: true, symbol: "◆")
+            note(lane, y, sentence.label, Palette.voteInk, isNumbered: true, symbol: "◆")
         case .roleChanged(let changed): describe(changed, lane, before)
         case .voteDecided(let reply): if reply.candidate != record.member { describe(reply, sentence, lane) }
         case .voteCounted(let counted): count(counted, event, lane)
@@ -44,7 +45,7 @@ extension ElectionScene {
             let first = leader.first(of: advanced.term).map { $0 < advanced.commit ? "\($0) is the " : "" } ?? ""
             let words = "commit \(advanced.commit) (\(first)first entry of its own term)"
             note(lane, place(lane, gap: 12), words, Palette.entry, isNumbered: true, symbol: "✓")
-        case .quorumLost: note(lane, gap: 24, sentence, isNumbered: true)
+        case .quorumLost, .diskOverdue: note(lane, gap: 24, sentence, isNumbered: true)
         case .voteIgnored, .entriesTruncated: note(lane, gap: 12, sentence)
         case .snapshotRestored: note(lane, gap: 12, sentence, isNumbered: true)
         case .transferChanged(let transfer):
@@ -60,13 +61,77 @@ extension ElectionScene {
     private static let described = EventKinds(
         RaftStarted.kind, MemberStopped.kind, FaultInjected.kind, TimeoutFired.kind, RoleChanged.kind, VoteDecided.kind,
         VoteCounted.kind, LeaderKnown.kind, CommitAdvanced.kind, QuorumLost.kind, VoteIgnored.kind,
-        EntriesTruncated.kind,
-        SnapshotRestored.kind, TransferChanged.kind, ChangeProposed.kind, ConfigurationChanged.kind)
+        EntriesTruncated.kind, DiskOverdue.kind, SnapshotRestored.kind, TransferChanged.kind, ChangeProposed.kind,
+        ConfigurationChanged.kind)
 
     /// Adds a note with the same words as in the timeline.
     private mutating func note(_ lane: Int, gap: Double, _ sentence: Sentence, isNumbered: Bool = false) {
         let (y, color) = (place(lane, gap: gap), sentence.ink.color)
-        note(lane, y, sentence.words, color, isNumbered: isNumbered, symbol: "\(sentence.sign)")
+        note(lane, y, sentence.label, color, isNumbered: isNumbered, symbol: "\(sentence.sign)")
+    }
+
+    // MARK: Faults and their effects
+
+    /// No message connects a fault with the timeouts, roles and lost messages of other members, so causality allows any
+    /// order. Readers expect the one in which they happened.
+    mutating func orderAroundFaults() {
+        guard history.hasTimes else { return }
+        for (sending, slot) in losses {
+            guard let cause = history.cause(of: sending), cause.link == .loss,
+                let fault = noted.first(where: { $0.event == cause.event })
+            else { continue }
+            slots.prefer(slot, below: fault.slot)
+        }
+        let lanes = Dictionary(grouping: noted.filter { history.isAny(of: Self.turningPoints, $0.event) }, by: \.lane)
+        for fault in noted where history.isAny(of: Self.faultKinds, fault.event) {
+            let moment = history.moment(of: fault.event)
+            // The members report one partition a moment apart, and these reports get the same height.
+            let isApart = { [linkMoments] (event: Int) in
+                linkMoments[event] == nil || linkMoments[event] != linkMoments[fault.event]
+            }
+            for lane in lanes.keys.sorted() where lane != fault.lane {
+                let others = lanes[lane, default: []].filter { isApart($0.event) }
+                if let later = others.first(where: { history.moment(of: $0.event) > moment }) {
+                    slots.prefer(later.slot, below: fault.slot)
+                }
+                if let earlier = others.last(where: { history.moment(of: $0.event) < moment }) {
+                    slots.prefer(fault.slot, below: earlier.slot)
+                }
+            }
+        }
+    }
+
+    private static let turningPoints = EventKinds(
+        FaultInjected.kind, MemberStopped.kind, TimeoutFired.kind, QuorumLost.kind, DiskOverdue.kind, RoleChanged.kind)
+    private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
+
+    /// Names the faults from before the picture, and each fault that began an election, with its first effect.
+    mutating func nameFaults() {
+        let reasons = ReasonWords(history: history, names: names)
+        footnotes.reasons = reasons.earlier(history.faults(before: range.lowerBound))
+        var named: Set<Int> = []
+        for (event, lane, _) in noted.sorted(by: { history.moment(of: $0.event) < history.moment(of: $1.event) }) {
+            let effect: String? =
+                switch history.record(at: event).event {
+                // A member whose disk hangs does not campaign.
+                case .timeoutFired where campaigns(after: event): "starts an election"
+                case .quorumLost: "loses its majority"
+                case .diskOverdue: "gives up the leadership"
+                default: nil
+                }
+            guard let effect, let reason = reasons.reason(for: event), history.isAny(of: Self.faultKinds, reason.cause),
+                named.insert(reason.cause).inserted
+            else { continue }
+            let name = names[members[lane]]
+            let clause =
+                reason.clause.hasPrefix("\(name) ") ? "it" + reason.clause.dropFirst(name.count) : reason.clause
+            footnotes.reasons.append("\(name) \(effect) because \(clause).")
+        }
+    }
+
+    private func campaigns(after timeout: Int) -> Bool {
+        (timeout..<history.lanes[history.lane(of: timeout)].events.upperBound).prefix(4)
+            .contains { history.payload(RoleChanged.self, at: $0) != nil }
     }
 
     // MARK: Starts and stops
@@ -87,7 +152,7 @@ extension ElectionScene {
         } else {
             if !actors[lane].isDown { describeEnd("the trace of this run ends here", lane) }
             actors[lane].isDown = false
-            actors[lane].restart = "restarts: \(sentence.words)"
+            actors[lane].restart = "restarts: \(sentence.label)"
         }
         actors[lane].shownTerm = started.term
         actors[lane].shownLeader = .none
@@ -109,7 +174,7 @@ extension ElectionScene {
     }
 
     private mutating func describe(_ fault: FaultInjected, _ sentence: Sentence, _ event: Int, _ lane: Int) {
-        if fault.fault.isCrash { return describeEnd(sentence.words, lane) }
+        if fault.fault.isCrash { return describeEnd(sentence.label, lane) }
         let isProcess = fault.fault == .pause || fault.fault == .resume
         let y = place(lane, gap: isProcess ? 20 : 18)
         switch fault.fault {
@@ -121,7 +186,7 @@ extension ElectionScene {
             if let moment = linkMoments[event] { linkSlots[moment, default: []].append(slots.last(of: lane)!) }
         default: break
         }
-        note(lane, y, sentence.words, sentence.ink.color, symbol: "\(sentence.sign)")
+        note(lane, y, sentence.label, sentence.ink.color, symbol: "\(sentence.sign)")
     }
 
     /// Finds the sides of a network partition. Members that can still reach each other form a group. The largest
@@ -306,7 +371,7 @@ extension ElectionScene {
         }
         let sentence = words.sentence(record)
         let color = sentence.ink == .read ? Palette.read : sentence.ink == .failure ? Palette.failure : Palette.entry
-        note(lane, place(lane, gap: 14), sentence.words, color, symbol: "\(sentence.sign)")
+        note(lane, place(lane, gap: 14), sentence.label, color, symbol: "\(sentence.sign)")
     }
 
     // MARK: Summary

@@ -5,9 +5,9 @@
 // without colour:
 //
 //     ✕ end, rejection   ◆ timeout, candidate     ★ leader     ▪ disk, granted vote
-//     + new entries      ✓ committed, confirmed   ○ received   ● never received
+//     + new entries      ✓ committed, replied     ○ received   ● never received
 //
-// READ NEXT  RequestWords.swift
+// READ NEXT  ReasonWords.swift
 
 import Bytes
 import Identifiers
@@ -20,13 +20,16 @@ struct Sentence: Hashable, Sendable {
     var sign: Character
     /// What happened, without the name of the member.
     var words: String
+    /// The same as a note beside the member's column, where a verb may be left out.
+    var label: String
     var ink: TextInk
     /// Whether the event gets a line of its own in the timeline. Minor events are only counted.
     var isMajor = true
 
-    init(_ sign: Character, _ words: String, _ ink: TextInk = .plain) {
+    init(_ sign: Character, _ words: String, _ ink: TextInk = .plain, label: String? = nil) {
         self.sign = sign
         self.words = words
+        self.label = label ?? words
         self.ink = ink
     }
 
@@ -41,7 +44,7 @@ struct EventWords: Sendable {
     let names: MemberNames
 
     /// Describes an event that is not a message. `replica` is the state of its member. It is only needed to explain
-    /// rejected votes.
+    /// why it refuses a vote.
     func sentence(_ record: TraceRecord, _ replica: Replica? = nil) -> Sentence {
         switch record.event {
         case .gap(let gap):
@@ -49,8 +52,7 @@ struct EventWords: Sendable {
         case .memberStarted(let started):
             Sentence("▸", "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .quiet)
         case .memberStopped(let stopped): Sentence("✕", "stops: \(stopped.reason)", .failure)
-        case .faultInjected(let fault):
-            Sentence(fault.fault.isEnd ? "▸" : "✕", self.fault(fault), fault.fault.isEnd ? .success : .failure)
+        case .faultInjected(let injected): fault(injected)
         case .raftStarted(let started):
             Sentence("▸", "restores term \(started.term), log up to \(started.last), commit \(started.commit)", .quiet)
         case .roleChanged(let changed): role(changed)
@@ -59,27 +61,40 @@ struct EventWords: Sendable {
                 ? .minor("has no leader")
                 : Sentence("·", "follows \(names[known.leader]) in term \(known.term)", .entry)
         case .timeoutDrawn(let drawn): .minor("sets its election timeout to \(drawn.ticks) ticks")
-        case .timeoutFired(let fired): Sentence("◆", "election timeout in term \(fired.term)", .vote)
-        case .quorumLost: Sentence("✕", "no contact with a majority for an election timeout", .failure)
-        default: voting(record, replica) ?? log(record) ?? cluster(record) ?? watching(record) ?? clients(record)
+        case .timeoutFired(let fired):
+            Sentence(
+                "◆", "reaches its election timeout in term \(fired.term)", .vote,
+                label: "election timeout in term \(fired.term)")
+        case .quorumLost:
+            Sentence(
+                "✕", "has not heard from a majority for an election timeout", .failure,
+                label: "no contact with a majority for an election timeout")
+        case .diskOverdue: Sentence("✕", "has waited too long for its disk", .failure)
+        default:
+            voting(record, replica) ?? log(record) ?? cluster(record) ?? watching(record) ?? reading(record)
+                ?? storing(record) ?? clients(record)
         }
     }
 
-    private func fault(_ fault: FaultInjected) -> String {
-        switch fault.fault {
-        case .crash: "crash"
-        case .tornWrite: "crash in the middle of a write"
-        case .pause: "process paused"
-        case .resume: "process resumed"
-        case .linksCut: "cut off from \(names.list(fault.unreachable))"
-        case .linksHealed: "reaches all members again"
-        case .diskSlow: "slow disk: \(fault.syncTime) ms per sync"
-        case .diskNormal: "disk back to normal speed"
-        case .diskHangs: "disk hangs: no sync ends"
-        case .diskFails: "disk fails at the next sync"
-        case .messagesDisturbed: fault.what
-        case .messagesNormal: "no longer: \(fault.what)"
-        }
+    private func fault(_ fault: FaultInjected) -> Sentence {
+        let others = names.sortedList(fault.unreachable)
+        let (words, label): (String, String?) =
+            switch fault.fault {
+            case .crash: ("crashes", "crash")
+            case .tornWrite: ("crashes in the middle of a write", "crash in the middle of a write")
+            case .pause: ("is paused", "process paused")
+            case .resume: ("continues after its pause", "process resumed")
+            case .linksCut: ("is cut off from \(others)", "cut off from \(others)")
+            case .linksHealed: ("reaches all members again", nil)
+            case .diskSlow:
+                ("gets a slow disk: \(fault.syncTime) ms per sync", "slow disk: \(fault.syncTime) ms per sync")
+            case .diskNormal: ("has a working disk again", "disk back to normal speed")
+            case .diskHangs: ("gets a hanging disk: no sync ends", "disk hangs: no sync ends")
+            case .diskFails: ("gets a disk that fails at the next sync", "disk fails at the next sync")
+            case .messagesDisturbed: ("gets a bad network: \(fault.what)", fault.what)
+            case .messagesNormal: ("no longer has this fault: \(fault.what)", "no longer: \(fault.what)")
+            }
+        return Sentence(fault.fault.isEnd ? "▸" : "✕", words, fault.fault.isEnd ? .success : .failure, label: label)
     }
 
     private func role(_ changed: RoleChanged) -> Sentence {
@@ -103,16 +118,24 @@ struct EventWords: Sendable {
         case .voteDecided(let reply):
             Sentence("✕", "rejects \(names[reply.candidate]): \(rejection(reply, replica))", .failure)
         case .voteIgnored(let ignored):
-            Sentence(
-                "✕", "ignores the vote request of \(names[ignored.candidate]): it heard from its leader recently",
-                .failure)
+            Sentence("✕", "ignores the vote request of \(names[ignored.candidate]): \(trust(of: replica))", .failure)
         case .voteCounted(let counted):
             Sentence(
                 "·",
-                "counts the \(counted.granted ? "vote" : "rejection") of \(names[counted.peer]): "
-                    + "\(counted.yes) granted, \(counted.no) rejected", .vote)
+                "counts \(ballot(counted, at: record.member)): \(counted.yes) granted, \(counted.no) rejected", .vote)
         default: nil
         }
+    }
+
+    /// Why a member sees no need for an election. One that cannot campaign, because its disk hangs, restarts its timer.
+    private func trust(of replica: Replica?) -> String {
+        if replica?.role == .leader { return "it is the leader" }
+        return replica?.hasTimedOut == true ? "it waits for its leader once more" : "it heard from its leader recently"
+    }
+
+    private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
+        let kind = !counted.granted ? "rejection" : counted.pre ? "pre-vote" : "vote"
+        return counted.peer == candidate ? "its own \(kind)" : "the \(kind) of \(names[counted.peer])"
     }
 
     /// Why a member does not vote for a candidate. If the candidate's log is up to date, the member has already voted
@@ -140,9 +163,10 @@ struct EventWords: Sendable {
         case .writeIssued(let write):
             let what = write.first == .zero ? "its term and vote" : range(write.first, write.last)
             return .minor("writes \(what)", sign: "▪")
-        case .writeDurable(let write): return .minor("disk: durable up to \(write.index)", .vote, sign: "▪")
+        case .writeDurable(let write):
+            return .minor("learns that its log is durable up to \(write.index)", .vote, sign: "▪")
         case .logSynced(let synced):
-            return .minor("disk: synced \(synced.sizeBytes) bytes, up to \(synced.index)", .vote, sign: "▪")
+            return .minor("has synced its log up to \(synced.index)", .vote, sign: "▪")
         case .applyIssued: return .minor("passes entries to the state machine")
         case .entriesApplied(let applied): return .minor("has applied up to \(applied.applied)")
         case .snapshotRestored(let snapshot):
@@ -158,9 +182,10 @@ struct EventWords: Sendable {
         case .changeProposed(let change):
             Sentence("+", "proposes entry \(change.index): \(changes(change))", .entry)
         case .configurationChanged(let changed):
-            Sentence("✓", "members: \(configuration(changed.configuration))", .success)
+            Sentence("✓", "has the configuration: \(configuration(changed.configuration))", .success)
         case .progressChanged(let progress):
-            .minor("\(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)")
+            .minor(
+                "notes for \(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)")
         case .raftMessageTransmitted: .minor("writes a message to its connection")
         case .memberNamed(let named): .minor("learns that \(named.peer) is \(Lettering.printable(named.name))")
         case .proposalRejected(let rejected): Sentence("✕", "rejects a proposal: \(rejected.why)", .failure)
@@ -172,7 +197,10 @@ struct EventWords: Sendable {
             Sentence("✓", "is still the leader: a majority replied to round \(round.round)", .read)
         case .readConfirmed(let read):
             Sentence(
-                "✓", "read index \(read.index)" + (read.peer == record.member ? "" : " for \(names[read.peer])"), .read)
+                "✓",
+                read.peer == record.member
+                    ? "has the read index \(read.index)" : "gives \(names[read.peer]) the read index \(read.index)",
+                .read)
         case .transferChanged(let transfer):
             transfer.target == .none
                 ? .minor("ends the leadership transfer")
@@ -181,46 +209,96 @@ struct EventWords: Sendable {
         }
     }
 
-    /// Events about watchers and leases. A watcher is named by its stream and its number on that stream.
+    /// A watcher is named by its stream and its number on that stream.
     private func watching(_ record: TraceRecord) -> Sentence? {
-        switch record.event {
-        case .watcherCreated(let new):
-            .minor(
+        let words: String? =
+            switch record.event {
+            case .watcherCreated(let new):
                 "creates watcher \(new.stream).\(new.watcher) of "
-                    + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: 24), .read)
-        case .watchEventsSent(let sent):
-            .minor(
+                    + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit)
+            case .watchEventsSent(let sent):
                 "sends watcher \(sent.stream).\(sent.watcher) \(Lettering.counted(sent.events, "change")), "
-                    + "up to revision \(sent.revision)", .read)
-        case .watcherCancelled(let old): .minor("ends watcher \(old.stream).\(old.watcher)", .read)
-        case .leaseGranted(let granted):
-            .minor("grants lease \(String(granted.lease.rawValue, radix: 16)) for \(granted.ttl) s", .entry)
-        case .leaseRevoked(let revoked): .minor("revokes lease \(String(revoked.lease.rawValue, radix: 16))", .entry)
-        default: nil
-        }
+                    + "up to revision \(sent.revision)"
+            case .watchProgressSent(let sent):
+                "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)"
+            case .watcherFellBehind(let slow):
+                "cannot send to watcher \(slow.stream).\(slow.watcher), which needs revision \(slow.next) next"
+            case .watcherCaughtUp(let fast):
+                "has sent watcher \(fast.stream).\(fast.watcher) all it missed, up to revision \(fast.revision)"
+            case .watcherCancelled(let old): "ends watcher \(old.stream).\(old.watcher)"
+            case .watchStreamBlocked(let full): "waits until the client reads from watch stream \(full.stream)"
+            case .watchStreamDrained(let free): "can send on watch stream \(free.stream) again"
+            default: nil
+            }
+        return words.map { .minor($0, .read) }
+    }
+
+    private func reading(_ record: TraceRecord) -> Sentence? {
+        let words: String? =
+            switch record.event {
+            case .readQueued(let queued): "lets read \(queued.request.rawValue) wait for the current commit index"
+            case .readIndexRequested(let batch):
+                "needs the current commit index for \(Lettering.counted(batch.reads, "read"))"
+            case .readIndexKnown(let known): "knows that its reads must see the log up to entry \(known.index)"
+            case .rangeEvaluated(let range):
+                "reads \(RequestWords.keys(range.key.slice, range.rangeEnd.slice, limit: KeyNames.sentenceLimit)) "
+                    + "at revision \(range.revision): " + Lettering.counted(range.found, "key")
+            case .comparisonEvaluated(let compared): "checks " + RequestWords.comparison(compared)
+            case .hashComputed(let hash): "computes the hash of its keys up to revision \(hash.revision)"
+            default: nil
+            }
+        return words.map { .minor($0, .read) }
+    }
+
+    /// Events about the keys, the leases and the database file.
+    private func storing(_ record: TraceRecord) -> Sentence? {
+        let lease = { (id: LeaseID) in "lease \(String(id.rawValue, radix: 16))" }
+        let words: String? =
+            switch record.event {
+            case .revisionWritten(let written):
+                "\(written.change == .put ? "writes" : "deletes") \(RequestWords.key(written.key)) at revision "
+                    + "\(written.main).\(written.sub)"
+            case .txnDecided(let decided): "takes the transaction's branch " + RequestWords.branch(decided)
+            case .storeRestored(let store):
+                "finds \(Lettering.counted(store.keys, "key")) in its database, at revision \(store.revision)"
+            case .pagesIssued(let pages): "writes its database up to entry \(pages.applied)"
+            case .pagesDurable(let pages): "has synced batch \(pages.transaction) of its database"
+            case .snapshotStored(let snapshot): "stores a snapshot up to entry \(snapshot.index)"
+            case .compactionScheduled(let compaction): "begins to compact up to revision \(compaction.revision)"
+            case .compactionIndexDone(let index):
+                "has compacted its index: \(Lettering.counted(index.keys, "key")) left"
+            case .compactionStep(let step): "removes \(Lettering.counted(step.removed.count, "old revision"))"
+            case .compactionDone(let done): "has compacted up to revision \(done.revision)"
+            case .alarmChanged(let alarm):
+                "\(alarm.active ? "raises" : "clears") the alarm \("\(alarm.alarm)".uppercased())"
+            case .authChanged(let auth): "changes users or roles; logins are \(auth.enabled ? "on" : "off")"
+            case .leaseGranted(let granted): "grants \(lease(granted.lease)) for \(granted.ttl) s"
+            case .leaseRenewed(let renewed): "renews \(lease(renewed.lease))"
+            case .leaseRevoked(let revoked): "revokes \(lease(revoked.lease))"
+            default: nil
+            }
+        return words.map { .minor($0, .entry) }
     }
 
     private func clients(_ record: TraceRecord) -> Sentence {
         switch record.event {
+        case .connectionOpened(let opened): .minor("accepts connection \(opened.connection)")
+        case .connectionClosed(let closed): .minor("sees connection \(closed.connection) end: \(closed.why)")
         case .requestReceived(let request): Sentence("?", RequestWords.received(request), .read)
         case .requestProposed(let proposed) where proposed.index == .zero:
             .minor("forwards request \(proposed.request.rawValue) to the leader", .entry)
         case .requestProposed(let proposed):
-            .minor("request \(proposed.request.rawValue) is entry \(proposed.term)/\(proposed.index)", .entry)
+            .minor("proposes request \(proposed.request.rawValue) as entry \(proposed.term)/\(proposed.index)", .entry)
         case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
-        case .revisionWritten(let written):
-            .minor(
-                "\(written.change == .put ? "writes" : "deletes") \(Lettering.printable(written.key)) at revision "
-                    + "\(written.main).\(written.sub)", .entry)
-        case .rangeEvaluated(let range):
-            .minor(
-                "reads \(Lettering.printable(range.key)) at revision \(range.revision): "
-                    + Lettering.counted(range.found, "key"), .read)
         case .responsesSent(let sent): .minor("sends \(Lettering.counted(sent.responses, "response"))")
-        case .requestCompleted(let replied): Sentence("!", "replies to request \(replied.request.rawValue)", .success)
+        case .requestCompleted(let replied) where replied.code != 0:
+            Sentence("✕", "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
+        case .requestCompleted(let replied): Sentence("✓", "replies to request \(replied.request.rawValue)", .success)
         case .requestRejected(let rejected):
             Sentence("✕", "rejects request \(rejected.request.rawValue): \(rejected.why)", .failure)
-        default: .minor("\(type(of: record.event.payload).kind.name)")
+        case .requestCancelled(let cancelled):
+            .minor("learns that the client has given up request \(cancelled.request.rawValue)")
+        default: .minor("\(record.event.kind.name)")
         }
     }
 
@@ -273,7 +351,7 @@ extension PictureRequest {
         let record = history.record(at: event)
         guard let message = history.content(event) else { return EventWords(names: names).sentence(record).words }
         let label = MessageWords.label(message) { _ in nil }
-        let isSending = record.event.payload is RaftMessageSent
+        let isSending = history.payload(RaftMessageSent.self, at: event) != nil
         return isSending ? "sends to \(names[message.to]): \(label)" : "receives from \(names[message.from]): \(label)"
     }
 }

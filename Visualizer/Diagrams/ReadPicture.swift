@@ -168,7 +168,8 @@ package struct ReadPicture {
             }
         }
         let own = [path.roundStarted, path.roundConfirmed, path.known, path.caughtUp]
-        for event in history.sorted(own + path.messages + path.messages.map(history.partner)) { draw(event, lane) }
+        let messages: [Int?] = path.messages.flatMap { [$0, history.partner(of: $0)] }
+        for event in history.sorted(own + messages) { draw(event, lane) }
         reply(lane)
         addBackgrounds()
         exchange.layOut()
@@ -317,7 +318,7 @@ package struct ReadPicture {
         func marks(_ first: Int, _ last: Int) -> String {
             Lettering.circled(first) + (last > first ? " – " + Lettering.circled(last) : "")
         }
-        var rows = [
+        var rows: [(this: String, other: String)] = [
             (
                 "\(marks(skipped.first, skipped.last))  get a read index from the leader",
                 "skips this: its result may be stale"
@@ -361,6 +362,8 @@ package struct ReadPicture {
 
     static func waterfall(_ path: ReadPath, in history: CausalHistory) -> Waterfall {
         var fall = Waterfall()
+        // A read without a response may still wait, so its times have no total.
+        guard path.replied != nil || path.rejected != nil else { return fall }
         func add(_ name: String, _ from: Int?, _ to: Int?, _ look: BoxLook) {
             if let nanoseconds = history.elapsed(from: from, to: to) { fall.add(name, nanoseconds, look) }
         }
@@ -400,7 +403,10 @@ package struct ReadPicture {
             let corner = Point(0, bottom)
             bottom = fall.add(to: &canvas, &page, at: corner, width: 560, caption: caption, whole: scale) + 14
         }
-        return Picture(canvas, page, Footnotes(history), below: bottom, stating: claims)
+        var footnotes = Footnotes(history)
+        footnotes.reasons = ReasonWords(history: history, names: request.names).earlier(
+            history.faults(at: path.received))
+        return Picture(canvas, page, footnotes, below: bottom, stating: claims)
     }
 
     private var about: String {

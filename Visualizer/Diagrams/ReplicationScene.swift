@@ -37,6 +37,7 @@ struct ReplicationScene: ClusterScene {
         /// Minor lines (acknowledgements, and commits that followers learn of) are left out first if there are too
         /// many.
         var isMinor = false
+        var isFault = false
         var plain: String { words.map(\.text).joined() }
     }
 
@@ -64,6 +65,8 @@ struct ReplicationScene: ClusterScene {
         let cuts = CutChoice.choose(findMoments(), atMost: frameLimit)
         frame(cuts)
         footnotes.omit("older entry", wantedColumns.count - columns.count)
+        footnotes.reasons = ReasonWords(history: history, names: names).earlier(
+            history.faults(before: range.lowerBound))
     }
 
     private mutating func findMoments() -> [CutCandidate] {
@@ -251,11 +254,14 @@ struct ReplicationScene: ClusterScene {
             footnotes.omit("minor event", lines.count - major.count)
             return shortened(major)
         }
-        let dropped = lines.count - lineLimit + 1
+        // Keep more lines from the end, because they explain the next frame. A fault explains the most.
+        let (head, tail) = (lines.prefix(2), lines.suffix(lineLimit - 3))
+        let middle = lines.dropFirst(head.count).dropLast(tail.count)
+        let faults = middle.filter(\.isFault).prefix(2)
+        let dropped = middle.count - faults.count
         footnotes.omit("minor event", dropped)
-        // Keep more lines from the end, because they explain the next frame.
         let fold = Line(words: [Run("… \(dropped) more events", color: Palette.faint)], ink: .quiet)
-        return lines.prefix(2) + [fold] + lines.suffix(lineLimit - 3)
+        return Array(head) + faults + (dropped > 0 ? [fold] : []) + tail
     }
 
     private mutating func line(
@@ -289,7 +295,10 @@ struct ReplicationScene: ClusterScene {
         case .roleChanged(let changed) where before?.role == .leader:
             return line("steps down in term \(changed.term)", .success)
         case .raftStarted: return before == nil ? nil : line("restarts", .entry)
-        case .faultInjected, .memberStopped: return line(sentence.words, sentence.ink)
+        case .faultInjected, .memberStopped:
+            var fault = line(sentence.words, sentence.ink)
+            fault.isFault = true
+            return fault
         case .logCompacted, .snapshotRestored: return line(sentence.words, .success)
         case .commitAdvanced(let advanced) where isLeader:
             return line("commits \(advanced.commit): a majority has it", .success)

@@ -2,6 +2,7 @@
 //
 //     steps, messages                                   here                  the sentence, and the arrows
 //     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
+//     timers, votes, cuts                               RingFacts.swift       what only the ring shows
 //     stores, revisions, leases, watchers               StoreFacts.swift      the keys
 //     requests, parts                                   RequestFacts.swift    where the time of a request went
 //     questions                                         Questions.swift       what a viewer can predict
@@ -19,8 +20,8 @@ struct Script: Sendable {
     let history: CausalHistory
     let names: MemberNames
     let narrator: Narrator
-    /// The view of the keys leaves out those that begin with one of these.
-    let hiddenKeys: [String]
+    /// Which keys the view of the keys shows.
+    let filter: Filter
     /// The event of each step. What a paused process recorded is left out if it never continued, as in the timeline.
     let events: [Int]
     /// The step of each event, or -1.
@@ -29,7 +30,7 @@ struct Script: Sendable {
 
     init(_ request: PictureRequest) {
         (history, names, narrator) = (request.history, request.names, Narrator(request))
-        hiddenKeys = request.filter.hiddenKeys
+        filter = request.filter
         events = request.history.shown().map(\.event).filter { !request.history.isSuspended($0) }
         steps = Array(repeating: -1, count: history.count)
         for (step, event) in events.enumerated() { steps[event] = step }
@@ -42,9 +43,9 @@ struct Script: Sendable {
     func column(of member: MemberID) -> Int { columns[member] ?? -1 }
 
     /// Microseconds since the first step. Without times, the length of the longest chain of causes.
-    func time(of event: Int) -> Int {
+    func time(of event: Int) -> Int64 {
         let moment = history.moment(of: event)
-        return Int(history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment)
+        return history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment
     }
 
     /// A key in full, so that two keys never look the same.
@@ -68,6 +69,7 @@ struct Recording: Sendable {
     private let title: String?
     private var (steps, messages) = (Facts(), Facts())
     private var members: MemberFacts
+    private var ring = RingFacts()
     private var stores = StoreFacts()
     private var questions = Questions()
     private let requests: RequestFacts
@@ -85,6 +87,7 @@ struct Recording: Sendable {
                 narration: script.narrator.narration(of: event, members.replicas[record.member]))
             questions.add(step, before: members.replicas[record.member], script)
             members.add(step, script)
+            if let replica = members.replicas[record.member] { ring.add(step, replica, script) }
             stores.add(step, script)
             add(step)
             addMessage(step)
@@ -93,18 +96,20 @@ struct Recording: Sendable {
 
     private mutating func add(_ step: Step) {
         let (record, narration) = (step.record, step.narration)
-        let cause = script.history.cause(of: step.event)
+        let reason = script.narrator.reason(for: step.event)
         let message = script.history.content(step.event)
         steps.add(
             from: step.number, until: step.number + 1,
             [
                 "member": Cell(step.member), "epoch": Cell(record.epoch), "sequence": Cell(record.sequence),
-                "time": Cell(script.time(of: step.event)), "words": .text(narration.words),
-                "sign": .text(String(narration.sign)), "ink": .text("\(narration.ink)"),
-                "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: cause?.event)),
-                "link": .text(cause.map { "\($0.link)" } ?? ""), "landmark": .text(landmark(step)),
+                "time": .number(script.time(of: step.event)), "words": .text(narration.words),
+                "sign": .text(String(narration.sign)), "ink": .text(narration.ink.name),
+                "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: reason?.cause)),
+                "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
+                "isInferred": Cell(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
                 "term": Cell(script.narrator.term(of: record.event) ?? .zero), "key": .text(Self.key(record.event)),
                 "kind": .text(message.map(script.narrator.group) ?? ""),
+                "event": .text(record.event.kind.name.description),
                 "peer": Cell(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
             ])
     }
@@ -116,7 +121,7 @@ struct Recording: Sendable {
         case .faultInjected(let fault) where fault.fault.isCrash: "crash"
         case .memberStopped: "crash"
         case .commitAdvanced where members.replicas[step.record.member]?.role == .leader: "commit"
-        case .requestRejected, .proposalRejected, .quorumLost, .entriesTruncated, .gap: "error"
+        case .requestRejected, .proposalRejected, .quorumLost, .diskOverdue, .entriesTruncated, .gap: "error"
         case .requestCompleted(let reply) where reply.code != 0: "error"
         default: ""
         }
@@ -126,6 +131,7 @@ struct Recording: Sendable {
         switch event {
         case .requestReceived(let request): Script.text(ofKey: request.key)
         case .revisionWritten(let written): Script.text(ofKey: written.key)
+        case .comparisonEvaluated(let compared): Script.text(ofKey: compared.key)
         case .rangeEvaluated(let range): Script.text(ofKey: range.key)
         case .watcherCreated(let watcher): Script.text(ofKey: watcher.key)
         default: ""
@@ -145,10 +151,13 @@ struct Recording: Sendable {
                 "kind": .text(script.narrator.group(of: content)), "isRejection": Cell(content.reject),
                 "isResponse": Cell(script.narrator.isResponse(content)),
                 "label": .text(script.narrator.label(content, from: members.replicas[content.from])),
+                "type": .text("\(content.type)"), "term": Cell(content.term), "index": Cell(content.index),
+                "entries": Cell(content.entries), "isForRead": Cell(content.round != 0), "hasLeft": Cell(leaves != nil),
+                "commit": Cell(content.commit),
             ])
     }
 
-    func time(ofStep step: Int) -> Int { step < count ? script.time(of: script.events[step]) : 0 }
+    func time(ofStep step: Int) -> Int64 { step < count ? script.time(of: script.events[step]) : 0 }
 
     /// The first step that differs from that of another history. Nil if both are the same.
     func firstDifference(from other: Recording) -> Int? {
@@ -181,7 +190,7 @@ struct Recording: Sendable {
         json.beginObject()
         json.key("tables")
         json.beginObject()
-        for (name, facts) in own + members.tables + stores.tables + requests.tables {
+        for (name, facts) in own + members.tables + ring.tables + stores.tables + requests.tables {
             json.key(text: name)
             facts.write(chapter, to: &json, &texts)
         }

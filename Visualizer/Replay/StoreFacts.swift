@@ -40,12 +40,12 @@ struct StoreFacts: Sendable {
         }
         switch step.record.event {
         case .revisionWritten(let written):
-            if script.hiddenKeys.contains(where: Script.text(ofKey: written.key).hasPrefix) { break }
+            guard script.filter.allows(key: written.key) else { break }
             revisions.set(
                 subject(written.main, Int(written.sub)), at: step.number,
                 [
                     "member": Cell(step.member), "key": .text(Script.text(ofKey: written.key)),
-                    "revision": Cell(written.main), "version": Cell(Int(written.version)),
+                    "revision": Cell(written.main), "version": .number(Int64(written.version)),
                     "value": .text(script.narrator.value(written)), "isDeletion": Cell(written.change != .put),
                     "lease": .text(written.lease.rawValue == 0 ? "" : Self.name(written.lease)),
                 ])
@@ -80,7 +80,10 @@ struct StoreFacts: Sendable {
         case .leaseGranted(let granted):
             leases.set(
                 subject(granted.lease), at: step.number,
-                ["member": Cell(step.member), "lease": .text(Self.name(granted.lease)), "ttl": Cell(Int(granted.ttl))])
+                [
+                    "member": Cell(step.member), "lease": .text(Self.name(granted.lease)),
+                    "ttl": .number(Int64(granted.ttl)),
+                ])
         case .leaseRevoked(let revoked): leases.end(subject(revoked.lease), at: step.number)
         // No event says which leases a snapshot contains.
         case .snapshotRestored: leases.end(of: step.member, at: step.number)
@@ -95,7 +98,8 @@ struct StoreFacts: Sendable {
         switch step.record.event {
         case .watcherCreated(let new):
             watching[subject(new.stream, Int(new.watcher))] =
-                Watcher(keys: script.narrator.keys(of: new), isSynced: new.synced)
+                script.filter.allows(new.key, upTo: new.rangeEnd)
+                ? Watcher(keys: script.narrator.keys(of: new), isSynced: new.synced) : nil
             change(subject(new.stream, Int(new.watcher)), step) { _ in }
         case .watchEventsSent(let sent):
             change(subject(sent.stream, Int(sent.watcher)), step) {

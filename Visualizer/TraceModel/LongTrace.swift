@@ -84,6 +84,26 @@ struct LongTrace: Sendable {
         return nil
     }
 
+    /// The faults of the member's links and of its disk that began in the last few files before a place, and last there.
+    func faults(before position: Int, on disk: some Disk) -> [TraceRecord] {
+        let epoch = records(at: position, on: disk, atMost: 1).first?.epoch
+        let recent = files.filter { $0.bytes.lowerBound < position }.suffix(HistoryLoader.recentFiles)
+        let all = records(of: ["fault-injected"], in: (recent.first?.bytes.lowerBound ?? 0)..<position, on: disk)
+        let groups: [(begin: [TraceFault], end: TraceFault)] = [
+            ([.linksCut], .linksHealed), ([.diskSlow, .diskHangs], .diskNormal),
+        ]
+        return groups.flatMap { begin, end in
+            let own = all.compactMap { record in (record.event.payload as? FaultInjected).map { (record, $0.fault) } }
+            let since = own.reversed().prefix { $0.0.epoch == epoch && $0.1 != end }
+            return since.filter { begin.contains($0.1) }.map(\.0)
+        }
+    }
+
+    /// The time of the first event in a file. The newest file has the age 0.
+    func beginning(ofAge age: Int, on disk: some Disk) -> Int64? {
+        age < files.count ? place(at: files[files.count - 1 - age].bytes.lowerBound, on: disk)?.time : nil
+    }
+
     private func records(within position: Int, on disk: some Disk, atMost limit: Int) -> [TraceRecord] {
         guard let file = files.last(where: { $0.bytes.lowerBound <= position && !$0.bytes.isEmpty }),
             let handle = try? disk.open(file.path, .reading)

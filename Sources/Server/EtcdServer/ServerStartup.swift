@@ -228,7 +228,8 @@ extension EtcdServer {
     ) throws(StartFailure) -> Result {
         do { return try body() } catch {
             // Errors of the database do not contain the name of its file.
-            let isDatabase = error is BoltError || error is BackendError
+            let isDatabase =
+                error is BoltError || error is BackendError || (error as? StorageError)?.isInDatabase == true
             let place = isDatabase ? joinPath(settings.directory, "member/snap/db: ") : ""
             throw StartFailure("\(place)\(error)")
         }
@@ -333,7 +334,8 @@ extension Settings {
         let logs = String(logDirectory.reversed().drop { $0 == "/" }.reversed())
         return DataDirectory(
             directory, logDirectory: logs.isEmpty ? nil : logs, on: FileSystem(syncs: !skipsSyncs),
-            reserving: quotaBytes < 0 ? 1 << 40 : max(10 << 30, 2 * min(quotaBytes, 1 << 39)))
+            reserving: quotaBytes < 0 ? 1 << 40 : max(10 << 30, 2 * min(quotaBytes, 1 << 39)),
+            segmentBytes: Int(logFileBytes))
     }
 
     fileprivate func memberOptions(_ work: WorkLimits) -> Member.Options {

@@ -231,6 +231,9 @@ enum FlagTable {
             "watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
             "The same as --experimental-watch-progress-notify-interval, as named in etcd 3.6."),
         Flag(
+            "wal-file-bytes", .unsigned(\.logFileBytes), "64000000",
+            "The size of each write-ahead log file, which is reserved in advance; a multiple of 4096. (Not in etcd.)"),
+        Flag(
             "enable-fault-injection", .boolean(\.injectsFaults), "false",
             "For experiments: clients can break the network and the disk of this member at /debug/faults. (Not in etcd.)"
         ),
@@ -441,6 +444,9 @@ enum FlagTable {
         Flag(
             "trace-total-bytes", .unsigned(\.traceTotalBytes), "1073741824",
             "The total size in bytes above which the oldest trace files are deleted. (Not in etcd.)"),
+        Flag(
+            "trace-thin-idle", .boolean(\.thinsIdleTraces), "false",
+            "Remove the heartbeats from old trace files that contain little else. (Not in etcd.)"),
         Flag(
             "enable-trace-page", .boolean(\.servesTrace), "false",
             "Let clients read the trace at /debug/trace while it is recorded. It contains keys and parts of values. (Not in etcd.)"

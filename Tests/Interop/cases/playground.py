@@ -7,6 +7,8 @@ Some scenarios run single commands from a shell, others type at the prompt in a 
 clusters, so they run at the same time. `PLAYGROUND` names another program than the one in .build/release.
 """
 import fcntl
+import glob
+import http.client
 import json
 import os
 import pty
@@ -265,6 +267,52 @@ def faults():
     desk.run("clean")
 
 
+def lesson():
+    """`watch`, `del` and `partition` at the prompt, and what follows a typo."""
+    desk = Desk("lesson")
+    terminal = Terminal(desk, "--members 5")
+    terminal.expect("playground> ")
+    for command, *replies in [
+        ("watch /pets/*", "Watching /pets/*"), ("put /pets/cat Tom", "watch: /pets/cat = Tom, revision 2"),
+        ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5. `heal`"), ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
+        ("heal", "All faults"), ("del /pets/*", "1 key deleted", "watch: /pets/cat was deleted"), ("get /pets/cat", "no such key"),
+        ("partition n1|n1", "only one group"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have ended"),
+        ("stauts", "did you mean `status`?"), ("draw elction", "did you mean `election`?"), ("kill leeder", "did you mean `leader`?"),
+    ]:
+        terminal.type(command + "\r")
+        terminal.expect(*replies)
+        if command == "heal":
+            wait_for(lambda: desk.run("status").count(" ok ") == 5, "five healthy members")
+    terminal.type("exit\r")
+    expect(terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster")
+
+
+def small():
+    """An idle cluster takes little space: --wal-file-bytes keeps its logs small, and --trace-thin-idle its old traces."""
+    desk = Desk("small")
+    port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag small"))[1]
+    paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
+    size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
+    expect(size < 10e6, f"without traces, the cluster takes {size} bytes")
+    desk.run("put color blue")
+    # Ten minutes of heartbeats would take too long. Requests for the status are routine, too.
+    connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
+
+    def fill():
+        for _ in range(500):
+            connection.request("POST", "/v3/maintenance/status", "{}")
+            connection.getresponse().read()
+        return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
+    newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
+    sizes = lambda: [os.path.getsize(newest.replace("-000004.ndjson", f"-00000{number}.ndjson")) for number in (1, 2, 3)]
+    wait_for(lambda: sizes()[1] < 200e3, "a thin file")
+    expect(sizes()[0] < 500e3 and sizes()[2] > 1e6, f"the old files should be thin, and the new one complete: {sizes()}")
+    expect("color = blue" in desk.run("draw write color"), "the write should still be drawn")
+    report = f"{size / 1e6:.1f} MB without traces; files of {sizes()} bytes"
+    desk.run("clean")
+    return report
+
+
 def election():
     """A leader is killed under load: no write is lost, and the pictures show the same election that the client has noticed."""
     desk = Desk("election")
@@ -515,8 +563,8 @@ def slow_end():
 
 
 SCENARIOS = {scenario.__name__: scenario
-             for scenario in (page, operating, membership, faults, election, slow_motion, prompt, typed, ctrl_c, no_majority, killed, ports,
-                              slow_end, busy)}
+             for scenario in (page, operating, membership, faults, lesson, small, election, slow_motion, prompt, typed, ctrl_c, no_majority, killed,
+                              ports, slow_end, busy)}
 
 
 def main():

@@ -75,7 +75,7 @@ def moving():
         demo("leader-dies")
         for name, is_back, words in [
             ("step", False, "n2 starts (3.5.33)"), ("back", False, "n1 starts (3.5.33)"), ("commit", False, "n1 commits up to 4"),
-            ("crash", False, "n1 crash"), ("step", False, "n2 election timeout in term 2"),
+            ("crash", False, "n1 crashes"), ("step", False, "n2 reaches its election timeout in term 2"),
             ("election", False, "n3 becomes candidate in term 3 and votes for itself"), ("commit", True, "n1 commits up to 5"),
             ("error", False, "n1 commits up to 5"),
         ]:
@@ -98,15 +98,19 @@ def causes():
     demo("leader-dies")
     search("text", "n3 becomes leader")
     screenshot("election")
-    for words in ["n3 counts the vote of n2: 2 granted, 0 rejected", "n2 -> n3 vote granted", "n2 sends to n3: vote granted",
+    for words in ["n3 counts the vote of n2: 2 granted, 0 rejected", "n2 -> n3 vote granted",
                   "n2 grants n3 its vote", "n3 -> n2 Vote t3 · last entry 2/5"]:
         browser.click('[data-name="cause"]')
         says(words)
     for _ in range(20):
         if "election timeout" not in browser.text(".what"):
             browser.press("w")
-    says("n3 election timeout in term 2")
-    expect("no message from a leader since n1 -> n3 Append" in plain(browser.text(".why")), f"a timeout has the cause: {browser.text('.why')}")
+    says("n3 reaches its election timeout in term 2")
+    why = plain(browser.text(".why"))
+    expect(re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}")
+    browser.press("w")
+    says("n1 crashes")
+    expect(not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}")
 
 
 def playing():

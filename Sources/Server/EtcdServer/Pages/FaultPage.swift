@@ -64,7 +64,7 @@ final class FaultPage: HTTPService {
             }
         case "DELETE" where number.isEmpty: respond(exchange, endAll())
         case "DELETE":
-            guard let number = Int(number), let fault = end(number) else {
+            guard let number = Int(number), let fault = end([number]).first else {
                 return reject(exchange, 404, "there is no active fault \(number): GET \(Self.path) lists them")
             }
             respond(exchange, [number: fault])
@@ -197,20 +197,26 @@ final class FaultPage: HTTPService {
         return number
     }
 
-    private func end(_ number: Int) -> Fault? {
-        guard let fault = faults.end(number) else { return nil }
-        server.log.info("an injected fault has ended") { $0.text("effect", effect(of: fault)) }
-        server.member.trace.emit(event(fault, hasBegun: false))
+    /// Ends faults together, and returns those that were active. If two cuts ended one after the other, the trace would
+    /// report the remaining one as if it were new.
+    private func end(_ numbers: [Int]) -> [Fault] {
+        let ended = numbers.compactMap { faults.end($0) }
+        var reported: Set<FaultInjected> = []
+        for fault in ended {
+            server.log.info("an injected fault has ended") { $0.text("effect", effect(of: fault)) }
+            let event = event(fault, hasBegun: false)
+            if reported.insert(event).inserted { server.member.trace.emit(event) }
+        }
         // Now this turn can end, with all effects since the beginning of the pause.
-        server.enter()
-        return fault
+        if !ended.isEmpty { server.enter() }
+        return ended
     }
 
     /// Returns the faults that have ended.
     @discardableResult
     func endAll() -> [Int: Fault] {
         let active = faults.active
-        for number in active.keys.sorted() { _ = end(number) }
+        _ = end(active.keys.sorted())
         return active
     }
 
