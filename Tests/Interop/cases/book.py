@@ -161,6 +161,18 @@ def players():
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(handler, directory=WORK)) as host, Browser(1366, 768) as browser:
         threading.Thread(target=host.serve_forever, daemon=True).start()
         root = f"http://127.0.0.1:{host.server_port}/any/long/path/"
+        visit(browser, f"{root}index.html")
+        frame = "document.querySelector('.player iframe').contentDocument"
+        browser.wait_for(f"{frame}?.querySelectorAll('.member').length === 3")
+        expect(browser.evaluate("[...document.querySelectorAll('.first-screen iframe, .entrances li')]"
+                                ".filter((node) => node.getBoundingClientRect().bottom <= innerHeight).length") == 5,
+               "the cluster and the four entrances are not on the first screen")
+        visit(browser, f"{root}04-elections.html")
+        browser.evaluate("document.querySelector('.player iframe').scrollIntoView()")
+        state = f"{frame}?.body?.dataset"
+        browser.wait_for(f"{state}?.state === 'ready' && {state}.story === 'election'")
+        browser.evaluate(f"{frame}.querySelector('#next').click()")
+        browser.wait_for(f"{state}.state === 'ready' && {state}.step === '2'")
         visit(browser, f"{root}replays.html")
         browser.evaluate("document.querySelector('.replay iframe').scrollIntoView()")
         browser.wait_for("Boolean(document.querySelector('.replay iframe').contentWindow.viewer)")
