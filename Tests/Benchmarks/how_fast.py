@@ -10,6 +10,7 @@ Loads last for a fixed time, so that the run does not take longer when a server 
 import collections
 import json
 import os
+import pathlib
 import resource
 import shutil
 import socket
@@ -22,7 +23,7 @@ import grpc
 
 # It also puts the data of all servers on a real disk.
 from compare import range_request, receives_response
-from how_fast_page import OURS, THEIRS, write_page
+from how_fast_page import OURS, THEIRS, with_table, write_page
 from lib import results
 from lib.go import go
 from lib.members import Cluster
@@ -166,6 +167,8 @@ def main():
     version = subprocess.run([PROGRAMS["newest"], "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[2]
     folder = os.path.join(CHECKOUT, ".build/tests/how-fast" if SMALL else "Tutorials")
     plots = write_page(folder, points, version, busiest, MILLISECONDS / 1000, time.monotonic() - began, draws_all=SMALL)
+    readme = with_table(pathlib.Path(CHECKOUT, "README.md").read_text("utf-8"), points, version)
+    pathlib.Path(folder if SMALL else CHECKOUT, "README.md").write_text(readme, "utf-8")
     results.check(plots == len(points) or not SMALL, f"{folder}/how-fast.md has {plots} of {len(points)} plots")
     results.finish()
 

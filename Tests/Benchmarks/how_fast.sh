@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Tests/Benchmarks/how_fast.sh: measures this server beside etcd, and writes Tutorials/how-fast.md with its plots.
+# Tests/Benchmarks/how_fast.sh: measures this server beside etcd, and writes Tutorials/how-fast.md with its plots,
+# and the table in README.md.
 #
 #     bash Tests/Benchmarks/how_fast.sh               the page; it needs a quiet machine and 3 GB of disk
 #     bash Tests/Benchmarks/how_fast.sh small         a small run that only checks this command; writes to .build/tests/how-fast/

@@ -1,4 +1,4 @@
-"""how_fast_page.py: turns the results of how_fast.py into a page with plots.
+"""how_fast_page.py: turns the results of how_fast.py into a page with plots, and into the table of the README.
 
 The numbers decide which sentences appear. Each plot has a reason for the points at which this server is better, and one for those at
 which etcd is. Where we know no reason, the page says so. Times of a clock mean nothing on a busy machine, so their plots are then
@@ -51,6 +51,15 @@ SECTIONS = [
          "([KeyIndex.swift](../Sources/StateMachine/MVCC/KeyIndex.swift)), and there is no garbage that waits to be collected.", None),
         ("store-start", "From the start after kill -9 to the first response", "s", "Both read every key of the file. This server "
          "sorts them once, and etcd inserts each into its tree. etcd also waits for a part of an election timeout.", None)]),
+]
+
+#: The plot, which of its points, the unit, and the words.
+README_ROWS = [
+    ("one-puts-cpu", min, "µs", "CPU time for a put, {:,} client"),
+    ("one-puts-cpu", max, "µs", "the same with {:,} clients"),
+    ("three-puts-cpu", max, "µs", "the same on three members together, with TLS"),
+    ("one-gets-cpu", max, "µs", "CPU time for a linearizable get, {:,} clients"),
+    ("store-memory", max, "MB", "memory for {:,} keys, without the mapped file"),
 ]
 
 INTRODUCTION = """# How fast is it?
@@ -136,3 +145,14 @@ def write_page(folder, points, version, busy, seconds, duration, draws_all):
     with open(os.path.join(folder, "how-fast.md"), "w", encoding="utf-8") as file:
         file.write("\n\n".join(blocks) + "\n")
     return len(os.listdir(plots))
+
+
+def with_table(readme, points, version):
+    """The text of the README, with new figures in its table."""
+    rows = [f"| | etcd {version} | this server |", "|---|--:|--:|"]
+    for name, choose, unit, words in README_ROWS:
+        x = choose(points[name][OURS])
+        rows.append(f"| {words.format(x)} | {short(points[name][THEIRS][x])} {unit} | {short(points[name][OURS][x])} {unit} |")
+    text, count = re.subn(r"(?m)^\| \| etcd .*\n(\|.*\n)+", "\n".join(rows) + "\n", readme)
+    assert count == 1, "the README has no table of figures"
+    return text
