@@ -1,4 +1,4 @@
-// site.js: runs stories and replays inside the pages, and names the chapters to which the arrows lead.
+// site.js: runs stories and replays inside the pages, lets pictures be enlarged, and names the chapters to which the arrows lead.
 //
 // `build` marks a paragraph that consists of a link to such a page as a `.player`. The link remains as its caption, and is all
 // that a reader sees on paper or without JavaScript.
@@ -13,15 +13,26 @@
         // A replay has five views, which need a wide window.
         const isReplay = !link.pathname.endsWith("/cluster.html");
         if (isReplay && innerWidth < 900) return;
-        const frame = Object.assign(document.createElement("iframe"), { title: link.textContent, loading: "lazy" });
+        const frame = Object.assign(document.createElement("iframe"), { title: link.textContent });
         player.classList.toggle("replay", isReplay);
         const load = () => {
             const address = isReplay ? link.href : `${link.href}&embed&theme=${theme()}`;
             if (frame.src !== address) frame.src = address;
         };
-        load();
-        new MutationObserver(load).observe(page, { attributeFilter: ["class"] });
+        // Each frame compiles a whole server, so it waits for the reader. `loading="lazy"` would begin three screens earlier.
+        new IntersectionObserver((changes, observer) => {
+            if (!changes.some((change) => change.isIntersecting)) return;
+            observer.disconnect();
+            load();
+            new MutationObserver(load).observe(page, { attributeFilter: ["class"] });
+        }, { rootMargin: "200px" }).observe(frame);
         player.prepend(frame);
+    }
+
+    function linkToFullSize(picture) {
+        const link = Object.assign(document.createElement("a"), { href: picture.src });
+        picture.replaceWith(link);
+        link.append(picture);
     }
 
     function nameNeighbours() {
@@ -34,5 +45,6 @@
     }
 
     if (!location.pathname.endsWith("/print.html")) document.querySelectorAll(".player").forEach(addPlayer);
+    document.querySelectorAll("main p > img").forEach(linkToFullSize);
     addEventListener("DOMContentLoaded", nameNeighbours);
 })();

@@ -122,6 +122,18 @@ def pages():
     return built
 
 
+def guide():
+    """Each chapter has its parts, and the names in its text exist in the source."""
+    chapters = sorted({*TUTORIALS.glob("source/*.md")} - {TUTORIALS / "source/README.md"})
+    expect(len(chapters) == 10, f"{len(chapters)} chapters")
+    for chapter in chapters:
+        ours, _, theirs = chapter.read_text().partition("\n## In etcd\n")
+        expect(theirs and ours.count("](pictures/") == 1 and "\n\n[`" in ours, f"{chapter.name} lacks its picture, excerpts, or the part on etcd")
+        code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)\)", ours))
+        names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
+        expect(not (stale := names - {*re.findall(r"\w+", code)}), f"{chapter.name} names {stale}, which its files do not have")
+
+
 def beginning():
     """A lesson says at once that a program is missing, as after the README's first command."""
     (WORK / "etcd").touch()
@@ -167,6 +179,9 @@ def players():
         expect(browser.evaluate("[...document.querySelectorAll('.first-screen iframe, .entrances li')]"
                                 ".filter((node) => node.getBoundingClientRect().bottom <= innerHeight).length") == 5,
                "the cluster and the four entrances are not on the first screen")
+        visit(browser, f"{root}learn-raft.html")
+        browser.wait_for("Boolean(document.querySelector('.player iframe').src)")
+        expect(browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, "stories load long before they are seen")
         visit(browser, f"{root}04-elections.html")
         browser.evaluate("document.querySelector('.player iframe').scrollIntoView()")
         state = f"{frame}?.body?.dataset"
@@ -179,6 +194,21 @@ def players():
         outside = [address for address in browser.requests if not address.startswith((root, "data:", "blob:", "about:"))]
         expect(not outside, f"requests outside of the site: {outside}")
         host.shutdown()
+
+
+def stories():
+    """Each story, challenge and sandbox that a page links to exists in the published cluster.html."""
+    addresses = sorted({address for page in TUTORIALS.rglob("*.md") for address in re.findall(r"/cluster\.html#([^)]+)\)", page.read_text())})
+    with Browser(800, 600) as browser:
+        visit(browser, f"file://{CHECKOUT}/Visualizer/Pictures/cluster.html#stories")
+        browser.wait_for("document.body.dataset.state === 'ready'")
+        change = "new Promise((changed) => {{ addEventListener('hashchange', () => changed(), {{ once: true }}); location.hash = '{}'; }})"
+        failed = []
+        for address in [*addresses, "story=none"]:
+            browser.evaluate(change.format(address))
+            browser.wait_for("document.body.dataset.state !== 'loading'")
+            failed += [address] * browser.evaluate("document.body.dataset.state === 'failed'")
+    expect(len(addresses) >= 10 and failed == ["story=none"], f"these lead nowhere: {failed}")
 
 
 def workflows():
@@ -212,5 +242,5 @@ def downloads():
 
 
 if __name__ == "__main__":
-    results.run_all([declarations, mistakes, pages, beginning, reading, players, workflows, downloads])
+    results.run_all([declarations, mistakes, pages, guide, beginning, reading, players, stories, workflows, downloads])
     results.finish()
