@@ -309,12 +309,17 @@ package final class Cluster {
             member.pageWork.append(.restore(output.snapshots[place]))
         case .forwardLease(let id, _, let from, let count):
             forwardLease(id, ByteSlice(copying: output.bytes.view[from..<(from + count)]), by: member)
+        case .forwardPromotion(let id, _):
+            // The request has waited for a job, and its member no longer leads. The forwarded request is lost.
+            plan(after: 1, of: member) { [unowned self] member in
+                turn(member) { $0.promotionForwarded(id, status: 0, body: ByteView(), into: &$1) }
+            }
         case .releaseLog: try member.purge()
         case .defragmented: counts[.defragmentations] += 1
         case .job:
             counts[.jobs] += 1
             if let job = output.job { plan(job, of: member) }
-        case .malformedWatch, .rejectWatch, .pinned, .forwardPromotion, .replyPart, .password, .signToken:
+        case .malformedWatch, .rejectWatch, .pinned, .replyPart, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }
