@@ -161,8 +161,9 @@ def main():
             since, foreign = time.monotonic(), foreign_seconds()
             section(name)
             seconds = time.monotonic() - since
-            busiest = max(busiest, (foreign_seconds() - foreign) / seconds / os.cpu_count())
-            print(f"{section.__name__}, {name}: {seconds:.0f} s", flush=True)
+            busy = (foreign_seconds() - foreign) / seconds / os.cpu_count()
+            busiest = max(busiest, busy)
+            print(f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True)
     version = subprocess.run([PROGRAMS["newest"], "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[2]
     folder = os.path.join(CHECKOUT, ".build/tests/how-fast" if SMALL else "Tutorials")
     plots = write_page(folder, points, version, busiest, MILLISECONDS / 1000, time.monotonic() - began, draws_all=SMALL)

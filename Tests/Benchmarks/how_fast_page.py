@@ -47,7 +47,7 @@ SECTIONS = [
         ("store-pages-cpu", "CPU time per page of a list, 500 keys", "ms", "etcd counts all remaining keys for each page. This server "
          "does that for the first one, and then subtracts ([PageCounts.swift](../Sources/StateMachine/MVCC/PageCounts.swift)).", None),
         ("store-gets-latency", "Time of a get, 99th percentile, 16 clients", "ms", QUEUEING, WAITING),
-        ("store-memory", "Peak of anonymous memory after a start", "MB", "The index takes about 90 bytes for each key "
+        ("store-memory", "Peak of anonymous memory after a start", "MB", "The index consists of a few large arrays "
          "([KeyIndex.swift](../Sources/StateMachine/MVCC/KeyIndex.swift)), and there is no garbage that waits to be collected.", None),
         ("store-start", "From the start after kill -9 to the first response", "s", "Both read every key of the file. This server "
          "sorts them once, and etcd inserts each into its tree. etcd also waits for a part of an election timeout.", None)]),
@@ -68,6 +68,7 @@ are logarithmic.
   values 100. Gets are linearizable.
 - **Each point is one run** of {seconds:g} s. A list runs for twice as long, or until it is complete. Differences of less than a fifth
   count as none. CPU time includes opening the connections. Anonymous memory leaves out the mapped database file.
+- **The reasons** below the tables come from reading both programs. They were not measured.
 - **What this cannot show:** etcd serves clients on all cores, and this server on one. With many cores and more requests than one of them
   can serve, etcd may be faster although it uses more CPU time.
 """

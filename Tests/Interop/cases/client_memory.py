@@ -253,7 +253,7 @@ def backups(server):
 
 
 def watched_keys(server):
-    count, over = 2_000 if FULL else 150, threading.Event()
+    count, over = 2_000 if FULL else 80, threading.Event()
 
     def requests():
         for number in range(count):
