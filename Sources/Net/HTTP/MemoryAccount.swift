@@ -25,7 +25,7 @@ package enum MemoryUse: Int, CaseIterable, Sendable {
 
 /// A number of bytes for each use.
 package struct HeldBytes {
-    fileprivate var bytes = SIMD4<Int>.zero
+    private var bytes = InlineArray<4, Int>(repeating: 0)
 
     package subscript(use: MemoryUse) -> Int {
         get { bytes[use.rawValue] }
@@ -127,8 +127,12 @@ struct MemoryCharge: ~Copyable {
     }
 
     deinit {
-        for place in 0..<4 where held.bytes[place] != 0 {
-            if let use = MemoryUse(rawValue: place) { account.add(-held[use], for: use) }
-        }
+        release(.requests)
+        release(.responses)
+        release(.events)
+        release(.conversions)
     }
+
+    @inline(__always)
+    private func release(_ use: MemoryUse) { if held[use] != 0 { account.add(-held[use], for: use) } }
 }

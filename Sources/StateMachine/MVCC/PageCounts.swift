@@ -39,7 +39,6 @@ struct PageCounts {
 
     /// Removes and returns the nearest earlier page of the same list.
     mutating func take(before plan: RangePlan) -> PageCount? {
-        guard plan.isPage else { return nil }
         var nearest: Int?
         for place in pages.indices where pages[place].revision == plan.at {
             let page = pages[place]
@@ -62,7 +61,7 @@ struct PageCounts {
 
 extension RangePlan {
     /// Whether this asks for the first keys of a range. A get inside a write may see only a part of its revision.
-    fileprivate var isPage: Bool {
+    var isPage: Bool {
         if case .point = end { false } else { limit < .max && sortTarget == nil && !countOnly && sub == .max }
     }
 
@@ -70,8 +69,18 @@ extension RangePlan {
 }
 
 extension Store {
+    /// Finds the count of a page from an earlier one, if that is remembered.
+    mutating func deriveCount(_ plan: RangePlan, _ progress: inout RangeProgress, _ budget: inout Budget) -> Completion
+    {
+        if !exchange(&progress.hasBegun, with: true) { progress.earlierPage = pageCounts.take(before: plan) }
+        guard var page = progress.earlierPage.take() else { return .finished }
+        let completion = advance(&page, to: plan, &budget)
+        if completion == .finished { progress.knownCount = page.count } else { progress.earlierPage = page }
+        return completion
+    }
+
     /// Moves the count of an earlier page forward to the first key of this one, by subtracting the keys in between.
-    func advance(_ page: inout PageCount, to plan: RangePlan, _ budget: inout Budget) -> Completion {
+    private func advance(_ page: inout PageCount, to plan: RangePlan, _ budget: inout Budget) -> Completion {
         let (first, spent) = (page.key, budget.spent)
         var progress = Completion.finished
         index.forEachRow(from: first.view, to: .before(min(plan.key, plan.endKey ?? plan.key))) { row in

@@ -101,14 +101,7 @@ extension Store {
         _ plan: RangePlan, _ progress: inout RangeProgress, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
     ) throws(StoreError) -> Completion {
-        if !exchange(&progress.hasBegun, with: true) { progress.earlierPage = pageCounts.take(before: plan) }
-        if var page = progress.earlierPage.take() {
-            guard advance(&page, to: plan, &budget) == .finished else {
-                progress.earlierPage = page
-                return .unfinished
-            }
-            progress.knownCount = page.count
-        }
+        if plan.isPage, deriveCount(plan, &progress, &budget) != .finished { return .unfinished }
         if !progress.isGathered {
             try visitKeys(plan, &progress, from: backend, &budget, into: &buffer)
             if plan.sortTarget != nil { try endRun(&progress, plan, from: backend, &budget) }
