@@ -409,9 +409,12 @@ def play_round(server, keys, choices):
         thread.start()
     for thread in threads:
         thread.join(30)
+    names = " + ".join(action.__name__ for action, _ in chosen)
+    if server.process.poll() is not None:
+        raise RuntimeError(f"the server has ended with status {server.process.returncode} during {names}:\n{server.tail(60)}")
     if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count < keys / 2:
         perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, keys, 0)
-    return " + ".join(action.__name__ for action, _ in chosen)
+    return names
 
 
 def long_turns(log):
