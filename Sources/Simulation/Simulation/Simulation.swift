@@ -294,7 +294,8 @@ package final class Cluster {
         case .piece(let id, let from, let count, let isLast):
             let piece = output.bytes.view[from..<(from + count)]
             guard isLast else { return continueResponse(id, with: piece, at: member) }
-            receive(ByteSlice((pieces.removeValue(forKey: id) ?? []) + piece.array).view, for: id.number)
+            let whole = ByteSlice((pieces.removeValue(forKey: id) ?? []) + piece.array)
+            withExtendedLifetime(whole) { receive(whole.view, for: id.number) }
         case .reject(let id, let error): reject(id.number, "\(error.text)")
         case .malformed(let id, _), .unimplemented(let id): reject(id.number, "the request cannot be served")
         case .watch(let stream, let from, let count):

@@ -148,7 +148,9 @@ final class TestShell {
         case .measured(let id, _, _): receive(ByteView(), of: id)
         case .piece(let id, let from, let count, let isLast):
             receive(output.bytes.view[from..<from + count], of: id)
-            if isLast { collected.append(words(id, ByteSlice(pieces.removeValue(forKey: id) ?? []).view)) }
+            guard isLast else { break }
+            let whole = ByteSlice(pieces.removeValue(forKey: id) ?? [])
+            withExtendedLifetime(whole) { collected.append(words(id, whole.view)) }
         case .reject(let id, let error):
             errors[id] = error
             collected.append("#\(id.rawValue) rejected: \(error.text)")
