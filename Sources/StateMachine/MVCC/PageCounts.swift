@@ -12,7 +12,7 @@
 //
 // A remembered count only saves work. If it was forgotten, the next page counts all its keys again.
 //
-// IN ETCD    every page counts all its keys: `Revisions` in server/storage/mvcc/index.go.
+// IN ETCD    every page counts all its keys: Revisions in server/storage/mvcc/index.go.
 // READ NEXT  RangeCursor.swift: a get in slices.
 
 import Bytes
