@@ -315,8 +315,9 @@ def proxied_gets(server):
     return f"{count} unread gets through the proxy: {peak} in the proxy, and {member} in the member"
 
 
-def proxied_events(server):
-    """The proxy copies one event to all its watchers in one turn."""
+def proxied_events(_):
+    """The proxy copies one event to all its watchers in one turn. Its member has the default budget."""
+    server = Server("ours", flags=STEADY).start()
     clients, count = (20, 100) if FULL else (5, 20)
     proxy = Proxy([server], [] if FULL else [f"--max-client-memory-bytes={BUDGET}"]).start()
     request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
@@ -332,6 +333,7 @@ def proxied_events(server):
                 expect(ready, "the events have stopped")
                 for key, _ in ready:
                     key.data.read()
+                    expect(key.data.open == count, "a watch has ended")
         read_until(1)
         call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
         read_until(LARGE)
@@ -340,6 +342,7 @@ def proxied_events(server):
         connection.socket.close()
     is_released(proxy)
     proxy.kill()
+    server.kill()
     return f"{clients * count} watchers get an event of 1.4 MB through the proxy: {peak}"
 
 
