@@ -344,7 +344,7 @@ struct LayoutTests {
         filter = Filter()
         filter.request = "52"
         let write = try text(.timeline, history, filter)
-        #expect(write.contains("request 52 is entry 2/5") && write.contains("writes x at revision 2.0"))
+        #expect(write.contains("proposes request 52 as entry 2/5") && write.contains("writes x at revision 2.0"))
         #expect(write.contains("sends 1 response") && !write.contains("entry 6") && !write.contains("put y"))
         filter.request = "204"
         let read = try text(.timeline, history, filter)

@@ -112,7 +112,7 @@ struct ProofTests {
         ],
         .readLost: [
             "commit-advanced", "entries-applied", "member-started", "raft-message-sent", "read-queued",
-            "request-received", "role-changed",
+            "request-received", "role-changed", "fault-injected",
         ],
         .readRestarted: [
             "responses-sent", "member-started", "raft-started", "range-evaluated", "request-completed",
