@@ -46,14 +46,31 @@ struct ReasonWords {
         return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
     }
 
-    /// A sentence about the faults that last when a picture begins, if there are any. Both ends report a cut link, so
-    /// the member that has lost the most links stands for all.
-    func earlier(_ all: [Fault]) -> [String] {
-        let links = all.filter { $0.target != .process && !$0.target.isDisk }
-        let counts = Dictionary(grouping: links, by: \.member).mapValues(\.count)
-        let widest = links.last { counts[$0.member] == counts.values.max() }
-        let clauses = all.filter { $0 == widest || !links.contains($0) }.map { clause($0.begin) }
+    /// A sentence about the faults that last when a picture begins, if there are any.
+    func earlier(_ faults: [Fault]) -> [String] {
+        var unreachable: [MemberID: Set<MemberID>] = [:]
+        var clauses: [String] = []
+        for fault in faults {
+            if case .link(let peer) = fault.target {
+                unreachable[fault.member, default: []].insert(peer)
+            } else {
+                clauses.append(clause(fault.begin))
+            }
+        }
+        clauses += cuts(unreachable)
         return clauses.isEmpty ? [] : ["Faults from before this picture: \(clauses.joined(separator: "; "))."]
+    }
+
+    /// Both ends report a cut link, and these clauses name it once: `n1 n2 were cut off from n3 n4 n5`.
+    private func cuts(_ unreachable: [MemberID: Set<MemberID>]) -> [String] {
+        let sets = names.members.compactMap { unreachable[$0] }
+        guard let peers = sets.max(by: { $0.count < $1.count }), !peers.isEmpty else { return [] }
+        let side = names.members.filter { unreachable[$0] == peers }
+        var rest = unreachable
+        for member in side { rest[member] = nil }
+        for peer in peers { rest[peer]?.subtract(side) }
+        let verb = side.count == 1 ? "was" : "were"
+        return ["\(names.list(side)) \(verb) cut off from \(names.sortedList(peers.sorted()))"] + cuts(rest)
     }
 
     /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.

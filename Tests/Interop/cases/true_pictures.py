@@ -247,7 +247,7 @@ def sentences():
 #: How each fault is named: as an event, and as the reason for another one.
 EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is cut off", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
 REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
-           ("cut", r"(n\d) was cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]
+           ("cut", r"(n\d)(?: n\d)* (?:was|were) cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]
 #: How many claims of each kind were compared with the truth.
 JUDGED = collections.Counter()
 
