@@ -436,6 +436,13 @@ let visualizer: [Target] = [
     module("Exports", in: "Visualizer", imports: ["Diagrams", "JSON", "Trace", "TraceModel"]),
     module("TLAExport", in: "Visualizer", imports: ["JSON", "Trace", "TraceModel"]),
     module("Replay", in: "Visualizer", imports: ["Diagrams", "JSON", "ReplayPage", "Trace", "TraceModel"]),
+    // Visualizer/Browser/build compiles it for the browser.
+    module(
+        "Sandbox", in: "Visualizer",
+        imports: [
+            "Diagrams", "Disasters", "EtcdAPI", "JSON", "Member", "Protobuf", "Raft", "RaftMessages", "Replay",
+            "Simulation", "Trace", "TraceModel", "Watch",
+        ]),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "Containers", "Identifiers"], path: "Visualizer/Catalogue",
         resources: [.embedInCode("Messages.txt")], swiftSettings: strict),
@@ -454,7 +461,8 @@ let visualizer: [Target] = [
         resources: [
             "Page.html", "Page.css", "Start.js", "Chapter.js", "Viewer.js", "Stage.js", "Elements.js", "Axis.js",
             "MembersView.js", "LogsView.js", "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js",
-            "Search.js", "Address.js", "Live.js",
+            "Search.js", "Address.js", "Live.js", "Overview.js", "Film.js", "Flights.js", "Ring.js", "RingLayout.js",
+            "RingMember.js", "Ring.css",
         ].map { .embedInCode($0) }, swiftSettings: strict + unhurried),
     program(
         "visualizer", in: "Visualizer",
@@ -485,8 +493,8 @@ let wholeServer: [Target] = {
     let simulator = program(
         "whole-server", in: "Tests/WholeServer",
         imports: [
-            "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "JSON", "MVCC", "Member", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
+            "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
+            "HTTP2Session", "JSON", "MVCC", "Member", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
             "Leases", "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS",
             "WriteAheadLog",
         ])

@@ -7,6 +7,7 @@
 
 package import BoltFile
 package import Bytes
+package import Containers
 package import EtcdAPI
 package import Identifiers
 package import MVCC
@@ -59,7 +60,7 @@ extension Member {
     /// Cancels a call. Its entry is dropped if it was not proposed yet; otherwise it may still be applied.
     package mutating func cancel(_ id: RequestID) { pass { $0.cancel(id) } }
 
-    /// Continues a response in several messages, because its client has read most of the last one.
+    /// Continues a response in several messages or pieces, because its client is ready for the next one.
     package mutating func continueStream(_ id: RequestID) { pass { $0.continueStream(id) } }
 
     /// Checks a client of a page that only root may use. The users cannot be looked up during a job.
@@ -129,7 +130,7 @@ extension Member {
 
     /// Replaces this member's data by those that came with a leader's snapshot, which it `needs`. The shell must have
     /// finished all batches of the old database. `old` is kept for as long as the member reads that database.
-    package mutating func adopt(_ restored: RestoredState, keeping old: Any? = nil, into output: inout Output) {
+    package mutating func adopt(_ restored: RestoredState, keeping old: Retained? = nil, into output: inout Output) {
         pass(into: &output) { serving, output in withExtendedLifetime(old) { serving.adopt(restored, into: &output) } }
         reactToRaft(into: &output)
     }

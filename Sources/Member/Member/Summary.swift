@@ -64,6 +64,9 @@ extension Member {
     /// and a learner has to recognize the health checks of its own server.
     package var needsCredentials: Bool { isBusy || serving.checksUsers || serving.isLearner }
 
+    /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
+    package var bytesForClients: Int? { isAway ? nil : serving.longReads.heldBytes + serving.hub.watcherBytes }
+
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.
     package var isClosed: Bool { !isAway && serving.isClosed }
 

@@ -228,7 +228,8 @@ extension EtcdServer {
     ) throws(StartFailure) -> Result {
         do { return try body() } catch {
             // Errors of the database do not contain the name of its file.
-            let isDatabase = error is BoltError || error is BackendError
+            let isDatabase =
+                error is BoltError || error is BackendError || (error as? StorageError)?.isInDatabase == true
             let place = isDatabase ? joinPath(settings.directory, "member/snap/db: ") : ""
             throw StartFailure("\(place)\(error)")
         }
@@ -350,6 +351,10 @@ extension Settings {
         options.raft.seed = UInt64(bitPattern: SystemClock.wallNanoseconds)
         options.tickMilliseconds = Int64(heartbeatMilliseconds)
         options.requestLimitBytes = Int(maxRequestBytes)
+        // The member fills these parts of the budget without asking, because it knows nothing about connections.
+        options.readBytes = clientMemoryBytes / 4
+        options.watches.watcherBytes = clientMemoryBytes / 4
+        options.watches.totalBytes = clientMemoryBytes / 4
         options.txnOperations = Int(maxTxnOperations)
         options.snapshotCount = Int(snapshotCount)
         options.keptEntries = Int(keptEntries)

@@ -18,6 +18,7 @@
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, Counts
 //     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
+//     other clients  Visitors
 //
 // COST     about 20 us per turn, including its work on the simulated disk.
 // READ NEXT  EventQueue.swift
@@ -61,6 +62,8 @@ package final class Cluster {
         /// Deliberate bugs in the code around every member (MemberShell.swift), to test the checks. Those of Raft are
         /// in `member.raft.flaws`.
         package var flaws: SimulatedMember.Flaws = []
+        /// Whether the first violation of a rule ends the run. Without the checks, its consequences can be watched.
+        package var checksRules = true
 
         /// Three members on a reliable network, which save a snapshot every 40 entries.
         package init() {
@@ -118,11 +121,15 @@ package final class Cluster {
     var onExternalEvent: ((ExternalEvent) -> Void)?
     /// Decides whether to lose a message before it reaches the network. Used for a scenario's `lose`.
     var loses: ((Message) -> Bool)?
+    /// Decides whether to lose a message at the moment when it would arrive.
+    package var intercepts: ((Link) -> Bool)?
     /// All members, including those that are down or were removed.
     package internal(set) var members: [MemberID: SimulatedMember] = [:]
     var eventQueue = EventQueue<QueuedEvent>()
     /// An empty output. It is reused in each turn, which saves allocations.
     private var spare = Member.Output()
+    /// What has arrived of the long responses.
+    private var pieces: [RequestID: [UInt8]] = [:]
 
     // State of the checks (ClusterChecks.swift).
     var raftChecker = Raft.ClusterChecker()
@@ -155,6 +162,8 @@ package final class Cluster {
     /// The users that operators have created, and those whose requests each member has served (Guests.swift).
     var guests: [Guest] = []
     var trusted: [MemberID: Set<Int>] = [:]
+    /// The clients whose responses only the caller judges (Visitors.swift).
+    var visitors = Visitors()
     private var nextRequest: UInt64 = 1
     private var nextStream: UInt64 = 1
 
@@ -196,7 +205,7 @@ package final class Cluster {
     /// Executes all events of the next `duration` milliseconds.
     package func run(for duration: Int) { run(until: now + duration) }
 
-    func plan(after delay: Int, _ call: @escaping () -> Void) {
+    package func plan(after delay: Int, _ call: @escaping () -> Void) {
         eventQueue.plan(QueuedEvent(handle: call), after: delay)
     }
 
@@ -248,7 +257,7 @@ package final class Cluster {
         input(&member.member!, &output)
         member.member!.finishTurn(into: &output)
         member.noteDurablePages()
-        check(member, since: before)
+        if settings.checksRules { check(member, since: before) }
         checkWork(of: member)
         do throws(StorageStop) {
             for effect in output.effects { try execute(effect, of: member, output) }
@@ -281,6 +290,11 @@ package final class Cluster {
             var whole = ByteBuffer()
             output.longReplies[place].takeAll(into: &whole)
             receive(whole.view, for: id.number)
+        case .measured(let id, _, _): continueResponse(id, with: ByteView(), at: member)
+        case .piece(let id, let from, let count, let isLast):
+            let piece = output.bytes.view[from..<(from + count)]
+            guard isLast else { return continueResponse(id, with: piece, at: member) }
+            receive(ByteSlice((pieces.removeValue(forKey: id) ?? []) + piece.array).view, for: id.number)
         case .reject(let id, let error): reject(id.number, "\(error.text)")
         case .malformed(let id, _), .unimplemented(let id): reject(id.number, "the request cannot be served")
         case .watch(let stream, let from, let count):
@@ -293,6 +307,7 @@ package final class Cluster {
             counts[.snapshots] += 1
             member.writes.saveSnapshot(output.snapshots[place])
         case .stop:
+            guard settings.checksRules else { throw StorageStop(reason: output.stopReason) }
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(output.stopReason)")
         case .removed: member.wasRemoved = true
         case .requestVersions:
@@ -309,15 +324,26 @@ package final class Cluster {
             member.pageWork.append(.restore(output.snapshots[place]))
         case .forwardLease(let id, _, let from, let count):
             forwardLease(id, ByteSlice(copying: output.bytes.view[from..<(from + count)]), by: member)
+        case .forwardPromotion(let id, _):
+            // The request has waited for a job, and its member no longer leads. The forwarded request is lost.
+            plan(after: 1, of: member) { [unowned self] member in
+                turn(member) { $0.promotionForwarded(id, status: 0, body: ByteView(), into: &$1) }
+            }
         case .releaseLog: try member.purge()
         case .defragmented: counts[.defragmentations] += 1
         case .job:
             counts[.jobs] += 1
             if let job = output.job { plan(job, of: member) }
-        case .malformedWatch, .rejectWatch, .pinned, .forwardPromotion, .replyPart, .password, .signToken:
+        case .malformedWatch, .rejectWatch, .pinned, .replyPart, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }
+    }
+
+    /// Keeps a piece of a long response, and soon asks for the next one.
+    private func continueResponse(_ id: RequestID, with piece: ByteView, at member: SimulatedMember) {
+        pieces[id] = piece.isEmpty ? [] : pieces[id, default: []] + piece.array
+        plan(after: 1, of: member) { [unowned self] in turn($0) { member, _ in member.continueStream(id) } }
     }
 
     /// Most jobs are short. Some outlast an election, or the arrival of a snapshot.
@@ -349,7 +375,7 @@ package final class Cluster {
             }
         }
         guard let wake = member.member?.nextWakeMilliseconds else { return }
-        let time = max(now, Int(wake))
+        let time = max(now, Int(clamping: wake))
         if let planned = member.turnPlannedFor, planned <= time { return }
         member.turnPlannedFor = time
         plan(after: time - now, of: member) { [unowned self] member in
@@ -414,7 +440,7 @@ package final class Cluster {
     private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
         plan(after: random.roll(1...50), of: member) { [unowned self] member in
             var hashes: [MemberID: KeyspaceHash] = [:]
-            for id in member.member?.membership.peers.map(\.id) ?? [] where id != member.id {
+            for id in member.member?.summary.membership.peers.map(\.id) ?? [] where id != member.id {
                 guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
                 turn(self.member(id)) { (it, _) in
                     if !it.isAway { hashes[id] = try? it.keyspaceHash(at: own.revision) }
@@ -426,9 +452,10 @@ package final class Cluster {
     }
 
     private func deliver(_ delivery: Delivery) {
+        if intercepts?(Link(from: delivery.message.from, to: delivery.message.to)) == true { return }
         guard let member = members[delivery.message.to], member.isUp else { return }
         // As in etcd, a member rejects the messages of a removed member, which then stops.
-        if member.member?.membership.wasRemoved(delivery.message.from) == true {
+        if member.member?.summary.membership.wasRemoved(delivery.message.from) == true {
             if let sender = members[delivery.message.from], sender.isUp { retire(sender) }
             return
         }
@@ -444,7 +471,7 @@ package final class Cluster {
     }
 
     /// Reports a violated rule. Only the first one is stored.
-    func fail(_ violation: RuleViolation) { if broken == nil { broken = violation } }
+    func fail(_ violation: RuleViolation) { if broken == nil, settings.checksRules { broken = violation } }
 
     func fail(_ rule: RuleViolation.Rule, _ what: String) { fail(RuleViolation(rule, what)) }
 
@@ -471,6 +498,11 @@ package final class Cluster {
     func takeRequestNumber() -> UInt64 {
         defer { nextRequest += 1 }
         return nextRequest
+    }
+
+    func takeStream() -> WatchStreamID {
+        defer { nextStream += 1 }
+        return WatchStreamID(rawValue: nextStream)
     }
 
     /// Sends a client's request to a member.
@@ -500,8 +532,7 @@ package final class Cluster {
         let running = configuration.voters.all.filter { members[$0]?.isRunning == true }
         guard !running.isEmpty else { return }
         let chosen = self.member(random.pick(running))
-        let stream = WatchStreamID(rawValue: nextStream)
-        nextStream += 1
+        let stream = takeStream()
         watcher.stream = stream
         watcher.member = chosen.id
         counts[.resumed] += 1

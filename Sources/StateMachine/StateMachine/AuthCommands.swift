@@ -27,26 +27,33 @@ extension StateMachine {
 
     /// Returns the error if the change was rejected.
     private mutating func changeInMemory(_ command: Command) throws(StopReason) -> APIError? {
-        func change<Request: WireMessage>(
-            _: Request.Type, _ body: (inout Auth, Request) throws -> Void
-        ) throws(StopReason) -> APIError? {
+        func change<Request: WireMessage>(_ body: (Request) throws(APIError) -> Void) throws(StopReason) -> APIError? {
             let request = try command.request(Request.self)
-            // Swift does not infer the error type of a closure. It is always `APIError`.
-            do { try body(&auth, request) } catch { return error as? APIError }
+            do { try body(request) } catch { return error }
             return nil
         }
         return switch command.kind {
-        case .authEnable: try change(AuthEnableRequest.self) { auth, _ in try auth.enable() }
-        case .authDisable: try change(AuthDisableRequest.self) { auth, _ in auth.disable() }
-        case .authUserAdd: try change(AuthUserAddRequest.self) { try $0.add($1) }
-        case .authUserDelete: try change(AuthUserDeleteRequest.self) { try $0.delete($1) }
-        case .authUserChangePassword: try change(AuthUserChangePasswordRequest.self) { try $0.changePassword($1) }
-        case .authUserGrantRole: try change(AuthUserGrantRoleRequest.self) { try $0.grantRole($1) }
-        case .authUserRevokeRole: try change(AuthUserRevokeRoleRequest.self) { try $0.revokeRole($1) }
-        case .authRoleAdd: try change(AuthRoleAddRequest.self) { try $0.add($1) }
-        case .authRoleDelete: try change(AuthRoleDeleteRequest.self) { try $0.delete($1) }
-        case .authRoleGrantPermission: try change(AuthRoleGrantPermissionRequest.self) { try $0.grantPermission($1) }
-        default: try change(AuthRoleRevokePermissionRequest.self) { try $0.revokePermission($1) }
+        case .authEnable: try change { (_: AuthEnableRequest) throws(APIError) in try auth.enable() }
+        case .authDisable: try change { (_: AuthDisableRequest) in auth.disable() }
+        case .authUserAdd: try change { (request: AuthUserAddRequest) throws(APIError) in try auth.add(request) }
+        case .authUserDelete:
+            try change { (request: AuthUserDeleteRequest) throws(APIError) in try auth.delete(request) }
+        case .authUserChangePassword:
+            try change { (request: AuthUserChangePasswordRequest) throws(APIError) in try auth.changePassword(request) }
+        case .authUserGrantRole:
+            try change { (request: AuthUserGrantRoleRequest) throws(APIError) in try auth.grantRole(request) }
+        case .authUserRevokeRole:
+            try change { (request: AuthUserRevokeRoleRequest) throws(APIError) in try auth.revokeRole(request) }
+        case .authRoleAdd: try change { (request: AuthRoleAddRequest) throws(APIError) in try auth.add(request) }
+        case .authRoleDelete:
+            try change { (request: AuthRoleDeleteRequest) throws(APIError) in try auth.delete(request) }
+        case .authRoleGrantPermission:
+            try change { (request: AuthRoleGrantPermissionRequest) throws(APIError) in try auth.grantPermission(request)
+            }
+        default:
+            try change { (request: AuthRoleRevokePermissionRequest) throws(APIError) in
+                try auth.revokePermission(request)
+            }
         }
     }
 

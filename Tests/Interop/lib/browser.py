@@ -34,11 +34,12 @@ class Browser:
         flags = ["--headless", "--remote-debugging-pipe", f"--user-data-dir={self.profile}", "--no-sandbox", "--disable-gpu",
                  "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
                  "--disable-extensions", "--disable-crash-reporter", "--no-proxy-server",
+                 "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
                  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]
         # The browser expects the pipes as descriptors 3 and 4. A sanitizer's library is not meant for it.
         self.process = subprocess.Popen(
-            ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags], stdin=commands, stdout=replies,
-            stderr=subprocess.DEVNULL, process_group=0, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
+            ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"], stdin=commands,
+            stdout=replies, stderr=subprocess.DEVNULL, process_group=0, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
         os.close(commands)
         os.close(replies)
         self.number, self.unread, self.session, self.errors, self.requests = 0, b"", None, [], []
@@ -99,12 +100,17 @@ class Browser:
             time.sleep(0.02)
         return value
 
-    def open(self, address):
-        """Loads a replay anew, also if only the end of the address differs, and waits until it has been drawn."""
+    def load(self, address, condition):
+        """Loads a page anew, also if only the end of the address differs, and waits until a condition is true."""
         self.call("Page.navigate", url="about:blank")
-        self.wait_for("!window.viewer")
+        self.wait_for("location.href === 'about:blank'")
         self.call("Page.navigate", url=address)
-        self.wait_for("Boolean(window.viewer)")
+        self.wait_for(condition)
+
+    def open(self, address):
+        """Loads a replay, and goes to its details."""
+        self.load(address, "Boolean(window.viewer)")
+        self.evaluate("viewer.change({ view: 'details' })")
 
     def texts(self, selector):
         return self.evaluate(f"[...document.querySelectorAll({json.dumps(selector)})].map((node) => node.textContent)")
