@@ -87,7 +87,7 @@ def check(lab):
     if answered != str(term):
         raise Mistake("wrong term", f"{new} did not become the leader in term {answered}. See `etcdctl endpoint status -w table`.",
                       [*both, "answers.txt: ^term"])
-    counted = [f"{new} becomes candidate in term {term}", *[f"{new} counts the vote of" for _ in voters], elected, "answers.txt: ^votes"]
+    counted = [f"{new} becomes candidate in term {term}", *[f"{new} counts (its own vote|the vote of)" for _ in voters], elected, "answers.txt: ^votes"]
     given = set(re.findall(r"\bm\d\b", votes))
     if old in given - voters:
         raise Mistake("vote of the crashed member counted", f"""{old} could not vote, because it was not running. Two votes of three are a

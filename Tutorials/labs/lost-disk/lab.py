@@ -50,7 +50,7 @@ def check(lab):
                       [f"{lost} writes /photos/ <- it confirmed this, and then lost its disk", f"logs/{lost}.log: already been bootstrapped"])
     if len(members) < 3:
         raise Mistake("removed but not replaced", "The cluster has two members. If one fails, there is no majority. Add a new one.",
-                      [f"proposes entry .*: remove {lost}", "members: voters <- both are needed for a majority"])
+                      [f"proposes entry .*: remove {lost}", "configuration: voters <- both are needed for a majority"])
     added = next((member for member in members if member[2] in (lost, "") and lab.values["lost_peer"] not in member[3].split(",")), None)
     if added:
         raise Mistake("added with the wrong URL", f"""You have added a member at {added[3]}. `member add` needs the address for other members,
@@ -66,7 +66,7 @@ def check(lab):
         raise Mistake("added but not started", f"""The cluster expects {lost}, but it does not run as a member of it. Its .flags file needs
             --initial-cluster-state=existing, because `new` would begin another cluster. Then start it with `member start {lost}`.
             {'' if f"{lab.secrets['old']:x}" in problem else problem}""",  # that was before the old member was removed
-                      ["proposes entry .*: add", "members: voters", f"Append .*never received <- {lost} is no member yet"])
+                      ["proposes entry .*: add", "configuration: voters", f"Append .*never received <- {lost} is no member yet"])
     labs.check_votes(listed)
     if lab.keys("/photos/", lost) != lab.secrets["keys"]:
         raise Mistake("a member lags behind", f"{lost} does not have all keys yet. Check again in a moment.")

@@ -37,7 +37,7 @@ def check(lab):
     lab.status_of(survivor)
     status, output = lab.run("etcdctl", "--endpoints", lab.values[survivor], "--command-timeout=2s", "member", "list")
     if status != 0:
-        no_votes = [f"{survivor} election timeout", f"{survivor} counts the vote of {survivor}",
+        no_votes = [f"{survivor} reaches its election timeout", f"{survivor} counts its own (pre-)?vote",
                     "PreVote .*never received", "PreVote .*never received <- 1 of 3 votes is no majority"]
         lab.check_restarted(survivor)
         if any(status == 0 and "member add" in command for status, command in lab.trace()):
@@ -46,7 +46,7 @@ def check(lab):
                     lab.status_of(name)  # raises a Mistake with the reason
             raise Mistake("added but not started", f"""{survivor} accepts writes again when the member that you have added runs, because a majority of
                 two is two. Write the --initial-cluster and --initial-cluster-state that `member add` printed into its .flags file, and start it.""",
-                          [r"\$ etcdctl .*member add", "members: voters <- both are needed for a majority"])
+                          [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for a majority"])
         for name in MEMBERS:
             if not lab.process(name) and "has already been bootstrapped" in lab.problem(name):
                 raise Mistake("lost member started as if it were new", f"""{name} has an empty disk, but the survivor still knows it as a member
@@ -68,8 +68,8 @@ def check(lab):
     if members < 3:
         raise Mistake("fewer than three members", f"""The cluster works again, but has {members} of 3 members. It needs all three to
             survive the loss of one. Add the missing ones with `etcdctl member add`, one at a time.""",
-                      [f"{survivor} counts the vote of {survivor}: 1 granted", f"{survivor} becomes leader <- alone"] if members == 1 else
-                      ["members: voters <- if one of them fails, the other has no majority"])
+                      [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"] if members == 1 else
+                      ["configuration: voters <- if one of them fails, the other has no majority"])
     others = [lab.status_of(name) for name in MEMBERS]
     if len({one["header"]["cluster_id"] for one in others}) > 1:
         raise Mistake("two clusters", "The members belong to different clusters. Start the added ones with --initial-cluster-state=existing.")
