@@ -410,10 +410,12 @@ def prompt():
 #: What to type at the prompt, and a text that the program must then print. etcdctl judges the results below.
 TYPED = [
     ("status", "leader"), ("put color blue", "ok, revision 2"), ("get color", "color = blue"), ("data config", "keys were written"),
+    ("watch pet", "Watching pet"), ("put pet Tom", "watch: pet = Tom"), ("del pet", "1 key deleted"), ("watch stop", "All watches have ended"),
     ("load 1", "confirmed writes are there"), ("load -1", "is not a number of seconds"),
     ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
     ("draw write", "what the request waited for"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
     ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
+    ("partition follower", "only within these groups"), ("heal", "All faults have ended"),
     ("hang-disk follower", "> "), ("heal", "All faults have ended"), ("kill n1", "n1 was killed"), ("start n1", "n1"),
     ("stop n2", "n2"), ("start n2", "n2"), ("restart n3", "n3"), ("transfer n1", "n1"), ("add", "votes from now on"),
     (f"replay {work_directory()}/typed.html", "The replay is"), ("remove n2", "n2"),
