@@ -21,10 +21,12 @@ export class Sandbox {
   constructor(player) {
     [this.player, this.prompt, this.menu, this.challenge] = [player, new Prompt(this), new Menu(this), new Challenge(this)];
     const actions = {
-      play: () => this.play(!this.isPlaying), details: () => player.showDetails(this.film, this.time), again: () => this.again(),
+      play: () => this.play(!this.isPlaying), details: () => player.showDetails(this.film, this.time),
       write: () => this.act(this.nextWrite), read: () => this.act("get x"), heal: () => this.act("heal"), add: () => this.act("add"),
     };
     for (const [id, action] of Object.entries(actions)) control(id).addEventListener("click", () => this.film && action());
+    // This also works after a trap, when there is no film.
+    control("again").addEventListener("click", () => this.again());
     control("time").addEventListener("input", ({ target }) => this.film && this.seek(Number(target.value)));
     addEventListener("keydown", (event) => {
       if (event.key !== " " || !this.film || event.target !== document.body) return;
@@ -44,7 +46,6 @@ export class Sandbox {
     Object.assign(this.player.ring, {
       look: { hides: setup.style === "manual" ? ["timers"] : [], showsRevisions: false }, choose: (what, node) => this.choose(what, node),
     });
-    this.player.onFrame = (seconds) => this.frame(seconds);
     this.play(!this.player.isCalm || Boolean(challenge), false);
     this.load(true);
   }
@@ -112,6 +113,7 @@ export class Sandbox {
       this.loading = null;
       if (this.isWanted) return this.load(true);
       [this.film, this.isStale, this.shown, this.player.state] = [Object.assign(film, { present }), false, null, "ready"];
+      [this.player.onFrame, control("problem").hidden] = [(seconds) => this.frame(seconds), true];
       this.frame(0);
     } catch (error) {
       if (this.loading !== loading) return;

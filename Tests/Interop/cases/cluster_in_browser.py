@@ -263,7 +263,7 @@ def etcdctl():
 
 
 def mistakes():
-    """Wrong addresses and commands get a message, and a trap offers its link."""
+    """Wrong addresses and commands get a message, and a trap offers its link and a new start."""
     for address, words in [("story=x", "no story"), ("story=write&step=99", "no step"), ("challenge=x", "no challenge"), ("x", "no part"),
                            ("sandbox&members=8", "1 to 7"), ("sandbox&seed=18446744073709551616", "seed"), ("sandbox&without=x", "no rule"),
                            ("sandbox&do=x", "an action looks"), ("sandbox&at=99999999999", "not a time"), ("sandbox&style=a+b", "wrong value")]:
@@ -280,6 +280,9 @@ def mistakes():
     browser.wait_for("document.body.dataset.state === 'failed'")
     expect("WebAssembly program has stopped" in browser.text("#problem"), browser.text("#problem"))
     expect("do=1000:put+x+1" in browser.evaluate("document.getElementById('repeat').hash"), "the link lacks the action")
+    browser.evaluate("delete site.player.simulator.film")
+    browser.click("#again")
+    settle()
 
 
 def challenges():
