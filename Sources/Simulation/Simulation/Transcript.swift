@@ -143,7 +143,12 @@ struct Narrator {
     func role(of member: SimulatedMember) -> String {
         guard let raft = member.raft else { return "down" }
         if raft.configuration.learners.contains(member.id) { return "learner" }
-        return raft.role == .preCandidate ? "pre-candidate" : "\(raft.role)"
+        return switch raft.role {
+        case .follower: "follower"
+        case .preCandidate: "pre-candidate"
+        case .candidate: "candidate"
+        case .leader: "leader"
+        }
     }
 
     func words(for voters: Raft.JointMajority) -> String {

@@ -3,7 +3,7 @@
     python3 cluster_in_browser.py           builds the page; needs chromium, firefox-esr, and .build/release/visualizer
     python3 cluster_in_browser.py stories   only this test
 
-The page is built from the sources, without the last optimization. ETCD_PAGE names another one, such as the result of
+The page is built from the sources, without optimization. ETCD_PAGE names another one, such as the result of
 `Visualizer/Browser/build`. The copy in the repository may be older than the sources, so it only has to work by itself.
 With ETCD_PICTURES, a folder, each step of each story is saved there in three sizes.
 """
@@ -77,7 +77,7 @@ def build():
 
 def native():
     demos = [line.split()[0] for line in visualizer("demo", "--list").splitlines()]
-    seeds = [1, 2**32 + 5, 2**64 - 59]
+    seeds, large = [1, 2, 999_999_937], set()
     for demo in demos:
         for seed in seeds:
             ours = browser.evaluate(f"site.player.simulator.ask('trace {demo} {seed}')")
@@ -85,11 +85,14 @@ def native():
             # The simulator writes the events in its own order, and the visualizer in that of their causes.
             differences = set(ours.splitlines()) ^ set(theirs.splitlines())
             expect(ours.count("\n") == theirs.count("\n") > 20 and not differences, f"{demo} with seed {seed}: {sorted(differences)[:2] or ours[:200]}")
+            large |= {number for number in re.findall(r"\b\d{10,}\b", ours) if int(number) >= 2**32}
         ours = browser.evaluate(f"site.player.simulator.ask('replay {demo} 1')")
         theirs = f"[{','.join(DATA.findall(visualizer('demo', demo, '--format', 'html')))}]"
         place = len(os.path.commonprefix([ours, theirs]))
         same(ours[max(0, place - 60):place + 60], theirs[max(0, place - 60):place + 60], f"the replay of {demo}")
-    return f"{len(demos)} demos with {len(seeds)} seeds have the traces of the native program, and the same sentences"
+    # An `Int` has 32 bits in the browser.
+    expect(len(large) > 100, f"the traces have only {len(large)} numbers above 2^32")
+    return f"{len(demos)} demos with {len(seeds)} seeds have the traces and sentences of the native program, with {len(large)} numbers above 2^32"
 
 
 def tell(name, count, folder=None):
