@@ -95,8 +95,7 @@ extension Sandbox {
                 return false
             // Each of these replaces the earlier ones of its kind.
             case .roleChanged, .leaderKnown, .timeoutDrawn, .voteDecided, .commitAdvanced, .writeDurable,
-                .entriesApplied,
-                .pagesIssued, .pagesDurable, .diskOverdue:
+                .logSynced, .entriesApplied, .pagesIssued, .pagesDurable, .diskOverdue:
                 return newest[record.member, default: []].insert(record.event.kind.number).inserted
             default: return true
             }
