@@ -38,7 +38,7 @@ function wide(count, cardWidth, aspect) {
 function narrow(count) {
   const below = (x, y) => ({ x, y, cardX: Math.min(244, x - 95), cardY: y + 60 });
   const places = [count === 1 ? { x: 180, y: 270, cardX: 240, cardY: 218 } : { x: 190, y: 180, cardX: 248, cardY: 124 }, below(345, 372), below(100, 372)];
-  const client = { x: 46, y: 48, textX: 96, textY: 52, anchor: "start", letters: 32 };
+  const client = { x: 46, y: 48, textX: 116, textY: 52, anchor: "start", letters: 30 };
   return { width: 440, height: 540, radius: 38, cardWidth: 192, cellWidth: 50, places: places.slice(0, count), client };
 }
 
