@@ -195,7 +195,7 @@ let simulation: [Target] = [
         "Simulation", in: "Simulation",
         imports: [
             "Backend", "BoltFile", "Disk", "EtcdAPI", "Member", "MemberStorage", "Membership", "MVCC", "Protobuf",
-            "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch",
+            "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch", "WriteAheadLog",
         ]),
     module("Course", in: "Simulation", imports: ["JSON", "Raft", "RandomGenerator", "Simulation", "Trace"]),
     tests(

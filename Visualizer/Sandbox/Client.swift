@@ -2,7 +2,7 @@
 //
 // The client can reach every member that runs, also one that is cut off from the others.
 //
-// READ NEXT  Calls.swift
+// READ NEXT  EtcdctlCalls.swift
 
 import Bytes
 import EtcdAPI

@@ -1,6 +1,6 @@
 // Setup.swift: the cluster with which a sandbox begins.
 //
-// READ NEXT  Words.swift
+// READ NEXT  PromptWords.swift
 
 import Disasters
 import Member

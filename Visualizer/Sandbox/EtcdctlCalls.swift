@@ -1,4 +1,4 @@
-// Calls.swift: the commands of etcdctl as requests, and their responses as its output.
+// EtcdctlCalls.swift: the commands of etcdctl as requests, and their responses as its output.
 //
 // etcdctl reads a transaction from several lines. Here it is one, with `;` between comparisons or operations:
 //

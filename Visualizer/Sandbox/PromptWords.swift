@@ -1,4 +1,4 @@
-// Words.swift: a line of the prompt, split into words and flags.
+// PromptWords.swift: a line of the prompt, split into words and flags.
 //
 // A command takes the words and flags that it knows, and then calls `end`, which complains about all others.
 //
