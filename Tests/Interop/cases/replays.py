@@ -203,7 +203,7 @@ def address():
     before = browser.evaluate(page)
     browser.open(link := browser.evaluate("location.href"))
     expect(browser.evaluate(page) == before, f"the link {link} shows another page")
-    browser.evaluate("""location.hash = 'event=2&side=7&zoom="a"&hiddenKinds={'""")
+    browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
     browser.wait_for("viewer.step === 1")
     same(count(".head"), 3, "the members after a damaged address")
     expect("#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), "the page uses the network")
