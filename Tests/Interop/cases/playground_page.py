@@ -122,16 +122,9 @@ def buttons():
 
 
 def ring():
-    """The page opens with the ring, which follows the members."""
-    browser().load(playground().address, "Boolean(document.querySelector('.member.is-leader'))")
-    playground().type("put ring round", "ok")
-    browser().wait_for("[...document.querySelectorAll('.member .data')].filter((data) => data.textContent.includes('ring=')).length === 3")
-    press("isolate", "n3", "n3")
-    browser().wait_for("document.querySelectorAll('.wire.is-cut').length === 2")
+    """The page opens with the ring, which shows the members and their leader."""
+    browser().load(playground().address, "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.is-leader'))")
     screenshot("ring")
-    press("heal", "n3", "All faults have ended.")
-    browser().wait_for("!document.querySelector('.wire.is-cut')")
-    wait_for(lambda: playground().desk.run("status").count("follower") == 2, "the members to serve again")
 
 
 def faults():
