@@ -134,7 +134,7 @@ echo
 echo "No confirmed write was lost. $(grep 'longest time' "$work/load")"
 echo "The pictures are $pictures/election.svg and $pictures/write.svg. Open them in a browser."
 echo
-echo "Now try it yourself, with a prompt:  $programs/playground"
+echo "Now try it yourself, with a prompt:  $PWD/$programs/playground"
 if [[ -e .toolchain/usr && $programs == .build/release ]]; then
     echo "If you want to use \`swift\` in this terminal, type:  export PATH=$PWD/.toolchain/usr/bin:\$PATH"
 fi
