@@ -83,7 +83,8 @@ cp LICENSE Tutorials/operations/{etcd.service,alerts.yml,dashboard.json} "$folde
 cp -r --parents Tutorials Visualizer/Pictures "$folder/"
 find "$folder/Tutorials" -name __pycache__ -prune -exec rm -r {} +
 # The archive has no source code, so links to it become plain text.
-sed -i -E 's/\[([^]]*)\]\((\.\.\/)+(Sources|Tests|README|[^)]*\.swift)[^)]*\)/\1/g' "$folder"/Tutorials/{,build-your-own/,source/}*.md
+perl -pi -e 's{\[([^]]*)\]\((\.\./)+(Sources|Tests|README|Visualizer/(?!Pictures/)|[^)]*\.swift)[^)]*\)}{$1}g' \
+    "$folder"/Tutorials/{,build-your-own/,source/}*.md
 tar -C .build/archive -czf ".build/archive/$name.tar.gz" "$name"
 (cd .build/archive && sha256sum "$name.tar.gz" >SHA256SUMS)
 echo ".build/archive/$name.tar.gz"
