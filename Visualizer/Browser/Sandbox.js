@@ -117,7 +117,7 @@ export class Sandbox {
       this.frame(0);
     } catch (error) {
       if (this.loading !== loading) return;
-      this.film = null;
+      [this.film, this.loading] = [null, null];
       this.player.fail(error, this.link);
     }
   }
