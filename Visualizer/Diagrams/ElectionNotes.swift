@@ -72,8 +72,8 @@ extension ElectionScene {
 
     // MARK: Faults and their effects
 
-    /// No message connects a fault with the timeouts, roles and lost messages of other members, so causality allows any
-    /// order. Readers expect the one in which they happened.
+    /// No message connects a fault or a restart with the timeouts, roles and lost messages of other members, so
+    /// causality allows any order. Readers expect the one in which they happened.
     mutating func orderAroundFaults() {
         guard history.hasTimes else { return }
         for (sending, slot) in losses {
@@ -83,7 +83,7 @@ extension ElectionScene {
             slots.prefer(slot, below: fault.slot)
         }
         let lanes = Dictionary(grouping: noted.filter { history.isAny(of: Self.turningPoints, $0.event) }, by: \.lane)
-        for fault in noted where history.isAny(of: Self.faultKinds, fault.event) {
+        for fault in noted.filter({ history.isAny(of: Self.faultKinds, $0.event) }) + restarts {
             let moment = history.moment(of: fault.event)
             // The members report one partition a moment apart, and these reports get the same height.
             let isApart = { [linkMoments] (event: Int) in
@@ -152,7 +152,7 @@ extension ElectionScene {
         } else {
             if !actors[lane].isDown { describeEnd("the trace of this run ends here", lane) }
             actors[lane].isDown = false
-            actors[lane].restart = "restarts: \(sentence.label)"
+            actors[lane].restart = ("restarts: \(sentence.label)", event)
         }
         actors[lane].shownTerm = started.term
         actors[lane].shownLeader = .none

@@ -45,6 +45,8 @@ struct ElectionScene: ClusterScene {
     var partitionSides: [PartitionSide] = []
     /// The events that have a note, with their slots.
     var noted: [(event: Int, lane: Int, slot: Int)] = []
+    /// The same for restarts, which get their slot only with the next element of their lane.
+    var restarts: [(event: Int, lane: Int, slot: Int)] = []
     /// The messages that are drawn as lost, with the slots of their sendings.
     var losses: [(sending: Int, slot: Int)] = []
 
@@ -62,7 +64,7 @@ struct ElectionScene: ClusterScene {
         /// explains them.
         var undelivered: [Int: (campaign: Int, sent: Int)] = [:]
         /// The text for a restart that has no height yet.
-        var restart: String?
+        var restart: (words: String, event: Int)?
         /// The leader and the term that the notes of this lane mentioned last.
         var shownLeader = MemberID.none
         var shownTerm = Term.zero
@@ -200,7 +202,8 @@ struct ElectionScene: ClusterScene {
         guard let restart = actors[lane].restart.take() else { return 0 }
         let start = exchange.place(lane, gap: 24, .prelude)
         showRole(lane, at: start)
-        note(lane, start, restart, Palette.followerInk, symbol: "▸")
+        note(lane, start, restart.words, Palette.followerInk, symbol: "▸")
+        restarts.append((restart.event, lane, slots.last(of: lane)!))
         return 4
     }
 

@@ -122,6 +122,20 @@ def fault_before_effect():
         expect(False, f"the pause should be named as the cause:\n{picture}")
 
 
+def late_restart():
+    """A leader that is started again after the election is drawn as down during it."""
+    with Prompt("restart") as prompt:
+        prompt.type("load")
+        old = prompt.until("status", r"\n(n\d) +leader")[1]
+        prompt.type(f"kill {old}")
+        term = prompt.until("status", rf"\n(?!{old})n\d +leader +(\d+)")[1]
+        prompt.type("start")
+        picture = prompt.until("draw election", r".*Votes for.*")[0]
+        # On a busy machine, another election can follow, and the picture then shows that one.
+        expect("restarts:" not in picture or picture.find(f"leader · term {term}") < picture.find("restarts:"),
+               f"the restart should come last:\n{picture}")
+
+
 def old_entries():
     """When the live page has forgotten old events, it does not claim that a log lacks their entries."""
     with Prompt("entries") as prompt:
@@ -408,5 +422,5 @@ def random_runs():
 
 
 if __name__ == "__main__":
-    results.run_all([sentences, running_member, transactions, watchers, fault_before_effect, old_entries, write_after_heal, hanging_disk, random_runs])
+    results.run_all([sentences, running_member, transactions, watchers, fault_before_effect, late_restart, old_entries, write_after_heal, hanging_disk, random_runs])
     results.finish()
