@@ -35,7 +35,11 @@ def check_hashes(cluster, revision):
 def check_events(load, last):
     """C2: compares the events of all watchers with each other and with the replies."""
     current, watchers = load.current_watchers(), load.watchers
-    wait_for(lambda: all(watcher.seen >= last or watcher.error for watcher in current), f"the events up to revision {last}")
+    try:
+        wait_for(lambda: all(watcher.seen >= last or watcher.error for watcher in current), f"the events up to revision {last}")
+    except Wrong as error:
+        states = ", ".join(f"{watcher.server.name} has sent {watcher.seen} after {watcher.resumed} reconnections" for watcher in current)
+        raise Wrong(f"C2: {error}: {states}")
     for watcher in watchers.values():
         watcher.stopping = True
         watcher.call.cancel()
