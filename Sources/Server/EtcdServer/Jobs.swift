@@ -13,20 +13,23 @@ internal import Member
 final class Jobs {
     private unowned let server: EtcdServer
     private var began: UInt64 = 0
-    /// Created for the first job. Most servers never have one.
-    private lazy var finished = Mailbox<Handover<Job>>(on: server.loop) { [unowned self] jobs in
-        for job in jobs.compactMap({ $0.take() }) {
-            server.enter()
-            server.slowRequests.report(job, since: began)
-            server.member.takeBack(job, into: &server.output)
+    /// Created at the start, because it needs a descriptor. By the first job, clients may have used all of them.
+    private var finished: Mailbox<Handover<Job>>!
+
+    init(of server: EtcdServer) {
+        self.server = server
+        finished = Mailbox(on: server.loop) { [unowned self] jobs in
+            for job in jobs.compactMap({ $0.take() }) {
+                self.server.enter()
+                self.server.slowRequests.report(job, since: began)
+                self.server.member.takeBack(job, into: &self.server.output)
+            }
         }
     }
 
-    init(of server: EtcdServer) { self.server = server }
-
     func run(_ job: Job) {
         began = EventLoop.preciseNow
-        let (outbound, finished) = (Handover(job), finished)
+        let (outbound, finished) = (Handover(job), finished!)
         _ = WorkerThread(named: "etcd-job") {
             guard let job = outbound.take() else { return }
             job.run()
