@@ -27,6 +27,9 @@ nonisolated(unsafe) private var theKernel: Kernel?
 
 package var kernel: Kernel { unsafe theKernel.unsafelyUnwrapped }
 
+/// Ends the real process, whether or not a kernel runs in it.
+package func endProgram(code: Int32) -> Never { simulation_exit(code) }
+
 @safe
 final class Thread {
     let process: Process

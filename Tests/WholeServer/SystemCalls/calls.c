@@ -95,7 +95,12 @@ void simulation_begin(KernelEntry entry) {
 
 void simulation_print(int stream, const char *text) { REAL(write, stream, (long)text, (long)strlen(text)); }
 
+// Exists only in the build that measures coverage (coverage.py). `_exit` would not call it.
+extern int __llvm_profile_write_file(void) __attribute__((weak));
+
 void simulation_exit(int code) {
+    running_process = 0;
+    if (__llvm_profile_write_file) __llvm_profile_write_file();
     REAL(_exit, code);
     __builtin_unreachable();
 }

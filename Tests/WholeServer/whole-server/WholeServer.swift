@@ -1,6 +1,7 @@
 // WholeServer.swift: runs complete servers and their clients on a simulated kernel, from one seed. START HERE.
 //
 //     whole-server SEED [--scenario NAME [--power-failures | --lying-disks]]
+//     whole-server SEED --only-members          the other simulator, so that one program serves coverage.py and plant.py
 //
 // The simulator in Sources/Simulation runs the pure member. This program also runs everything around it, as it ships:
 // HTTP, gRPC, the gateway, peers, storage threads, startup, shutdown, and our client. A run has four parts:
@@ -97,18 +98,20 @@ struct WholeServer {
     static func main() {
         var reader = OptionReader(CommandLine.arguments.dropFirst(), failure: quit)
         var scenario: Traffic?
-        var (losesPower, hasLyingDisks) = (false, false)
+        var (losesPower, hasLyingDisks, hasOnlyMembers) = (false, false, false)
         while let option = reader.nextOption() {
             switch option {
             case "--scenario":
                 scenario = Traffic(rawValue: reader.value())
                 if scenario == nil { quit("unknown scenario") }
+            case "--only-members": hasOnlyMembers = true
             case "--power-failures": losesPower = true
             case "--lying-disks": (losesPower, hasLyingDisks) = (true, true)
             default: quit("unknown option \(option)")
             }
         }
         guard reader.arguments.count == 1, let seed = UInt64(reader.arguments[0]) else { quit("give one seed") }
+        if hasOnlyMembers { runOnlyMembers(seed) }
         if losesPower, scenario == nil { quit("the faults of disks can be chosen only with --scenario") }
         // OpenSSL holds a lock while it reads its configuration, so that must not happen in the simulation.
         _ = Digest.sha1.of("")
@@ -131,10 +134,16 @@ struct WholeServer {
         run.report()
     }
 
+    private static func runOnlyMembers(_ seed: UInt64) -> Never {
+        let violation = Chaos(seed: seed).run()
+        StandardStream.output.write(violation.map { "violation: \($0)\n" } ?? "no violation\n")
+        endProgram(code: violation == nil ? 0 : 1)
+    }
+
     private static func quit(_ reason: String) -> Never {
         let names = Traffic.allCases.map(\.rawValue).joined(separator: "|")
         StandardStream.error.write(
-            "\(reason)\nusage: whole-server SEED [--scenario \(names) [--power-failures | --lying-disks]]\n")
+            "\(reason)\nusage: whole-server SEED [--only-members | --scenario \(names) [--power-failures | --lying-disks]]\n")
         ThisProcess.exit(2)
     }
 }
