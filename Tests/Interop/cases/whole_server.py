@@ -1,7 +1,7 @@
 """whole_server.py: runs the program whole-server with many seeds, and adds up what happened in them.
 
-    python3 whole_server.py                    the first 500 seeds, or as many as fit into two minutes
-    ETCD_TEST_SEEDS=10000 ...                  so many seeds, however long they take; ETCD_TEST_FIRST_SEED is the first
+    python3 whole_server.py                    the first 500 seeds, however slow the machine is
+    ETCD_TEST_SEEDS=10000 ...                  so many seeds; ETCD_TEST_FIRST_SEED is the first
     .build/release/whole-server 17             repeats one seed, and prints its faults and logs
 
 Each seed is a process of its own. A run without a violation proves little if its faults missed, so each point that
@@ -11,7 +11,6 @@ import collections
 import os
 import re
 import subprocess
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import results
@@ -32,12 +31,10 @@ def run(*arguments):
 
 def seeds():
     count, first = wanted_seeds(500, most=10_000)
-    end = time.monotonic() + (10**9 if "ETCD_TEST_SEEDS" in os.environ else 120)
     counts, violations = collections.Counter(), []
 
     def attempt(seed):
-        # The first 100 seeds reach every point, so they run even on a slow machine.
-        if len(violations) >= 10 or seed >= first + 100 and time.monotonic() > end:
+        if len(violations) >= 10:
             return []
         try:
             return run(seed)[:-1] + ["1 seeds"]
