@@ -34,11 +34,13 @@ def measure(count):
     """Returns the regions of each file, as {path: [(line, column, was reached)]}."""
     program = seeds.build(seeds.CHECKOUT, FOLDER, "--enable-code-coverage")
     counters, profile = os.path.join(FOLDER, "counters"), os.path.join(FOLDER, "all.profdata")
-    shutil.rmtree(counters, ignore_errors=True)
-    # With %m, all runs add their counters to one file.
-    for failure in seeds.failures(program, range(1, count + 1), LLVM_PROFILE_FILE=os.path.join(counters, "%m.profraw")):
-        print(failure)
-    llvm("llvm-profdata", "merge", "-o", profile, counters)
+    # Each run writes 2 MB of counters. If runs shared a file, the counters of inlined functions would overflow.
+    for first in range(1, count + 1, 50):
+        shutil.rmtree(counters, ignore_errors=True)
+        batch = range(first, min(first + 50, count + 1))
+        for failure in seeds.failures(program, batch, LLVM_PROFILE_FILE=os.path.join(counters, "%p.profraw")):
+            print(failure)
+        llvm("llvm-profdata", "merge", "-o", profile, counters, *([profile] if first > 1 else []))
     files = json.loads(llvm("llvm-cov", "export", "-skip-functions", "-skip-expansions", f"-instr-profile={profile}", program))
     return {
         os.path.relpath(file["filename"], seeds.CHECKOUT): [
