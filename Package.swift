@@ -298,7 +298,7 @@ let server: [Target] = [
     module(
         "EtcdServer", in: "Server",
         imports: [
-            "Backend", "BoltFile", "Crypt", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Faults", "Files", "GRPC",
+            "Backend", "BoltFile", "Crypt", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Faults", "Files", "GRPC",
             "GoText", "HTTP", "HTTP2Session", "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry",
             "Peers", "Protobuf",
             "Raft", "RaftMessages", "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles", "V2API", "Watch",
@@ -330,11 +330,11 @@ let server: [Target] = [
 
 let client: [Target] = [
     module(
-        "EtcdClient", in: "Client",
+        "EtcdCaller", in: "Client",
         imports: ["EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Protobuf", "TLS"]),
     // The tests start the program `etcd`, which is in the same folder as they are.
     tests(
-        of: "EtcdClient", in: "Client",
+        of: "EtcdCaller", in: "Client",
         imports: ["EtcdAPI", "EventLoop", "GRPC", "HTTP", "Protobuf", "RawClient", "TLS"]),
 ]
 
@@ -342,13 +342,13 @@ let tools: [Target] = [
     program(
         "etcd", in: "Sources/Tools",
         imports: [
-            "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "GoText", "HTTP",
+            "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "GoText", "HTTP",
             "ServerSettings", "TLS",
         ]),
     module(
         "GRPCProxy", in: "Tools",
         imports: [
-            "CommandTree", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
+            "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
             "HTTP2Session", "JSON", "Protobuf", "TLS",
         ]),
     module("OptionReader", in: "Tools"),
@@ -356,11 +356,11 @@ let tools: [Target] = [
     module("CommandTree", in: "Tools", imports: ["Files", "GoText"]),
     module(
         "ToolConnection", in: "Tools",
-        imports: ["CommandTree", "EtcdAPI", "EtcdClient", "Files", "GRPC", "HTTP", "Protobuf", "TLS"]),
+        imports: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"]),
     module(
         "V2Commands", in: "Tools",
         imports: [
-            "CommandTree", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session", "JSON",
+            "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session", "JSON",
             "Membership", "OfflineData", "TLS",
         ]),
     tests(of: "CommandTree", in: "Tools"),
@@ -375,7 +375,7 @@ let tools: [Target] = [
     program(
         "etcdutl", in: "Sources/Tools",
         imports: [
-            "CommandTree", "EtcdAPI", "EtcdClient", "Files", "GRPC", "GoText", "OfflineData", "Protobuf",
+            "CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "OfflineData", "Protobuf",
             "ToolConnection",
         ]),
     program("examiner", in: "Sources/Tools", imports: ["Course", "Disk", "Files", "OptionReader"]),
@@ -383,7 +383,7 @@ let tools: [Target] = [
     program(
         "playground", in: "Sources/Tools",
         imports: [
-            "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz",
+            "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Graphviz",
             "HTTP", "JSON", "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles",
             "TraceModel", "etcd",
             "etcdctl",
@@ -391,7 +391,7 @@ let tools: [Target] = [
     program(
         "etcdctl", in: "Sources/Tools",
         imports: [
-            "CommandTree", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "GoText", "HTTP", "JSON",
+            "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "GoText", "HTTP", "JSON",
             "Membership", "OfflineData", "Protobuf", "TLS", "ToolConnection", "V2Commands",
         ], settings: strict + unhurried),
     program(
@@ -449,7 +449,7 @@ let visualizer: [Target] = [
     module(
         "Evidence", in: "Visualizer",
         imports: [
-            "Backend", "BoltFile", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdClient", "Files", "GRPC",
+            "Backend", "BoltFile", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC",
             "GoText", "HTTP",
             "JSON", "MVCC", "Membership", "OfflineData", "Protobuf", "RaftMessages", "TLS", "Trace", "TraceModel",
             "WriteAheadLog", "Zlib",
@@ -493,7 +493,7 @@ let wholeServer: [Target] = {
     let simulator = program(
         "whole-server", in: "Tests/WholeServer",
         imports: [
-            "Backend", "Disk", "EtcdAPI", "EtcdClient", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
+            "Backend", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
             "HTTP2Session", "JSON", "MVCC", "Member", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
             "Leases", "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS",
             "WriteAheadLog",

@@ -326,7 +326,7 @@ enum Rules {
     // MARK: A11
 
     private static let identifying = [
-        "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdClient/", "/GRPCProxy/", "/EtcdServer/Cluster/",
+        "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdCaller/", "/GRPCProxy/", "/EtcdServer/Cluster/",
         "/EtcdServer/V2/", "/ServerSettings/InitialCluster",
     ]
 

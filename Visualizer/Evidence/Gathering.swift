@@ -14,7 +14,7 @@
 import Bytes
 import CommandTree
 import Disk
-import EtcdClient
+import EtcdCaller
 import Files
 import TraceModel
 import Zlib

@@ -9,7 +9,7 @@
 import Bytes
 import Catalogue
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Files
 import GRPC
 import HTTP
@@ -25,9 +25,9 @@ extension Evidence {
         settings.requestTimeout = settings.connectTimeout
         let login = variable("USER").split(separator: ":", maxSplits: 1).map(String.init)
         if let name = login.first { settings.user = (name, login.count > 1 ? login[1] : variable("PASSWORD")) }
-        let cluster = try EtcdClient(settings)
+        let cluster = try EtcdCaller(settings)
         defer { cluster.close() }
-        var answering: [(client: EtcdClient, run: Run, revision: Revision)] = []
+        var answering: [(client: EtcdCaller, run: Run, revision: Revision)] = []
         for endpoint in endpoints {
             let client = try cluster.only(endpoint)
             do {
@@ -56,7 +56,7 @@ extension Evidence {
 
     private static var now: Double { Double(SystemClock.wallNanoseconds) / 1e9 }
 
-    private mutating func add(_ status: StatusResponse, from client: EtcdClient, at endpoint: String) -> Run {
+    private mutating func add(_ status: StatusResponse, from client: EtcdCaller, at endpoint: String) -> Run {
         let run = Run()
         (run.id, run.member, run.end) = ("\(status.header?.memberID ?? .none)", endpoint, Self.now)
         func add(_ kind: Fact.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:]) {

@@ -21,7 +21,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import GRPC
 internal import HTTP
@@ -33,7 +33,7 @@ final class GRPCProxy {
     /// once for an attack, and closes the connection that all clients of the proxy share (HTTPLimits.swift).
     static let shortestCall: UInt64 = 250_000_000
 
-    let client: EtcdClient
+    let client: EtcdCaller
     let namespace: Namespace
     let directory: ProxyDirectory
     var cache: ReadCache
@@ -43,7 +43,7 @@ final class GRPCProxy {
 
     var loop: EventLoop { client.loop }
 
-    init(_ client: EtcdClient, namespace: Namespace, directory: ProxyDirectory, cache: ReadCache, memory: ClientMemory)
+    init(_ client: EtcdCaller, namespace: Namespace, directory: ProxyDirectory, cache: ReadCache, memory: ClientMemory)
     {
         self.client = client
         self.namespace = namespace

@@ -14,7 +14,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import Protobuf
 
 struct Namespace {

@@ -10,7 +10,7 @@ internal import Bytes
 internal import CommandTree
 internal import Disk
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EtcdServer
 internal import EventLoop
 internal import Files
@@ -89,7 +89,7 @@ private struct ProxyStart {
     func run() throws {
         try check()
         let loop = EventLoop()
-        let client = try EtcdClient(clusterSettings(), on: loop)
+        let client = try EtcdCaller(clusterSettings(), on: loop)
         let namespace = Namespace(prefix: Words.bytes(flags["namespace"]))
         let prefix = flags["resolver-prefix"].isEmpty ? nil : namespace.key(Words.bytes(flags["resolver-prefix"] + "/"))
         let directory = ProxyDirectory(client, address: flags["advertise-client-url"], prefix: prefix, log)

@@ -13,7 +13,7 @@
 internal import Bytes
 internal import Disk
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EtcdServer
 internal import EventLoop
 internal import Files
@@ -22,7 +22,7 @@ internal import Identifiers
 internal import JSON
 
 final class ProxyDirectory {
-    private let client: EtcdClient
+    private let client: EtcdCaller
     private let log: ServerLog
     /// What clients use to reach this proxy.
     private let address: String
@@ -33,7 +33,7 @@ final class ProxyDirectory {
     /// With an empty address, clients get the list of the members.
     var replacesMembers: Bool { !address.isEmpty }
 
-    init(_ client: EtcdClient, address: String, prefix: ByteSlice?, _ log: ServerLog) {
+    init(_ client: EtcdCaller, address: String, prefix: ByteSlice?, _ log: ServerLog) {
         (self.client, self.address, self.prefix, self.log) = (client, address, prefix, log)
         var name = ByteBuffer()
         _ = try? FileSystem().open("/proc/sys/kernel/hostname", .reading).read(256, at: 0, into: &name)

@@ -8,7 +8,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EtcdServer
 internal import EventLoop
 internal import Files

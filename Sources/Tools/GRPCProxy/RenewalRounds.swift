@@ -14,7 +14,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import GRPC
 internal import HTTP2Session
@@ -27,11 +27,11 @@ private typealias Renewals = [LeaseID: [ProxiedKeepAliveCall]]
 final class RenewalRounds {
     static let path = "/etcdserverpb.Lease/LeaseKeepAlive"
 
-    private let client: EtcdClient
+    private let client: EtcdCaller
     /// The next round of each caller. There is an entry, which may be empty, while a round or a pause is in progress.
     private var waiting: [Caller: Renewals] = [:]
 
-    init(_ client: EtcdClient) { self.client = client }
+    init(_ client: EtcdCaller) { self.client = client }
 
     fileprivate func renew(_ lease: LeaseID, for call: ProxiedKeepAliveCall) {
         let isIdle = waiting[call.caller] == nil
@@ -82,7 +82,7 @@ private final class Round: GRPCClientHandler {
 
     /// `ended` receives the renewals that have no reply.
     func send(
-        for caller: Caller, timeout: UInt64, with client: EtcdClient, ended: @escaping (GRPCStatus, Renewals) -> Void
+        for caller: Caller, timeout: UInt64, with client: EtcdCaller, ended: @escaping (GRPCStatus, Renewals) -> Void
     ) {
         self.ended = ended
         let fields = HeaderList(caller.fields + [("hasleader", "true")])

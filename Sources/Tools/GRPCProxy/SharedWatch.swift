@@ -19,7 +19,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import GRPC
 internal import Identifiers
@@ -41,13 +41,13 @@ struct WatchInterest: Hashable {
 }
 
 final class SharedWatches {
-    let client: EtcdClient
+    let client: EtcdCaller
     /// For each interest, the watch to which others move.
     fileprivate var leading: [WatchInterest: SharedWatch] = [:]
     /// The number of watchers that need no watch of their own, and of the events that they have received.
     fileprivate(set) var (savedWatches, savedEvents) = (0, 0)
 
-    init(_ client: EtcdClient) { self.client = client }
+    init(_ client: EtcdCaller) { self.client = client }
 }
 
 final class SharedWatch {

@@ -3,7 +3,7 @@
 // `etcdctl`, and the few commands of `etcdutl` that need running servers, accept the same flags and variables, and give
 // the same advice after an error:
 //
-//     --endpoints=a:2379 --user=root    Invocation --> ClientSettings --> Connection --> EtcdClient
+//     --endpoints=a:2379 --user=root    Invocation --> ClientSettings --> Connection --> EtcdCaller
 //     connection refused. Use ...       CommandFailure <----------------- GRPCStatus <-------'
 //
 // ENCRYPTION. An endpoint with https:// uses TLS. An endpoint without a scheme uses TLS with --cacert, --cert or --key,
@@ -14,7 +14,7 @@
 
 package import CommandTree
 internal import EtcdAPI
-package import EtcdClient
+package import EtcdCaller
 internal import Files
 package import GRPC
 internal import HTTP
@@ -22,7 +22,7 @@ package import Protobuf
 package import TLS
 
 package struct Connection {
-    package let client: EtcdClient
+    package let client: EtcdCaller
     package let invocation: Invocation
 
     package static let flags = [
@@ -54,11 +54,11 @@ package struct Connection {
 
     /// Connects to another cluster, or to some of the endpoints.
     package init(
-        _ invocation: Invocation, to settings: ClientSettings, besides other: EtcdClient? = nil,
+        _ invocation: Invocation, to settings: ClientSettings, besides other: EtcdCaller? = nil,
         loginFailure: CommandFailure.Cause? = .connection
     ) throws(CommandFailure) {
         self.invocation = invocation
-        client = try attempt(failingAs: .arguments) { try EtcdClient(settings, on: other?.loop) }
+        client = try attempt(failingAs: .arguments) { try EtcdCaller(settings, on: other?.loop) }
         guard settings.user != nil, let loginFailure else { return }
         // Log in now and not with the first call, because a failed login has a different exit code.
         do throws(GRPCStatus) { try client.logIn() } catch { throw CommandFailure(error, loginFailure) }

@@ -5,14 +5,14 @@
 // valid in another network.
 //
 // If a member fails, a read goes to the next one. A write does so only if no connection could be made, because the
-// member may have executed it otherwise (EtcdClient.swift has the same rule).
+// member may have executed it otherwise (EtcdCaller.swift has the same rule).
 //
 // READ NEXT  V2Exchange.swift
 
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import Files
 internal import GoText

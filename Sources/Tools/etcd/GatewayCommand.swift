@@ -7,7 +7,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EtcdServer
 internal import EventLoop
 internal import Files
@@ -129,7 +129,7 @@ struct GatewayCommand {
         settings.repeatsCalls = false
         do {
             guard url.hasPrefix("https://") else { throw Failure(description: "it does not use TLS") }
-            let client = try EtcdClient(settings)
+            let client = try EtcdCaller(settings)
             defer { client.close() }
             try client.call(HealthCheckRequest())
             return true

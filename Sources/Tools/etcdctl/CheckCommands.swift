@@ -12,7 +12,7 @@
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import Files
 internal import GRPC
@@ -53,7 +53,7 @@ private func load<Load>(_ loads: [String: Load], _ invocation: Invocation) throw
 
 /// Writes with many requests at the same time, and measures how long each takes.
 private final class WriteLoad {
-    private let client: EtcdClient
+    private let client: EtcdCaller
     private let prefix: ByteSlice
     private let valueBytes: Int
     /// The highest number of requests in progress.

@@ -8,7 +8,7 @@
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import Files
 internal import GRPC
@@ -130,7 +130,7 @@ private func removeMember(_ invocation: Invocation) throws(CommandFailure) {
 
 /// After `member add`, a cluster can lack a majority until the new member is started. Until then, no member can be
 /// removed, not even the new one. But a member can list the others without a majority.
-private func missingMember(_ client: EtcdClient) -> String? {
+private func missingMember(_ client: EtcdCaller) -> String? {
     let list = try? client.call(MemberListRequest(linearizable: false), timeout: 1_000_000_000)
     let voters = list?.members.filter { !$0.isLearner } ?? []
     let (majority, new) = (voters.count / 2 + 1, voters.filter(\.name.isEmpty))
@@ -257,7 +257,7 @@ extension Connection {
     func ask<Request: UnaryRequest>(
         _ request: Request, _ endpoints: [String], timeout: UInt64? = nil
     ) throws(CommandFailure) -> [EndpointReply<Request.Response>] {
-        var single: [EtcdClient] = []
+        var single: [EtcdCaller] = []
         for endpoint in endpoints {
             do throws(ClientSettingsError) { single.append(try client.only(endpoint)) } catch {
                 throw CommandFailure(error.description, .arguments)

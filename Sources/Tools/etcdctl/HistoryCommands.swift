@@ -13,7 +13,7 @@
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import EventLoop
 internal import Files
 internal import GRPC
@@ -102,7 +102,7 @@ private func allEvents(
 /// The events that a watch returns up to the current version of the key, or up to a reply to a request for progress. If
 /// the history from `start` was deleted, the oldest revision that still exists.
 private func watch(
-    _ key: ByteSlice, from start: Revision, _ current: RangeResponse, _ client: EtcdClient
+    _ key: ByteSlice, from start: Revision, _ current: RangeResponse, _ client: EtcdCaller
 ) throws(CommandFailure) -> (oldest: Revision?, events: [Event]) {
     let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
     let watcher = client.watch(WatchCreateRequest(key: key, startRevision: start)) { responses.put($0) }

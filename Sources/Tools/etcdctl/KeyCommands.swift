@@ -8,7 +8,7 @@
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import Files
 internal import GoText
 internal import Identifiers

@@ -5,7 +5,7 @@
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import GRPC
 internal import GoText
 internal import Identifiers

@@ -11,7 +11,7 @@ internal import Bytes
 internal import CommandTree
 internal import Disk
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import Files
 internal import GRPC
 internal import GoText

@@ -4,7 +4,7 @@
 
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import GRPC
 internal import ToolConnection
 

@@ -6,7 +6,7 @@
 // It accepts the commands of the original etcdctl 3.5 and prints the same output, so scripts and guides work unchanged.
 // Each group of commands is a file with a table of its commands (see Command in the module CommandTree):
 //
-//     command line --> Invocation --> a function such as `lock` --> Connection --> EtcdClient --> cluster
+//     command line --> Invocation --> a function such as `lock` --> Connection --> EtcdCaller --> cluster
 //                                                  '--> Replies.swift --> output
 //
 // Where the original does not help, ours does: it explains errors, suggests the command that was meant, and has

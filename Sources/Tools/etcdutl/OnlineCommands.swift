@@ -12,7 +12,7 @@
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import Files
 internal import GRPC
 internal import GoText
@@ -72,7 +72,7 @@ enum OnlineCommands {
 
     /// Runs `body` for one endpoint after another, and prints the lines that it returns.
     private static func forEachEndpoint(
-        of invocation: Invocation, _ body: (EtcdClient, String) throws(GRPCStatus) -> String
+        of invocation: Invocation, _ body: (EtcdCaller, String) throws(GRPCStatus) -> String
     ) throws(CommandFailure) {
         guard invocation.arguments.isEmpty else {
             throw CommandFailure("unexpected argument \(GoText.quoted(invocation.arguments[0]))", .arguments)
@@ -92,7 +92,7 @@ enum OnlineCommands {
     }
 
     private static func ask(
-        _ client: EtcdClient, _ endpoint: String, _ body: (EtcdClient, String) throws(GRPCStatus) -> String
+        _ client: EtcdCaller, _ endpoint: String, _ body: (EtcdCaller, String) throws(GRPCStatus) -> String
     ) throws(CommandFailure) -> String {
         let single = try attempt(failingAs: .arguments) { try client.only(endpoint) }
         do throws(GRPCStatus) { return try body(single, endpoint) } catch { throw CommandFailure(error) }

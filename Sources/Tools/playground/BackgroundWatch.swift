@@ -8,7 +8,7 @@
 import Bytes
 import Diagrams
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import Files
 import GRPC
@@ -27,7 +27,7 @@ final class BackgroundWatch: Sendable {
         let shared = Shared()
         self.shared = shared
         thread = WorkerThread(named: "watch") {
-            guard let client = try? EtcdClient(settings) else { return }
+            guard let client = try? EtcdCaller(settings) else { return }
             defer { client.close() }
             let watcher = client.watch(request) { result in Self.lines(result).forEach(Prompt.interject) }
             let timer = Timer(on: client.loop) {

@@ -11,7 +11,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Identifiers
 
 extension Session {

@@ -10,7 +10,7 @@
 // READ NEXT  Load.swift
 
 import Bytes
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import Files
 import HTTP

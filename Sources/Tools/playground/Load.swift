@@ -18,7 +18,7 @@
 import Bytes
 import Diagrams
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import Files
 import Identifiers
@@ -87,7 +87,7 @@ final class Load: Sendable {
     private static func run(_ settings: ClientSettings, _ shared: Shared) {
         var settings = settings
         settings.requestTimeout = 2_000_000_000
-        guard let client = try? EtcdClient(settings) else { return }
+        guard let client = try? EtcdCaller(settings) else { return }
         defer { client.close() }
         let all = DeleteRangeRequest(key: "load/", rangeEnd: "load0")
         _ = try? client.call(all)

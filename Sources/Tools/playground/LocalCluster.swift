@@ -20,7 +20,7 @@
 // READ NEXT  TemporaryCluster.swift
 
 import Disk
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import Files
 import TLS

@@ -10,7 +10,7 @@
 
 import Diagrams
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Files
 import Identifiers
 

@@ -15,7 +15,7 @@
 // READ NEXT  Session.swift
 
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Files
 import GRPC
 import Identifiers
@@ -77,7 +77,7 @@ struct MemberStatus {
     }
 }
 
-extension EtcdClient {
+extension EtcdCaller {
     /// The rows of the table. While clients write, some member is always a few milliseconds behind, so it is asked again.
     func health(of members: [Member]) -> [MemberStatus] {
         let first = statuses(of: members)

@@ -19,7 +19,7 @@
 //
 // READ NEXT  LineEditor.swift
 
-import EtcdClient
+import EtcdCaller
 import Files
 import Synchronization
 
@@ -53,7 +53,7 @@ final class Panel: Sendable {
     }
 
     private static func run(_ cluster: Cluster, _ shared: Shared) {
-        guard let client = try? EtcdClient(cluster.clientSettings) else { return }
+        guard let client = try? EtcdCaller(cluster.clientSettings) else { return }
         defer { client.close() }
         var (shown, height, rows): ([String], Int, Int) = ([], 0, 0)
         while !shared.isStopping.load(ordering: .acquiring) {

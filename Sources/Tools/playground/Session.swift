@@ -7,7 +7,7 @@
 // READ NEXT  Waiting.swift
 
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Files
 import GRPC
 import Identifiers
@@ -19,7 +19,7 @@ final class Session {
     var isPrompt = false
     /// Whether the members end with this program.
     var ownsMembers = false
-    let client: EtcdClient
+    let client: EtcdCaller
     /// The load that runs in the background of the prompt.
     var load: Load?
     /// The watches that run in the background of the prompt.
@@ -31,7 +31,7 @@ final class Session {
 
     init(_ cluster: Cluster) throws(Problem) {
         self.cluster = cluster
-        do throws(ClientSettingsError) { client = try EtcdClient(cluster.clientSettings) } catch {
+        do throws(ClientSettingsError) { client = try EtcdCaller(cluster.clientSettings) } catch {
             throw Problem(error.description)
         }
     }

@@ -6,7 +6,7 @@
 // READ NEXT  MemberCommands.swift
 
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import Files
 

@@ -12,7 +12,7 @@
 // makes pictures.
 //
 //     playground --signals, faults--> etcd n1, etcd n2, etcd n3 --traces--> pictures
-//                --EtcdClient------->
+//                --EtcdCaller------->
 //
 // A prompt that finds no member running starts all of them, and they end when it ends, even if it is killed. Members
 // that were started from the shell with `start` run until `stop`. A prompt that finds any member running leaves all of
@@ -20,7 +20,7 @@
 //
 // READ NEXT  Arguments.swift
 
-import EtcdClient
+import EtcdCaller
 import Files
 
 @main

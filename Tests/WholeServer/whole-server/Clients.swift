@@ -1,4 +1,4 @@
-// Clients.swift: a program that uses the cluster through EtcdClient, and checks how each call ends.
+// Clients.swift: a program that uses the cluster through EtcdCaller, and checks how each call ends.
 //
 // Each client is a process on a machine of its own, so the operator can pause it, kill it, or cut its power at any
 // moment. For the server, that is a client that stops reading, disconnects, or disappears.
@@ -10,7 +10,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import GRPC
 import Identifiers
@@ -20,7 +20,7 @@ import Simulation
 
 final class Client {
     let run: Run
-    let etcd: EtcdClient
+    let etcd: EtcdCaller
     /// Whether it cancels some calls, by giving them only a few milliseconds.
     var isImpatient = false
     /// The last error, for a caller that expects a certain one.
@@ -36,7 +36,7 @@ final class Client {
         settings.requiresLeader = chance(700)
         if run.hasUsers { settings.user = (user, "secret") }
         self.run = run
-        etcd = try! EtcdClient(settings)
+        etcd = try! EtcdCaller(settings)
     }
 
     /// Nil after an error.

@@ -7,7 +7,7 @@
 import Bytes
 import Disk
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Identifiers
 import SimulatedKernel
 import Simulation

@@ -11,7 +11,7 @@
 import Bytes
 import Disk
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import GRPC
 import HTTP

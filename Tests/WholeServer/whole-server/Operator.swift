@@ -7,7 +7,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import SimulatedKernel
 import Simulation
 

@@ -4,7 +4,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import GRPC
 import HTTP2Session
 import Identifiers

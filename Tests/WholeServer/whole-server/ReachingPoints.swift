@@ -6,7 +6,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import GRPC
 import Protobuf
 import SimulatedKernel

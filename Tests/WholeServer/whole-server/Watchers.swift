@@ -13,7 +13,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import GRPC
 import Identifiers

@@ -16,7 +16,7 @@
 //
 // READ NEXT  DiscoveryService.swift
 
-internal import EtcdClient
+internal import EtcdCaller
 internal import Membership
 internal import ServerSettings
 

@@ -20,7 +20,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdClient
+internal import EtcdCaller
 internal import GRPC
 internal import HTTP
 internal import Identifiers
@@ -32,7 +32,7 @@ internal import TLS
 struct DiscoveryService {
     private typealias Registered = (keys: [KeyValue], revision: Revision)
 
-    private let client: EtcdClient
+    private let client: EtcdCaller
     private let log: ServerLog
     /// The keys of this cluster begin with this.
     private let prefix: String
@@ -42,7 +42,7 @@ struct DiscoveryService {
 
     init(_ settings: Settings, _ log: ServerLog) throws(SettingsError) {
         do throws(ClientSettingsError) {
-            client = try EtcdClient(settings.discovery.clientSettings)
+            client = try EtcdCaller(settings.discovery.clientSettings)
         } catch { throw SettingsError("--discovery-endpoints: \(error)") }
         self.log = log
         prefix = "/_etcd/registry/\(settings.discovery.token)"

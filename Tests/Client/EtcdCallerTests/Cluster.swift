@@ -1,7 +1,7 @@
 // Cluster.swift: a cluster of processes, whose members a test can kill and start again.
 
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import Foundation
 import RawClient
 import Testing
@@ -71,10 +71,10 @@ final class Cluster {
     }
 
     /// A client of all members that waits long enough for them to start.
-    func client(_ change: (inout ClientSettings) -> Void = { _ in }) throws -> EtcdClient {
+    func client(_ change: (inout ClientSettings) -> Void = { _ in }) throws -> EtcdCaller {
         var settings = ClientSettings(endpoints: endpoints)
         settings.requestTimeout = 20_000_000_000
         change(&settings)
-        return try EtcdClient(settings)
+        return try EtcdCaller(settings)
     }
 }

@@ -2,7 +2,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import GRPC
 import HTTP
@@ -36,7 +36,7 @@ private final class FragmentingService: GRPCCallHandler {
         grpc.stream("/etcdserverpb.Watch/Watch") { _ in service }
         let server = HTTPServer(on: loop, limits: HTTPLimits(), service: grpc)
         let address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
-        let client = try EtcdClient(ClientSettings(endpoints: ["\(address)"]), on: loop)
+        let client = try EtcdCaller(ClientSettings(endpoints: ["\(address)"]), on: loop)
         defer {
             client.close()
             server.closeAll()

@@ -17,7 +17,7 @@ internal import EtcdAPI
 package import GRPC
 internal import HTTP2Session
 
-extension EtcdClient {
+extension EtcdCaller {
     /// Logs in now and waits for the result. Otherwise, the first call does this.
     package func logIn() throws(GRPCStatus) {
         if let failure = wait(for: { done in logIn(timeout: settings.requestTimeout, done: done) }) { throw failure }

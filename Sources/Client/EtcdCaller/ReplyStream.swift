@@ -14,7 +14,7 @@ package import GRPC
 internal import HTTP2Session
 package import Protobuf
 
-extension EtcdClient {
+extension EtcdCaller {
     /// Makes a call with one request and many replies. `received` gets each reply, and `ended` the status once. There
     /// is no time limit for the replies, but the call fails when it could not connect to any endpoint.
     package func stream(
@@ -50,11 +50,11 @@ private final class StreamReader: GRPCClientHandler {
 ///     client.watch(request) { responses.put($0) }
 ///     while case .success(let response) = responses.next() { ... }
 package final class Inbox<Element> {
-    private let client: EtcdClient
+    private let client: EtcdCaller
     private var elements: [Element] = []
     private var wake: ((Bool) -> Void)?
 
-    package init(of client: EtcdClient) { self.client = client }
+    package init(of client: EtcdCaller) { self.client = client }
 
     package func put(_ element: Element) {
         elements.append(element)

@@ -2,7 +2,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import GRPC
 import HTTP
@@ -13,14 +13,14 @@ private final class FailingServer {
     let loop = EventLoop()
     private let grpc = GRPCServer()
     private let server: HTTPServer
-    let client: EtcdClient
+    let client: EtcdCaller
     /// How often a request arrived.
     private(set) var (puts, ranges) = (0, 0)
 
     init(failing status: GRPCStatus, times: Int) throws {
         server = HTTPServer(on: loop, limits: HTTPLimits(), service: grpc)
         let address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])
-        client = try EtcdClient(ClientSettings(endpoints: ["\(address)"]), on: loop)
+        client = try EtcdCaller(ClientSettings(endpoints: ["\(address)"]), on: loop)
         grpc.unary(PutRequest.path) { [unowned self] call, _ in
             puts += 1
             if puts > times { call.reply(PutResponse()) } else { call.finish(status) }
@@ -71,7 +71,7 @@ private final class FailingServer {
             (["ftp://a:1"], "must be http or https"), (["http://a:1", "https://b:1"], "some endpoints use TLS"),
         ])
     func settings(endpoints: [String], error: String) {
-        #expect { try EtcdClient(ClientSettings(endpoints: endpoints)) } throws: { "\($0)".contains(error) }
+        #expect { try EtcdCaller(ClientSettings(endpoints: endpoints)) } throws: { "\($0)".contains(error) }
     }
 }
 

@@ -1,4 +1,4 @@
-// EtcdClient.swift: a client of a cluster whose members may fail at any time. START HERE.
+// EtcdCaller.swift: a client of a cluster whose members may fail at any time. START HERE.
 //
 // A client needs no particular member, because followers forward writes to the leader: almost every request can go to
 // any member, and if one fails, the next request goes to another. The difficult moment is a connection that breaks
@@ -19,7 +19,7 @@
 //
 // UnaryCall.swift makes this decision for calls with one reply, and Watcher.swift for watches.
 //
-// SHOWN BY  EtcdClientTests
+// SHOWN BY  EtcdCallerTests
 // READ NEXT  UnaryCall.swift
 
 internal import Bytes
@@ -34,7 +34,7 @@ internal import TLS
 ///
 /// There are two ways to call. A simple program can wait for each reply:
 ///
-///     let client = try EtcdClient(ClientSettings(endpoints: ["10.0.0.1:2379", "10.0.0.2:2379"]))
+///     let client = try EtcdCaller(ClientSettings(endpoints: ["10.0.0.1:2379", "10.0.0.2:2379"]))
 ///     try client.call(PutRequest(key: "color", value: "blue"))
 ///     let reply = try client.call(RangeRequest(key: "color"))
 ///
@@ -45,14 +45,14 @@ internal import TLS
 ///
 /// Because the type of the request determines the call and the type of its reply, `call` works for all UNARY calls of
 /// etcd's API, which have one request and one reply (EtcdAPICalls.swift).
-package final class EtcdClient {
+package final class EtcdCaller {
     package let loop: EventLoop
     /// The connections to the endpoints. Use it for calls with several messages, such as a snapshot.
     package let channel: GRPCChannel
     package private(set) var settings: ClientSettings
     private let ownsLoop: Bool
     /// Clients that were created with `only`.
-    private var singles: [ByteSlice: EtcdClient] = [:]
+    private var singles: [ByteSlice: EtcdCaller] = [:]
     /// Proves to the members who the user is. Requested before the first call; see Login.swift.
     var token: String?
 
@@ -124,12 +124,12 @@ package final class EtcdClient {
 
     /// Returns a client that uses only one endpoint, for calls about a particular member, such as its status. It does
     /// not repeat calls, so that a call to a member that is not running fails immediately.
-    package func only(_ endpoint: String) throws(ClientSettingsError) -> EtcdClient {
+    package func only(_ endpoint: String) throws(ClientSettingsError) -> EtcdCaller {
         if let client = singles[endpoint.exact] { return client }
         var changed = settings
         changed.endpoints = [endpoint]
         (changed.repeatsCalls, changed.requiresLeader) = (false, false)
-        let client = try EtcdClient(changed, on: loop)
+        let client = try EtcdCaller(changed, on: loop)
         singles[endpoint.exact] = client
         return client
     }

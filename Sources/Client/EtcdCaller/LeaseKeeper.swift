@@ -18,7 +18,7 @@
 //     server           renewed |<------------- TTL 9 ------------->|
 //     client                         reply received |<------------- a TTL from here on would end too late
 //
-// SHOWN BY  EtcdClientTests
+// SHOWN BY  EtcdCallerTests
 // READ NEXT  ReplyStream.swift
 
 internal import Bytes
@@ -28,7 +28,7 @@ package import GRPC
 package import Identifiers
 internal import Protobuf
 
-extension EtcdClient {
+extension EtcdCaller {
     /// Renews a lease until it expires or `cancel` is called. `received` gets each reply, and finally an error.
     ///
     /// `expiry` is the time on the clock of the loop at which the lease expires if no renewal succeeds. Without it, the
@@ -58,7 +58,7 @@ package final class LeaseKeeper: LastingCall {
     private let expiry = Deadline()
 
     fileprivate init(
-        _ lease: LeaseID, of client: EtcdClient,
+        _ lease: LeaseID, of client: EtcdCaller,
         report: @escaping (Result<LeaseKeepAliveResponse, GRPCStatus>) -> Void
     ) {
         self.lease = lease

@@ -2,7 +2,7 @@
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import GRPC
 import HTTP
@@ -16,7 +16,7 @@ private final class SessionServer: GRPCCallHandler {
     let loop = EventLoop()
     private let grpc = GRPCServer()
     private let server: HTTPServer
-    let client: EtcdClient
+    let client: EtcdCaller
     private(set) var logins = 0
     private(set) var watches = 0
     /// The latest request of a watch.
@@ -40,7 +40,7 @@ private final class SessionServer: GRPCCallHandler {
         var settings = ClientSettings(endpoints: ["\(address)"])
         settings.user = ("root", "secret")
         settings.requestTimeout = 100_000_000
-        client = try EtcdClient(settings, on: loop)
+        client = try EtcdCaller(settings, on: loop)
         grpc.unary(AuthenticateRequest.path) { [unowned self] call, _ in
             logins += 1
             logIn(call, logins)
@@ -201,7 +201,7 @@ private final class SessionServer: GRPCCallHandler {
 
     @Test("new endpoints must use TLS if the old ones do")
     func endpoints() throws {
-        let client = try EtcdClient(ClientSettings(endpoints: ["127.0.0.1:1"]))
+        let client = try EtcdCaller(ClientSettings(endpoints: ["127.0.0.1:1"]))
         defer { client.close() }
         try client.setEndpoints(["http://127.0.0.1:2"])
         #expect { try client.setEndpoints(["https://127.0.0.1:2"]) } throws: { "\($0)".contains("use TLS") }

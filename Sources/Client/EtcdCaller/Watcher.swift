@@ -19,7 +19,7 @@
 // The watch ends with an error if it cannot continue without a gap: the history that it needs was deleted by a
 // compaction. The caller then has to read all keys and start a new watch from there.
 //
-// SHOWN BY  EtcdClientTests
+// SHOWN BY  EtcdCallerTests
 // READ NEXT  LeaseKeeper.swift
 
 internal import Bytes
@@ -28,7 +28,7 @@ package import GRPC
 package import Identifiers
 internal import Protobuf
 
-extension EtcdClient {
+extension EtcdCaller {
     /// Watches the keys that `request` describes. `received` gets the responses of the members: one each time the watch
     /// was created or continued (`created` is set), and then the events. After an error, it is not called again. It is
     /// only called while the event loop runs. A proxy passes the token of its own client in `fields`.
@@ -53,7 +53,7 @@ package final class Watcher: LastingCall {
     private var fragments: [Event] = []
 
     fileprivate init(
-        _ request: WatchCreateRequest, of client: EtcdClient, fields: [(String, String)],
+        _ request: WatchCreateRequest, of client: EtcdCaller, fields: [(String, String)],
         report: @escaping (Result<WatchResponse, GRPCStatus>) -> Void
     ) {
         self.request = request

@@ -1,8 +1,8 @@
-// EtcdClientTests.swift: the client with members that start late, fail, return, or ask for certificates and passwords.
+// EtcdCallerTests.swift: the client with members that start late, fail, return, or ask for certificates and passwords.
 
 import Bytes
 import EtcdAPI
-import EtcdClient
+import EtcdCaller
 import EventLoop
 import Foundation
 import GRPC
@@ -13,7 +13,7 @@ import Testing
 
 extension RealProcesses {
     @Suite("Calls and watches")
-    struct EtcdClientTests {
+    struct EtcdCallerTests {
         @Test("one function makes all calls, and either waits or calls back")
         func calls() throws {
             let cluster = try Cluster()

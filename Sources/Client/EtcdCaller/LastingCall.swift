@@ -22,7 +22,7 @@ package import HTTP2Session
 internal import Protobuf
 
 package class LastingCall: GRPCClientHandler {
-    let client: EtcdClient
+    let client: EtcdCaller
     /// Called each time the stream has broken and will be opened again.
     package var interrupted: (() -> Void)?
     private let path: String
@@ -37,7 +37,7 @@ package class LastingCall: GRPCClientHandler {
     private var hasNewToken = false
     private var hasEnded = false
 
-    init(_ path: String, of client: EtcdClient, fields: [(String, String)] = []) {
+    init(_ path: String, of client: EtcdCaller, fields: [(String, String)] = []) {
         self.path = path
         self.fields = fields
         self.client = client

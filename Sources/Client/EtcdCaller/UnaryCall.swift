@@ -23,7 +23,7 @@ internal import Protobuf
 
 final class UnaryCall<Request: UnaryRequest> {
     private let request: Request
-    private let client: EtcdClient
+    private let client: EtcdCaller
     /// The time at which the call fails, on the clock of the event loop.
     private let deadline: UInt64
     private let done: (Result<Request.Response, GRPCStatus>) -> Void
@@ -33,7 +33,7 @@ final class UnaryCall<Request: UnaryRequest> {
     private var hasNewToken = false
 
     init(
-        _ request: Request, of client: EtcdClient, timeout: UInt64,
+        _ request: Request, of client: EtcdCaller, timeout: UInt64,
         done: @escaping (Result<Request.Response, GRPCStatus>) -> Void
     ) {
         self.request = request
