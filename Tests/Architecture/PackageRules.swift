@@ -1,7 +1,7 @@
 // PackageRules.swift: checks that Package.swift agrees with the module table in Tutorials/modules.md.
 //
-// The package manager already rejects an import that Package.swift does not allow. So it is sufficient to check that
-// Package.swift allows no more than this table, that both contain the same modules in the same folders, and that all
+// Rules.swift compares each import with the table. What remains is to check that the rows of
+// Package.swift name no more than this table, that both contain the same modules in the same folders, and that all
 // modules are compiled with the same strict settings.
 //
 // READ NEXT  CommentNames.swift: the names in comments.

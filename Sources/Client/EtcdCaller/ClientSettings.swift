@@ -39,6 +39,8 @@ package struct ClientSettings: Sendable {
     package var repeatsCalls = true
     /// Whether to open another connection to a member if the calls in progress use all streams that it allows.
     package var addsConnections = false
+    /// Whether calls that need a token at the same time wait for one login. Each login costs a member a password hash.
+    package var sharesLogins = false
     /// The largest request and the largest reply. The members limit the size of requests, but not that of replies.
     package var (maxRequestBytes, maxReplyBytes) = (Int(Int32.max), Int(Int32.max))
 

@@ -17,7 +17,8 @@
 //                              read the key, or send a transaction that checks the key's revision.
 //     a watch                  Watch again, from the revision after the last event. No event is missed or repeated.
 //
-// UnaryCall.swift makes this decision for calls with one reply, and Watcher.swift for watches.
+// UnaryCall.swift makes this decision for calls with one reply, and Watcher.swift for watches. The server and the tools
+// use this module directly. For other programs, EtcdClient.swift turns its callbacks into async functions.
 //
 // SHOWN BY  EtcdCallerTests
 // READ NEXT  UnaryCall.swift
@@ -55,6 +56,8 @@ package final class EtcdCaller {
     private var singles: [ByteSlice: EtcdCaller] = [:]
     /// Proves to the members who the user is. Requested before the first call; see Login.swift.
     var token: String?
+    /// The calls that wait for the login in progress, if logins are shared.
+    var waitingForLogin: [(GRPCStatus?) -> Void] = []
 
     /// Without a loop, the client creates one, which runs only while the client waits for a reply.
     package init(_ settings: ClientSettings, on loop: EventLoop? = nil) throws(ClientSettingsError) {

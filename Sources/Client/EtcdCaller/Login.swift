@@ -27,6 +27,19 @@ extension EtcdCaller {
     /// with an error.
     func logIn(timeout: UInt64, done: @escaping (GRPCStatus?) -> Void) {
         guard let user = settings.user, token == nil else { return done(nil) }
+        guard settings.sharesLogins else { return requestToken(for: user, timeout: timeout, done: done) }
+        waitingForLogin.append(done)
+        guard waitingForLogin.count == 1 else { return }
+        requestToken(for: user, timeout: timeout) { [self] failure in
+            let waiting = waitingForLogin
+            waitingForLogin = []
+            for done in waiting { done(failure) }
+        }
+    }
+
+    private func requestToken(
+        for user: (name: String, password: String), timeout: UInt64, done: @escaping (GRPCStatus?) -> Void
+    ) {
         call(AuthenticateRequest(name: user.name, password: user.password), timeout: timeout) { [self] result in
             switch result {
             case .success(let reply): token = reply.token

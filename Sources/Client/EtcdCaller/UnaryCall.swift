@@ -19,9 +19,9 @@ package import EtcdAPI
 internal import EventLoop
 package import GRPC
 internal import HTTP
-internal import Protobuf
+package import Protobuf
 
-final class UnaryCall<Request: UnaryRequest> {
+package final class UnaryCall<Request: UnaryRequest> {
     private let request: Request
     private let client: EtcdCaller
     /// The time at which the call fails, on the clock of the event loop.
@@ -31,8 +31,9 @@ final class UnaryCall<Request: UnaryRequest> {
     private var attempt: GRPCClientCall?
     private var pauses = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
     private var hasNewToken = false
+    private var isCanceled = false
 
-    init(
+    package init(
         _ request: Request, of client: EtcdCaller, timeout: UInt64,
         done: @escaping (Result<Request.Response, GRPCStatus>) -> Void
     ) {
@@ -44,10 +45,21 @@ final class UnaryCall<Request: UnaryRequest> {
 
     private var timeLeft: UInt64 { deadline > client.loop.now ? deadline - client.loop.now : 1 }
 
-    func start() {
+    /// Whether a member may have received the latest attempt. No earlier attempt of a write was executed.
+    package var wasSent: Bool { attempt?.reachedServer ?? false }
+
+    /// Stops the call. `done` is not called after this.
+    package func cancel() {
+        isCanceled = true
+        attempt?.cancel()
+    }
+
+    package func start() {
+        guard !isCanceled else { return }
         // Only a login needs no token.
         if request is AuthenticateRequest { return send() }
         client.logIn(timeout: timeLeft) { [self] failure in
+            guard !isCanceled else { return }
             if let failure { done(.failure(failure)) } else { send() }
         }
     }
@@ -64,15 +76,17 @@ final class UnaryCall<Request: UnaryRequest> {
     }
 
     private func failed(_ status: GRPCStatus) {
+        guard !isCanceled else { return }
         if client.mustLogInAgain(after: status), !hasNewToken {
-            hasNewToken = true
+            (hasNewToken, attempt) = (true, nil)
             return start()
         }
-        let (pause, wasSent) = (pauses.next(), attempt?.reachedServer ?? false)
+        let pause = pauses.next()
         guard client.settings.repeatsCalls, status.allowsRepeating(Request.path, wasSent: wasSent), pause < timeLeft
         else {
             return done(.failure(status))
         }
+        attempt = nil
         client.loop.deadlines.arm(Deadline { [self] in start() }, after: pause)
     }
 }

@@ -14,7 +14,7 @@
 // The five guarantees in Figure 3 of the paper are Raft-E4, Raft-R1, Raft-R2, Raft-R4 and Raft-R5.
 //
 // COST     The checks after every step compare a few integers. A `ClusterChecker` examines each new entry once.
-// This is the last file of the module. Member/Member.swift connects Raft with the clients and the data.
+// READ NEXT  RaftNode.swift, for other packages. In this one, Member/Member.swift connects Raft with clients and data.
 
 import Bytes
 package import Identifiers

@@ -1,0 +1,266 @@
+// RaftNode.swift: Raft for other packages, which replicate a state machine of their own.
+//
+// The server overlaps writing, sending and applying, and pays for that with tickets and promises (Durability.swift).
+// This type has one rule instead: carry out each action completely before asking for the next one. A write is then
+// durable before the messages after it leave, and an entry is applied before the reads that wait for it.
+//
+//     tick, receive, propose, read --> RaftNode --> nextAction(): save, send, apply, restore, ...
+//
+// It adds no algorithm. Only types of the standard library cross its border.
+//
+// SHOWN BY  Tests/Interop/cases/swift_package.py
+// This is the last file of the module.
+
+import Bytes
+import Identifiers
+import Protobuf
+import RaftMessages
+
+/// One member of a Raft cluster, as a value without a clock, a disk or a network.
+///
+/// After each input, call ``nextAction()`` until it returns nil, and carry out each action before the next call.
+public struct RaftNode {
+    /// What the node asks of your program.
+    public enum Action: Hashable, Sendable {
+        /// Append this record to your storage, and sync it. Give all records back at the next start. If `replacesAll`
+        /// is set, the earlier records are no longer needed once this one is durable.
+        case save(record: [UInt8], replacesAll: Bool)
+        /// Send this message to another node. It may be lost, delayed or repeated, but not changed.
+        case send(message: [UInt8], to: UInt64)
+        /// Apply this command to your state machine. All nodes get the same commands in the same order.
+        case apply(command: [UInt8], index: UInt64)
+        /// Replace your state machine by this snapshot, which some node has passed to ``RaftNode/compact(snapshot:)``.
+        case restore(snapshot: [UInt8])
+        /// Your state machine now has every command that was committed before ``RaftNode/read(id:)`` with this ID.
+        case read(id: UInt64)
+    }
+
+    /// A change of the membership. Propose the next one only after ``RaftNode/voters`` or ``RaftNode/learners`` shows it.
+    public enum Change: Hashable, Sendable {
+        /// Adds a node that votes, or promotes a learner.
+        case addVoter(UInt64)
+        /// Adds a node that only receives the log.
+        case addLearner(UInt64)
+        /// Removes a node. Never use its ID again.
+        case remove(UInt64)
+    }
+
+    /// Why the node has refused an input. Nothing has changed.
+    public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
+        /// What happened, and what to do.
+        public let description: String
+    }
+
+    private var raft: Raft
+    private var output = Raft.Output()
+    /// What is left to do, in order, from `position` on.
+    private var steps: [Step] = []
+    private var position = 0
+    /// The latest snapshot, for followers that need deleted entries.
+    private var snapshot = Snapshot()
+    /// Term, vote and commit index for the next record.
+    private var hardState = HardState()
+    /// Confirmed reads that wait for the state machine.
+    private var reads: [(index: LogIndex, id: UInt64)] = []
+
+    private enum Step {
+        case action(Action)
+        case input(Raft.Input)
+        case apply(Entry)
+        case restore(Snapshot)
+    }
+
+    /// Starts a node, with an empty state machine: the first actions rebuild it from the records.
+    ///
+    /// - Parameters:
+    ///   - id: The number of this node, which is not 0.
+    ///   - founders: The voters with which the cluster began. The list is the same on all nodes and at every start,
+    ///     also on nodes that were added later.
+    ///   - records: All records that this node has saved, in order.
+    ///   - electionTicks: After this many ticks without a leader, or up to twice as many, the node campaigns.
+    public init(id: UInt64, founders: [UInt64], records: [[UInt8]] = [], electionTicks: Int = 10) throws(Refusal) {
+        guard id != 0, !founders.isEmpty, !founders.contains(0), Set(founders).count == founders.count else {
+            throw Refusal(description: "a cluster needs founders with different IDs, and no ID may be 0")
+        }
+        var options = Raft.Options()
+        options.electionTicks = electionTicks
+        if let problem = options.problem { throw Refusal(description: problem) }
+        var stored = Raft.PersistentState()
+        for record in records { try Self.replay(record, onto: &stored, &snapshot) }
+        let hasSnapshot = stored.snapshot.index > .zero
+        stored.confState =
+            hasSnapshot ? stored.snapshot.confState : ConfState(voters: founders.map(MemberID.init(rawValue:)))
+        guard stored.hardState.commit <= stored.snapshot.index + stored.entries.count else { throw Self.damaged }
+        raft = Raft(id: MemberID(rawValue: id), options: options, restoring: stored)
+        hardState = stored.hardState
+        if hasSnapshot { steps = [.action(.restore(snapshot: snapshot.data.array))] }
+        step(.applied(through: stored.snapshot.index))
+    }
+
+    /// The leader, as far as this node knows.
+    public var leader: UInt64? { raft.leader == .none ? nil : raft.leader.rawValue }
+    /// The nodes that vote.
+    public var voters: [UInt64] { raft.configuration.voters.all.map(\.rawValue) }
+    /// The nodes that only receive the log.
+    public var learners: [UInt64] { raft.configuration.learners.members.map(\.rawValue) }
+
+    // MARK: Inputs
+
+    /// Lets one unit of time pass, such as 100 ms. A leader sends heartbeats at each tick.
+    public mutating func tick() { step(.tick) }
+
+    /// Handles a message of another node. Your transport has to keep strangers out.
+    public mutating func receive(_ message: [UInt8]) throws(Refusal) {
+        guard let message = try? Message(decoding: ByteSlice(message)), message.to == raft.id else {
+            throw Refusal(description: "this is not a message for node \(raft.id.rawValue)")
+        }
+        step(.received(message))
+    }
+
+    /// Proposes a command, which must not be empty. A follower forwards it to the leader.
+    ///
+    /// An accepted command can still be lost with its leader. It has succeeded when you are asked to apply it. To
+    /// repeat a command safely, give it an ID that your state machine remembers.
+    public mutating func propose(_ command: [UInt8]) throws(Refusal) {
+        guard !command.isEmpty else { throw Refusal(description: "a command needs at least one byte") }
+        if let refusal = step(.propose([Entry(data: ByteSlice(command))])) { throw refusal }
+    }
+
+    /// Proposes a change of the membership. Like a command, it can be lost.
+    public mutating func propose(_ change: Change) throws(Refusal) {
+        let (type, id): (ConfChangeType, UInt64) =
+            switch change {
+            case .addVoter(let id): (.addNode, id)
+            case .addLearner(let id): (.addLearnerNode, id)
+            case .remove(let id): (.removeNode, id)
+            }
+        let change = ConfChange(type: type, nodeID: MemberID(rawValue: id))
+        if let refusal = step(.proposeChange(.single(change))) { throw refusal }
+    }
+
+    /// Asks for a linearizable read. If ``Action/read(id:)`` does not follow within an election timeout, ask again.
+    /// Never use an ID for two different reads, even after a restart.
+    public mutating func read(id: UInt64) { step(.readIndex(context: ByteSlice(utf8: String(id)))) }
+
+    /// Replaces the applied entries by a snapshot of your state machine. Traps unless ``nextAction()`` has returned nil
+    /// since the last input, because only then is it certain which entries the snapshot contains.
+    public mutating func compact(snapshot data: [UInt8]) {
+        precondition(steps.isEmpty, "Raft-L1: carry out all actions before `compact`")
+        let (index, last) = (raft.log.applied, raft.log.last.index)
+        guard index > raft.log.base.index, let term = raft.log.term(at: index) else { return }
+        let metadata = SnapshotMetadata(confState: raft.configuration.confState, index: index, term: term)
+        snapshot = Snapshot(data: ByteSlice(data), metadata: metadata)
+        save(snapshot, raft.log.entries(from: index.next, through: last, limit: .max))
+        step(.compact(through: index))
+    }
+
+    // MARK: Actions
+
+    /// The next thing to do, or nil. Calling it tells the node that the previous action is complete.
+    public mutating func nextAction() -> Action? {
+        while true {
+            if let ready = reads.firstIndex(where: { $0.index <= raft.log.applied }) {
+                return .read(id: reads.remove(at: ready).id)
+            }
+            guard position < steps.count else { break }
+            position += 1
+            if let action = take(steps[position - 1]) { return action }
+        }
+        steps.removeAll(keepingCapacity: true)
+        position = 0
+        return nil
+    }
+
+    private mutating func take(_ next: Step) -> Action? {
+        switch next {
+        case .action(let action): return action
+        case .input(let input): step(input)
+        case .restore(let restored):
+            snapshot = restored
+            step(.applied(through: restored.metadata.index))
+            return .restore(snapshot: restored.data.array)
+        case .apply(let entry):
+            // A snapshot that has arrived meanwhile contains this entry, and has its own membership.
+            guard entry.index > raft.log.base.index else { return nil }
+            if let change = Raft.Change(entry) { step(.appliedChange(change.meaning, at: entry.index)) }
+            step(.applied(through: entry.index))
+            if entry.type == .normal, !entry.data.isEmpty {
+                return .apply(command: entry.data.array, index: entry.index.rawValue)
+            }
+        }
+        return nil
+    }
+
+    /// Steps Raft, and turns its effects into steps. Returns the reason if it has rejected a proposal.
+    @discardableResult
+    private mutating func step(_ input: Raft.Input) -> Refusal? {
+        raft.step(input, into: &output)
+        defer { output.removeAll() }
+        var refusal: Refusal?
+        for effect in output.effects {
+            switch effect {
+            case .persist(let place):
+                let write = output.writes[place]
+                hardState = write.hardState ?? hardState
+                guard write.mustSync else { continue }
+                save(write.snapshot, write.entries)
+                steps.append(.input(.durable(write.ticket)))
+            case .send(let place), .promise(let place, _): send(output.messages[place])
+            case .sendSnapshot(let place): sendSnapshot(output.messages[place])
+            case .apply(let first, let last):
+                steps += raft.log.entries(from: first, through: last, limit: .max).map { .apply($0) }
+            case .restore(let snapshot): steps.append(.restore(snapshot))
+            case .replyToRead(let index, let context):
+                if let id = UInt64(context.lossyText) { reads.append((index, id)) }
+            case .rejectProposal(let reason, _): refusal = Refusal(description: reason.description)
+            case .alarm(let alarm): if case .logLost = alarm { preconditionFailure("Raft-D1: \(alarm)") }
+            case .rejectRead, .leadership: continue
+            }
+        }
+        return refusal
+    }
+
+    private mutating func send(_ message: Message) {
+        steps.append(.action(.send(message: message.encoded().array, to: message.to.rawValue)))
+    }
+
+    private mutating func sendSnapshot(_ request: Message) {
+        var message = request
+        message.snapshot = snapshot
+        // A follower ignores a snapshot that does not list it. One that was added later applies its own addition from
+        // the log after the snapshot, so until then it is listed as a learner, which has no vote.
+        if !Raft.Configuration(snapshot.metadata.confState).contains(message.to) {
+            message.snapshot?.metadata.confState.learners.append(message.to)
+        }
+        send(message)
+        // If it was lost, the follower rejects the next append, and the leader sends it again.
+        steps.append(.input(.snapshotReported(to: message.to, delivered: false)))
+    }
+
+    // MARK: Records
+
+    /// A record is encoded as a message, which has fields for all its parts.
+    private mutating func save(_ snapshot: Snapshot?, _ entries: [Entry]) {
+        var record = Message(type: .storageAppend, term: hardState.term, entries: entries, snapshot: snapshot)
+        (record.vote, record.commit) = (hardState.vote, hardState.commit)
+        steps.append(.action(.save(record: record.encoded().array, replacesAll: snapshot != nil)))
+    }
+
+    private static var damaged: Refusal { Refusal(description: "the records are damaged, incomplete or out of order") }
+
+    private static func replay(_ bytes: [UInt8], onto stored: inout Raft.PersistentState, _ snapshot: inout Snapshot)
+        throws(Refusal)
+    {
+        guard let record = try? Message(decoding: ByteSlice(bytes)), record.type == .storageAppend else {
+            throw damaged
+        }
+        stored.hardState = HardState(term: record.term, vote: record.vote, commit: record.commit)
+        if let saved = record.snapshot, saved.metadata.index > .zero {
+            (snapshot, stored.snapshot, stored.entries) = (saved, saved.metadata, [])
+        }
+        guard let first = record.entries.first else { return }
+        let kept = first.index - stored.snapshot.index.next
+        guard (0...stored.entries.count).contains(kept) else { throw damaged }
+        stored.entries.replaceSubrange(kept..., with: record.entries)
+    }
+}
