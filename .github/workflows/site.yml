@@ -18,6 +18,12 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: python3 Tutorials/book/build site
+      - run: bash Tutorials/install.sh
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: python3 Tutorials/package/document site/swift "$BASE/swift"
+        env:
+          BASE: ${{ steps.pages.outputs.base_path }}
       - uses: actions/upload-pages-artifact@v4
         with:
           path: site

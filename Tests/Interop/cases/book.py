@@ -216,7 +216,7 @@ def workflows():
     files = sorted((CHECKOUT / ".github/workflows").glob("*.yml"))
     status, printed = run(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     expect(status == 0 and len(files) == 3, printed)
-    tested = r"bash (\.ci/run|Tutorials/install\.sh|Tutorials/operations/release\.sh)|python3 Tutorials/book/build"
+    tested = r"bash (\.ci/run|Tutorials/install\.sh|Tutorials/operations/release\.sh)|python3 Tutorials/(book/build|package/document)"
     for file in files:
         for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):
             expect(re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`")

@@ -1,0 +1,172 @@
+// ClientTrials.swift: every call of EtcdClient, its errors, and a thousand tasks while members are killed.
+
+import EtcdClient
+import Foundation
+import Synchronization
+
+func calls(_ endpoints: [String]) async throws {
+    let etcd = try EtcdClient(endpoints: endpoints, timeout: .seconds(60))
+    let changes = try await etcd.watch(.prefix("k/"))
+    let first = try await etcd.put("k/a", [0, 255])
+    let read = try await etcd.get("k/a")!
+    expect(read.valueBytes == [0, 255] && read.modRevision == first)
+    for succeeds in [true, false] {
+        let outcome = try await etcd.transaction(
+            if: [.isUnchanged(read), .exists("k/a"), .isAbsent("k/b"), .value(of: "k/a", is: [0, 255])],
+            then: [.put("k/a", "x"), .put("k/b", "y")], else: [.get(.prefix("k/"))])
+        expect(outcome.succeeded == succeeds && outcome.entries.map(\.value) == (succeeds ? [] : ["x", "y"]))
+    }
+    let page = try await etcd.list(.prefix("k/"), limit: 1)
+    let rest = try await etcd.list(.prefix("k/").after(page.entries[0]), at: page.revision)
+    expect(page.hasMore && rest.entries.map(\.key) == ["k/b"])
+    expect(try await etcd.delete("k/a"))
+    var seen: [String] = []
+    for try await change in changes.prefix(4) {
+        seen.append((change == .put(change.entry) ? "+" : "-") + change.entry.key)
+    }
+    expect(seen == ["+k/a", "+k/a", "+k/b", "-k/a"], "\(seen)")
+
+    // A reader that pauses for more responses than the client keeps.
+    var slow = try await etcd.watch(.key("slow")).makeAsyncIterator()
+    try await etcd.put("slow", "")
+    _ = try await slow.next()
+    for _ in 2...400 { try await etcd.put("slow", "") }
+    for version in 2...400 { expect(try await slow.next()?.entry.version == Int64(version)) }
+
+    try await etcd.compact(before: first + 5)
+    await expect(.compacted) { try await changes.first { _ in true } }
+    await expect(.invalid) { try await etcd.put("", "") }
+    await expect(.invalid) { try EtcdClient(endpoints: ["ftp://a:1"]) }
+    try await locks(etcd)
+    let waiting = Task { [watch = try await etcd.watch(.key("quiet"))] in try await watch.first { _ in true } }
+    etcd.close()
+    await expect(.closed) { try await waiting.value }
+    await expect(.closed) { try await etcd.put("a", "b") }
+    say("keys, transactions, watches, leases, locks and errors")
+}
+
+private func locks(_ etcd: EtcdClient) async throws {
+    let old = try await etcd.withLock("lock", ttl: .seconds(60)) { lock in
+        try await etcd.put("leased", "", lease: lock.lease)
+        expect(try await etcd.transaction(if: [.holds(lock)], then: []).succeeded)
+        let queue = try await etcd.watch(.prefix("lock/"))
+        let second = Task { try await etcd.withLock("lock", ttl: .seconds(60)) { _ in expect(false, "two owners") } }
+        _ = try await queue.first { _ in true }
+        second.cancel()
+        await expect(.canceled) { try await second.value }
+        expect(try await etcd.list(.prefix("lock/")).entries.count == 1, "a canceled task is still in the queue")
+        return lock
+    }
+    expect(try await etcd.get("leased") == nil)
+    expect(try await !etcd.transaction(if: [.holds(old)], then: []).succeeded)
+    await expect(.leaseLost) { try await etcd.put("leased", "", lease: old.lease) }
+    expect(try await etcd.leader(of: "lock") == nil)
+    // The script revokes this lease.
+    await expect(.leaseLost) {
+        try await etcd.withLease(ttl: .seconds(3)) { lease in
+            say("revoke \(lease.id)")
+            try await Task.sleep(for: .seconds(600))
+        }
+    }
+}
+
+/// The first member reads requests and never replies. The script writes a line when it has received one.
+func silence(_ silent: String, nothingAt closed: String) async throws {
+    await expect(.unavailable) { try await EtcdClient(endpoints: [closed], timeout: .milliseconds(100)).put("a", "b") }
+    let (etcd, nowhere) = (
+        try EtcdClient(endpoints: [silent], timeout: .seconds(600)),
+        try EtcdClient(endpoints: [closed], timeout: .seconds(600))
+    )
+    let (write, read, unsent) = (
+        Task { try await etcd.put("a", "b") }, Task { try await etcd.get("a") },
+        Task { try await nowhere.put("a", "b") }
+    )
+    _ = readLine()
+    write.cancel()
+    read.cancel()
+    unsent.cancel()
+    await expect(.canceled, mayHaveHappened: true) { try await write.value }
+    await expect(.canceled) { try await read.value }
+    await expect(.canceled) { try await unsent.value }
+    _ = readLine()
+    say("only the write that was sent may have happened")
+}
+
+func secure(_ endpoint: String, folder: String) async throws {
+    func client(_ password: String, ca: String = "ca", seconds: Int = 120) throws -> EtcdClient {
+        try EtcdClient(
+            endpoints: [endpoint],
+            certificates: .init(
+                trustedCA: "\(folder)/\(ca).pem", certificate: "\(folder)/alice.pem", key: "\(folder)/alice.key"),
+            login: ("root", password), timeout: .seconds(seconds))
+    }
+    let etcd = try client("secret")
+    try await withThrowingDiscardingTaskGroup {
+        for task in 0..<100 { $0.addTask { try await etcd.put("\(task)", "") } }
+    }
+    try await etcd.withLock("lock", ttl: .seconds(60)) { _ in }
+    await expect(.denied) { try await client("wrong").put("a", "b") }
+    await expect(.unavailable) { try await client("secret", ca: "other-ca", seconds: 1).put("a", "b") }
+    say("TLS and logins")
+}
+
+private let isOver = Atomic(false)
+private let events = Atomic(0)
+private let started = Atomic(0)
+
+/// Each task watches a key of its own and writes it, until the script has killed members and closes the input.
+func crowd(_ endpoints: [String]) async throws {
+    func resources() -> Int { try! FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").count }
+    func eventually(_ what: String, _ holds: () -> Bool) async throws {
+        for _ in 0..<6000 where !holds() { try await Task.sleep(for: .milliseconds(10)) }
+        expect(holds(), what)
+    }
+    // The libraries keep a few descriptors after their first use.
+    _ = try await EtcdClient(endpoints: endpoints, timeout: .seconds(60)).get("a")
+    let before = resources()
+    weak var released: EtcdClient?
+    do {
+        let etcd = try EtcdClient(endpoints: endpoints, timeout: .seconds(120))
+        released = etcd
+        Thread.detachNewThread { isOver.store(readLine() == nil, ordering: .relaxed) }
+        try await withThrowingDiscardingTaskGroup { group in
+            for task in 0..<1000 {
+                group.addTask {
+                    let count = try await writeAndWatch("crowd/\(task)", etcd) { round in
+                        if round == 1, started.add(1, ordering: .relaxed).newValue == 1000 { say("running") }
+                        return isOver.load(ordering: .relaxed)
+                    }
+                    events.add(count, ordering: .relaxed)
+                }
+            }
+        }
+    }
+    try await eventually("the client was not released") { released == nil }
+    try await eventually("descriptors were not closed") { resources() <= before }
+    say("1,000 tasks received \(events.load(ordering: .relaxed)) events")
+}
+
+/// The versions of a key count its writes, so a gap or a repetition shows. Returns the number of events.
+private func writeAndWatch(_ key: String, _ etcd: EtcdClient, isOver: (Int) -> Bool) async throws -> Int {
+    var changes = etcd.watch(.key(key), after: 1).makeAsyncIterator()
+    var (version, round, rejected) = (0, 0, Set<String>())
+    while !isOver(round) {
+        round += 1
+        var revision: Int64?
+        var attempt = 0
+        while revision == nil {
+            attempt += 1
+            do { revision = try await etcd.put(key, "\(round).\(attempt)") } catch {
+                expect(error.kind == .unavailable || error.mayHaveHappened, "\(error)")
+                if !error.mayHaveHappened { rejected.insert("\(round).\(attempt)") }
+            }
+        }
+        while let entry = try await changes.next()?.entry {
+            version += 1
+            expect(entry.version == version && !rejected.contains(entry.value), "\(entry) as event \(version)")
+            if entry.modRevision == revision { break }
+        }
+        try await Task.sleep(for: .milliseconds(300))
+    }
+    return version
+}

@@ -1,0 +1,101 @@
+// NodeTrials.swift: clusters of RaftNode with lost messages, snapshots, a new node, and crashes between any two actions.
+
+import Raft
+
+private struct Dice: RandomNumberGenerator {
+    var state: UInt64
+    mutating func next() -> UInt64 {
+        state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
+        return state
+    }
+    mutating func below(_ limit: Int) -> Int { Int(next() >> 33) % limit }
+}
+
+private struct World {
+    var dice: Dice
+    var nodes: [RaftNode] = []
+    var disks = [[[UInt8]]](repeating: [], count: 4)
+    /// Each state machine is the list of its commands, and all are prefixes of `history`.
+    var states = [[UInt8]](repeating: [], count: 4)
+    var history: [UInt8] = []
+    var network: [(message: [UInt8], to: UInt64)] = []
+    /// For each read, the length of the history when it began.
+    var reads: [Int] = []
+    var restores = 0
+    var answers = 0
+
+    func start(_ place: Int) throws -> RaftNode {
+        try RaftNode(id: UInt64(place + 1), founders: [1, 2, 3], records: disks[place])
+    }
+
+    /// Returns whether the node has nothing more to do.
+    @discardableResult
+    mutating func work(_ place: Int, atMost limit: Int = .max) -> Bool {
+        for _ in 0..<limit {
+            switch nodes[place].nextAction() {
+            case nil: return true
+            case .save(let record, let replacesAll): disks[place] = (replacesAll ? [] : disks[place]) + [record]
+            case .send(let message, let id): network.append((message, id))
+            case .apply(let command, _): states[place] += command
+            case .restore(let snapshot): (states[place], restores) = (snapshot, restores + 1)
+            case .read(let id):
+                expect(states[place].count >= reads[Int(id)], "an outdated read")
+                answers += 1
+            }
+            if states[place].starts(with: history) { history = states[place] }
+            expect(history.starts(with: states[place]), "two histories")
+        }
+        return false
+    }
+
+    mutating func deliver(_ position: Int) throws {
+        let (message, id) = network.remove(at: position)
+        try nodes[Int(id) - 1].receive(message)
+    }
+
+    mutating func disturb() throws {
+        let place = dice.below(4)
+        switch dice.below(100) {
+        case 0: (nodes[place], states[place]) = (try start(place), [])
+        case 1...2: if work(place) { nodes[place].compact(snapshot: states[place]) }
+        case 3...7: try? nodes[place].propose([UInt8(dice.below(256))])
+        case 8: try? nodes[place].propose(.addVoter(4))
+        case 9...10:
+            nodes[place].read(id: UInt64(reads.count))
+            reads.append(history.count)
+        case 11...14: if !network.isEmpty { network.remove(at: dice.below(network.count)) }
+        case 15...26: nodes[place].tick()
+        default: if !network.isEmpty { try deliver(dice.below(min(network.count, 4))) }
+        }
+        work(place, atMost: dice.below(12))
+    }
+
+    mutating func heal() throws {
+        for round in 0..<120 {
+            if round % 20 == 0 { try? nodes[0].propose(.addVoter(4)) }
+            for place in 0..<4 { nodes[place].tick() }
+            repeat {
+                while !network.isEmpty { try deliver(0) }
+                for place in 0..<4 { work(place) }
+            } while !network.isEmpty
+        }
+    }
+}
+
+func randomClusters() throws {
+    var (commands, restores, answers) = (0, 0, 0)
+    for seed: UInt64 in 1...30 {
+        var world = World(dice: Dice(state: seed))
+        world.nodes = try (0..<4).map(world.start)
+        for _ in 0..<4000 { try world.disturb() }
+        try world.heal()
+        expect(world.states.allSatisfy { $0 == world.history }, "seed \(seed): the nodes have not caught up")
+        expect(world.nodes.allSatisfy { $0.voters == [1, 2, 3, 4] }, "seed \(seed): node 4 has not joined")
+        (commands, restores, answers) = (
+            commands + world.history.count, restores + world.restores, answers + world.answers
+        )
+    }
+    expect(min(commands, restores, answers) > 100, "too little has happened")
+    expect((try? RaftNode(id: 1, founders: [1], records: [[1, 2, 3]])) == nil, "a damaged record was accepted")
+    say("\(commands) commands, \(restores) restored snapshots, \(answers) reads")
+}
