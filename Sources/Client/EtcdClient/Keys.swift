@@ -1,6 +1,6 @@
 // Keys.swift: reading, writing and deleting keys.
 //
-// READ NEXT  Transactions.swift
+// READ NEXT  Conditions.swift
 
 internal import Bytes
 internal import EtcdAPI

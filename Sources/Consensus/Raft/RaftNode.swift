@@ -1,7 +1,7 @@
 // RaftNode.swift: Raft for other packages, which replicate a state machine of their own.
 //
 // The server overlaps writing, sending and applying, and pays for that with tickets and promises (Durability.swift).
-// This type has one rule instead: carry out each action completely before asking for the next one. A write is then
+// This type has one rule instead: execute each action completely before asking for the next one. A write is then
 // durable before the messages after it leave, and an entry is applied before the reads that wait for it.
 //
 //     tick, receive, propose, read --> RaftNode --> nextAction(): save, send, apply, restore, ...
@@ -18,7 +18,7 @@ import RaftMessages
 
 /// One member of a Raft cluster, as a value without a clock, a disk or a network.
 ///
-/// After each input, call ``nextAction()`` until it returns nil, and carry out each action before the next call.
+/// After each input, call ``nextAction()`` until it returns nil, and execute each action before the next call.
 public struct RaftNode {
     /// What the node asks of your program.
     public enum Action: Hashable, Sendable {
@@ -119,8 +119,8 @@ public struct RaftNode {
 
     /// Proposes a command, which must not be empty. A follower forwards it to the leader.
     ///
-    /// An accepted command can still be lost with its leader. It has succeeded when you are asked to apply it. To
-    /// repeat a command safely, give it an ID that your state machine remembers.
+    /// An accepted command can still be lost with its leader. It has succeeded when an action applies it. To
+    /// repeat a command safely, give it an ID that your state machine stores.
     public mutating func propose(_ command: [UInt8]) throws(Refusal) {
         guard !command.isEmpty else { throw Refusal(description: "a command needs at least one byte") }
         if let refusal = step(.propose([Entry(data: ByteSlice(command))])) { throw refusal }
@@ -145,7 +145,7 @@ public struct RaftNode {
     /// Replaces the applied entries by a snapshot of your state machine. Traps unless ``nextAction()`` has returned nil
     /// since the last input, because only then is it certain which entries the snapshot contains.
     public mutating func compact(snapshot data: [UInt8]) {
-        precondition(steps.isEmpty, "Raft-L1: carry out all actions before `compact`")
+        precondition(steps.isEmpty, "Raft-L1: execute all actions before `compact`")
         let (index, last) = (raft.log.applied, raft.log.last.index)
         guard index > raft.log.base.index, let term = raft.log.term(at: index) else { return }
         let metadata = SnapshotMetadata(confState: raft.configuration.confState, index: index, term: term)
@@ -156,7 +156,7 @@ public struct RaftNode {
 
     // MARK: Actions
 
-    /// The next thing to do, or nil. Calling it tells the node that the previous action is complete.
+    /// The next thing to do, or nil. The previous action must be complete.
     public mutating func nextAction() -> Action? {
         while true {
             if let ready = reads.firstIndex(where: { $0.index <= raft.log.applied }) {

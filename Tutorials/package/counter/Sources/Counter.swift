@@ -18,7 +18,7 @@ struct Replica {
         self.disk = disk
     }
 
-    /// Carries out all actions, and returns the messages to send.
+    /// Executes all actions, and returns the messages to send.
     mutating func work() -> [(message: [UInt8], to: UInt64)] {
         var outbox: [(message: [UInt8], to: UInt64)] = []
         while let action = node.nextAction() {

@@ -1,4 +1,4 @@
-// Transactions.swift: if, then and else in one step.
+// Conditions.swift: transactions, which are if, then and else in one step.
 //
 // READ NEXT  Changes.swift
 
