@@ -1,136 +1,72 @@
-// EtcdClient.swift: a client of a cluster whose members may fail at any time. START HERE.
+// EtcdClient.swift: the client for other Swift programs. START HERE.
 //
-// A client needs no particular member, because followers forward writes to the leader: almost every request can go to
-// any member, and if one fails, the next request goes to another. The difficult moment is a connection that breaks
-// after a request and before its reply:
+// EtcdCaller.swift decides when a call may be repeated, where a watch continues, and when a lease counts as lost. It
+// works with callbacks on one thread. This module only translates:
 //
-//     client ---- put color=blue ---> member
-//     client <-------- broken ------- member       Was the value written?
+//     any task                                    the client's thread
+//     try await client.put(...) --- mailbox --->  start a call
+//                               <-- resume -----  its callback
+//     task.cancel() --------------- mailbox --->  cancel the call
 //
-// The member may have failed before it wrote the value or after, and the client cannot find out which. What it may do
-// next depends on the call:
+// Its public declarations use only types of this module and of the standard library.
 //
-//     a read                   Send it again, to another member. Reading twice changes nothing.
-//     a write                  Send it again only if it was certainly not executed: no member has received it, or a
-//                              member has rejected it. Otherwise return the error, because a second execution could
-//                              overwrite a later value of another client. Only the caller can decide what to do: it can
-//                              read the key, or send a transaction that checks the key's revision.
-//     a watch                  Watch again, from the revision after the last event. No event is missed or repeated.
-//
-// UnaryCall.swift makes this decision for calls with one reply, and Watcher.swift for watches.
-//
-// SHOWN BY  EtcdClientTests
-// READ NEXT  UnaryCall.swift
+// SHOWN BY  Tests/Interop/cases/swift_package.py
+// READ NEXT  ClientThread.swift
 
-internal import Bytes
-internal import EtcdAPI
-package import EventLoop
-package import GRPC
-internal import HTTP
-package import Protobuf
+internal import EtcdCaller
 internal import TLS
 
-/// A client of one cluster. Use it only on the thread of its event loop.
+/// A client of one etcd cluster, for any number of tasks.
 ///
-/// There are two ways to call. A simple program can wait for each reply:
-///
-///     let client = try EtcdClient(ClientSettings(endpoints: ["10.0.0.1:2379", "10.0.0.2:2379"]))
-///     try client.call(PutRequest(key: "color", value: "blue"))
-///     let reply = try client.call(RangeRequest(key: "color"))
-///
-/// A program with an event loop must not wait, because the loop has other connections to serve. It creates the client
-/// on its loop, and passes a function that receives the reply:
-///
-///     client.call(RangeRequest(key: "color")) { result in ... }
-///
-/// Because the type of the request determines the call and the type of its reply, `call` works for all UNARY calls of
-/// etcd's API, which have one request and one reply (EtcdAPICalls.swift).
-package final class EtcdClient {
-    package let loop: EventLoop
-    /// The connections to the endpoints. Use it for calls with several messages, such as a snapshot.
-    package let channel: GRPCChannel
-    package private(set) var settings: ClientSettings
-    private let ownsLoop: Bool
-    /// Clients that were created with `only`.
-    private var singles: [ByteSlice: EtcdClient] = [:]
-    /// Proves to the members who the user is. Requested before the first call; see Login.swift.
-    var token: String?
+/// It connects when it is first used, and continues with another member when one fails. It repeats a call only if that
+/// is safe. Canceling a task cancels its call.
+public final class EtcdClient: Sendable {
+    /// The files for TLS, in PEM format.
+    public struct Certificates: Sendable {
+        let files: TLSFiles
+        let serverName: String?
 
-    /// Without a loop, the client creates one, which runs only while the client waits for a reply.
-    package init(_ settings: ClientSettings, on loop: EventLoop? = nil) throws(ClientSettingsError) {
-        let (endpoints, tls) = (try settings.parsedEndpoints(), try settings.tlsContext())
-        self.settings = settings
-        self.loop = loop ?? EventLoop()
-        ownsLoop = loop == nil
-        channel = GRPCChannel(to: endpoints, tls: tls, options: settings.channelOptions, on: self.loop)
-    }
-
-    /// Closes all connections. Calls in progress fail.
-    package func close() {
-        for client in singles.values { client.close() }
-        channel.close()
-        if ownsLoop { loop.close() }
-    }
-
-    // MARK: Calls with one reply
-
-    /// Makes a call. `done` receives the reply or the error once. `timeout` is in nanoseconds, for all attempts
-    /// together.
-    package func call<Request: UnaryRequest>(
-        _ request: Request, timeout: UInt64? = nil, done: @escaping (Result<Request.Response, GRPCStatus>) -> Void
-    ) {
-        UnaryCall(request, of: self, timeout: timeout ?? settings.requestTimeout, done: done).start()
-    }
-
-    /// Makes a call and waits for the reply. Do not use this in a function that the event loop calls.
-    @discardableResult
-    package func call<Request: UnaryRequest>(
-        _ request: Request, timeout: UInt64? = nil
-    ) throws(GRPCStatus) -> Request.Response {
-        try wait { done in call(request, timeout: timeout, done: done) }.get()
-    }
-
-    /// Starts an operation and runs the event loop until the operation is complete. The operation receives a function,
-    /// and calls it with the result. `wait` returns this result.
-    package func wait<Value>(for operation: (@escaping (Value) -> Void) -> Void) -> Value {
-        // The loop did not run since the last call. Its clock is late, and it has not noticed connections that were
-        // closed meanwhile. A write that is sent on such a connection would fail.
-        loop.runTurn()
-        var value: Value?
-        operation { [loop] in
-            value = $0
-            loop.stop()
-        }
-        while true {
-            loop.run()
-            if let value { return value }
+        /// - Parameters:
+        ///   - trustedCA: The CAs that may sign the members' certificates. Nil for those of the system.
+        ///   - certificate: The certificate of this client, if the members ask for one.
+        ///   - key: The private key of that certificate.
+        ///   - serverName: The name in the members' certificates, if it is not the host of the endpoint.
+        public init(trustedCA: String? = nil, certificate: String? = nil, key: String? = nil, serverName: String? = nil)
+        {
+            files = TLSFiles(certificate: certificate ?? "", key: key ?? "", trustedCA: trustedCA ?? "")
+            self.serverName = serverName
         }
     }
 
-    // MARK: Endpoints
+    let thread: ClientThread
 
-    /// Uses these endpoints from now on, for example after members were added or removed. Connections to endpoints that
-    /// remain are kept. The new endpoints must use TLS if the old ones do.
-    package func setEndpoints(_ endpoints: [String]) throws(ClientSettingsError) {
-        var changed = settings
-        changed.endpoints = endpoints
-        guard try changed.usesTLS() == settings.usesTLS() else {
-            throw ClientSettingsError(
-                description: "only some of the old and new endpoints use TLS: \(endpoints.joined(separator: ", "))")
+    /// Creates a client with a thread of its own. Like most network libraries, it makes the process ignore SIGPIPE.
+    ///
+    /// - Parameters:
+    ///   - endpoints: The members, such as `http://10.0.0.1:2379`. Use https for TLS.
+    ///   - certificates: The files for endpoints with https.
+    ///   - login: A user, if the cluster requires authentication.
+    ///   - timeout: How long a call may take, including its repetitions. Watches and locks wait without a limit.
+    public init(
+        endpoints: [String] = ["http://127.0.0.1:2379"], certificates: Certificates? = nil,
+        login: (user: String, password: String)? = nil, timeout: Duration = .seconds(10)
+    ) throws(EtcdError) {
+        guard timeout > .zero else { throw EtcdError(.invalid, "the timeout must be positive") }
+        if certificates != nil,
+            let plain = endpoints.first(where: { !["https", "unixs"].contains(ClientSettings.split($0).scheme) })
+        {
+            throw EtcdError(.invalid, "endpoint \(plain): with certificates, it must begin with https://")
         }
-        channel.setEndpoints(try changed.parsedEndpoints())
-        settings = changed
+        var settings = ClientSettings(endpoints: endpoints)
+        settings.requestTimeout = UInt64(min(timeout / .nanoseconds(1), 1e18))
+        settings.user = login.map { ($0.user, $0.password) }
+        (settings.tls, settings.serverName) = (certificates?.files ?? TLSFiles(), certificates?.serverName)
+        (settings.requiresLeader, settings.addsConnections, settings.sharesLogins) = (true, true, true)
+        thread = try ClientThread(settings)
     }
 
-    /// Returns a client that uses only one endpoint, for calls about a particular member, such as its status. It does
-    /// not repeat calls, so that a call to a member that is not running fails immediately.
-    package func only(_ endpoint: String) throws(ClientSettingsError) -> EtcdClient {
-        if let client = singles[endpoint.exact] { return client }
-        var changed = settings
-        changed.endpoints = [endpoint]
-        (changed.repeatsCalls, changed.requiresLeader) = (false, false)
-        let client = try EtcdClient(changed, on: loop)
-        singles[endpoint.exact] = client
-        return client
-    }
+    deinit { close() }
+
+    /// Ends all calls and watches with the error ``EtcdError/Kind/closed``. Releasing the client closes it, too.
+    public func close() { thread.close() }
 }
