@@ -229,18 +229,17 @@ extension DataDirectory {
         let start = snapshot?.metadata ?? SnapshotMetadata()
         let opened = try inLog(
             WriteAheadLog.open(logDirectory, on: disk, from: LogPosition(start), segmentBytes: segmentBytes))
-        let contents = opened.contents
-        let owner = try owner(of: contents)
-        if snapshot == nil, contents.entries.isEmpty, contents.state == nil {
+        // Make no copy of `opened.contents`: Swift 6.3's optimizer would free it in `takeLog`, although it is in use.
+        let owner = try owner(of: opened.contents)
+        if snapshot == nil, opened.contents.entries.isEmpty, opened.contents.state == nil {
             if !acceptsAnyDatabase { try checkIsEmpty(database, because: "the log contains no entries") }
             guard let first, first.owner.nodeID == owner.nodeID else {
                 throw wrongMember(owner, first?.owner, isEmpty: !acceptsAnyDatabase)
             }
             return try write(first, to: opened.takeLog(), database)
         }
-        if snapshot == nil { try checkHasRestoredKeys(database, contents, recorded) }
-        // Do this before `opened` is consumed. The compiler for WebAssembly frees the entries with it.
-        let memory = Self.memory(of: contents, after: start)
+        if snapshot == nil { try checkHasRestoredKeys(database, opened.contents, recorded) }
+        let memory = Self.memory(of: opened.contents, after: start)
         return MemberStorage(
             log: LogWriter(opened.takeLog(), in: self),
             database: try completeRestore(of: start.index, database), owner: owner,
