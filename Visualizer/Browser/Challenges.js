@@ -15,7 +15,7 @@ export const challenges = [
     hints: [
       hint("isolate n1", "A member can now decide alone, so two can decide differently. Cut the leader off."),
       hint("put x 1 --endpoints=n1", "Write at n1. Whom does it have to ask?"),
-      hint("timeout n2", "The others have never heard of this write. Let the timer of n2 run out."),
+      hint("timeout n2", "The others have not received this write. Let the timer of n2 run out."),
     ],
   },
   {
@@ -38,7 +38,7 @@ export const challenges = [
       hint("isolate n1", "You need two logs that differ at one index. Cut the leader off."),
       hint("put x 1 --endpoints=n1", "Write at n1. It cannot commit the entry, and the client waits."),
       hint("timeout n2", "Let the timer of n2 run out. A new leader puts an entry of its own at the same index."),
-      hint("heal", "Heal the links. n1 will hear that this index is committed. But with which entry?"),
+      hint("heal", "Heal the links. n1 will learn that this index is committed. But with which entry?"),
     ],
   },
   {

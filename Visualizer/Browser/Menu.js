@@ -1,4 +1,4 @@
-// Menu.js: what can be done to a member. Each item enters a command, and the time stands still while the menu is open.
+// Menu.js: what can be done to a member. Each item enters a command, and the time stops while the menu is open.
 //
 // READ NEXT  Challenge.js
 

@@ -89,17 +89,19 @@ export class Ring {
   }
 
   /** Beside the client are its two newest requests, each with what has come back. */
-  drawClient({ calls }) {
+  drawClient({ calls, members }) {
     const { x, y, textX, textY, anchor, letters } = this.layout.client;
     const lastTime = (call) => call.outputs.at(-1)?.time ?? call.time;
     const recent = [...calls].sort((one, other) => lastTime(one) - lastTime(other)).slice(-2).sort((one, other) => one.time - other.time);
     const shown = recent.filter((call) => call === recent.at(-1) || !call.outputs.length || lastTime(call) > recent.at(-1).time || call.text.startsWith("watch"));
-    const state = JSON.stringify([shown, this.layout, this.look]);
+    // A watch ends with its member.
+    const open = shown.filter(({ text, member }) => !text.startsWith("watch") || members.find(({ name }) => name === member)?.role !== "down");
+    const state = JSON.stringify([shown, open.length, this.layout, this.look]);
     if (this.layers.client.state === state) return;
     this.layers.client.state = state;
     if (this.look.hides.includes("client")) return fill(this.layers.client);
     const row = (number, classes, text) => shape("text", { class: classes, x: textX, y: textY + 19 + 23 * (number - shown.length), "text-anchor": anchor }, text);
-    const wired = new Set((this.places.size === 2 ? [...this.places.keys()].slice(1) : shown.map(({ member }) => member)).filter((member) => this.places.has(member)));
+    const wired = new Set((this.places.size === 2 ? [...this.places.keys()].slice(1) : open.map(({ member }) => member)).filter((member) => this.places.has(member)));
     const way = (member) => Array.from({ length: 21 }, (_, number) => this.between("", member, number / 20));
     fill(this.layers.client,
       [...wired].map((member) => shape("path", { class: "line-to-client", d: `M${way(member).join("L")}` })),

@@ -55,10 +55,11 @@ function updateCard(card, member, place, layout, { hides, showsRevisions }) {
   const { cardWidth } = layout;
   const [status, disk, cells, data] = card.children;
   const hasLog = !hides.includes("logs");
-  // A card on the left ends at its member.
-  const edge = { x: place.isLeft ? cardWidth : 0, "text-anchor": place.isLeft ? "end" : "start" };
   // Without a log, the card is shorter. If it shows terms, the disk has the vote instead.
   const hasVote = !hasLog && !hides.includes("terms");
+  // A card on the left ends at its member. One below its member is centred, unless it has a disk.
+  const edge = place.cardY > place.y && !hasLog && !hasVote ? { x: place.x - place.cardX, "text-anchor": "middle" }
+    : { x: place.isLeft ? cardWidth : 0, "text-anchor": place.isLeft ? "end" : "start" };
   const shift = hasLog || place.cardY > place.y ? 0 : hides.includes("roles") ? 14 : hasVote || member.keys.length > 0 ? 22 : 44;
   set(card, { transform: `translate(${place.cardX} ${place.cardY + shift})` });
   set(status, edge);
