@@ -384,7 +384,8 @@ let tools: [Target] = [
         "playground", in: "Sources/Tools",
         imports: [
             "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdClient", "EventLoop", "Files", "GRPC", "Graphviz",
-            "HTTP", "JSON", "HTTP2Session", "OptionReader", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles",
+            "HTTP", "JSON", "HTTP2Session", "OptionReader", "Prompts", "Protobuf", "Replay", "TLS", "Trace",
+            "TraceFiles",
             "TraceModel", "etcd",
             "etcdctl",
         ]),
@@ -436,12 +437,13 @@ let visualizer: [Target] = [
     module("Exports", in: "Visualizer", imports: ["Diagrams", "JSON", "Trace", "TraceModel"]),
     module("TLAExport", in: "Visualizer", imports: ["JSON", "Trace", "TraceModel"]),
     module("Replay", in: "Visualizer", imports: ["Diagrams", "JSON", "ReplayPage", "Trace", "TraceModel"]),
+    module("Prompts", in: "Visualizer", imports: ["Diagrams", "Trace", "TraceModel"]),
     // Visualizer/Browser/build compiles it for the browser.
     module(
         "Sandbox", in: "Visualizer",
         imports: [
-            "Diagrams", "Disasters", "EtcdAPI", "JSON", "Member", "Protobuf", "Raft", "RaftMessages", "Replay",
-            "Simulation", "Trace", "TraceModel", "Watch",
+            "Diagrams", "Disasters", "EtcdAPI", "JSON", "Member", "Prompts", "Protobuf", "Raft", "RaftMessages",
+            "Replay", "Simulation", "Trace", "TraceModel", "Watch",
         ]),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "Containers", "Identifiers"], path: "Visualizer/Catalogue",

@@ -16,6 +16,7 @@ export class Prompt {
       if (!line.value.trim() || !sandbox.film) return;
       this.typed = [...this.typed.slice(-50), line.value];
       sandbox.act(line.value.trim().toWellFormed());
+      if (line.value.trim() === "replay") control("details").click();
       // A request needs time to be answered.
       sandbox.play(true);
       [line.value, place] = ["", this.typed.length];

@@ -51,6 +51,7 @@ export class Sandbox {
   }
 
   close() {
+    this.player.simulator.abandonLongRun();
     [this.run, this.film, this.loading] = [null, null, null];
     control("menu").hidePopover();
   }
@@ -74,6 +75,8 @@ export class Sandbox {
 
   again() {
     [this.run, this.time, this.furthest] = [{ ...this.run, actions: this.opening }, this.begin, this.begin];
+    this.player.simulator.abandonLongRun();
+    this.loading = null;
     this.challenge.restart();
     this.play(this.isPlaying);
     this.load(true);
@@ -140,7 +143,7 @@ export class Sandbox {
     Object.assign(control("time"), { min: this.begin, max: Math.max(10_000, Math.ceil(this.furthest)), value: this.time });
     const clock = `${(this.time / 1000).toFixed(1)} s`;
     if (control("clock").textContent !== clock) control("clock").textContent = control("time").ariaValueText = clock;
-    this.prompt.draw(film.sandbox.lines.slice(this.opening.length), this.time);
+    this.prompt.draw(film.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic), this.time);
     this.challenge.draw(film.sandbox.losses.find((loss) => loss.time <= this.time));
   }
 

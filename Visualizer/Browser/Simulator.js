@@ -21,14 +21,28 @@ export class Simulator {
   waiting = [];
 
   constructor(base64) {
-    this.worker = new Worker(URL.createObjectURL(new Blob([`(${serve})()`], { type: "text/javascript" })));
-    this.worker.onmessage = ({ data }) => this.waiting.shift()(data);
-    this.worker.postMessage({ base64 });
+    [this.base64, this.script] = [base64, URL.createObjectURL(new Blob([`(${serve})()`], { type: "text/javascript" }))];
+    this.startWorker();
+  }
+
+  startWorker() {
+    this.worker = new Worker(this.script);
+    this.worker.onmessage = ({ data }) => this.waiting.shift().resolve(data);
+    this.worker.postMessage({ base64: this.base64 });
+  }
+
+  /** Repeating a run of hours takes many seconds, and a reader who has left it should not wait. No open request gets a reply. */
+  abandonLongRun() {
+    if (!this.waiting.some(({ isLong }) => isLong)) return;
+    this.worker.onmessage = null;
+    this.worker.terminate();
+    this.waiting = [];
+    this.startWorker();
   }
 
   async send(message) {
     this.worker.postMessage(message);
-    const { reply, mistake, trap, stack, bytes } = await new Promise((resolve) => this.waiting.push(resolve));
+    const { reply, mistake, trap, stack, bytes } = await new Promise((resolve) => this.waiting.push({ resolve, isLong: message.present > 600_000 }));
     if (trap) throw new Trap(trap, { cause: stack });
     if (mistake) throw new Error(mistake);
     this.bytes = bytes;
@@ -80,7 +94,7 @@ function serve() {
     ask(`run ${until}`);
   }
 
-  /** Whether the present of the program lies on the way to the wanted one. */
+  /** Whether the program can reach the wanted present without going back. */
   function leadsTo(setup, past, present) {
     if (current?.setup !== setup || current.time > present) return false;
     const isNew = ([time], number) => number < current.past.length || time >= current.time;

@@ -20,7 +20,7 @@ extension Sandbox {
     /// Returns false if the command is not one of etcdctl.
     func request(_ command: String, _ words: inout Words) throws(Mistake) -> Bool {
         guard ["put", "get", "del", "txn", "compact", "lease", "watch"].contains(command) else { return false }
-        var id = cluster.leader ?? present.first { cluster.member($0).isRunning } ?? cluster.ids[0]
+        var id = usualEndpoint
         if let name = words.value("--endpoints") { id = try member(named: name) }
         guard command != "watch" else {
             try watch(&words, at: id)
@@ -33,22 +33,37 @@ extension Sandbox {
         return true
     }
 
-    private func send(_ call: Call, to id: MemberID) {
+    private var usualEndpoint: MemberID {
+        cluster.leader ?? present.first { cluster.member($0).isRunning } ?? cluster.ids[0]
+    }
+
+    /// Sends a `put` or a `get` for `load` or `data`. `done` receives its output, or nil after an error.
+    func sendAutomatic(_ parts: [String], done: @escaping (String?) -> Void) {
+        var words = Words(parts.dropFirst())
+        guard let call = try? Call(parts[0], &words, lastLease: .none) else { preconditionFailure("a wrong request") }
+        lines.append(Line(text: parts.joined(separator: " "), time: cluster.now, isAutomatic: true))
+        send(call, to: usualEndpoint, done: done)
+    }
+
+    private func send(_ call: Call, to id: MemberID, done: @escaping (String?) -> Void = { _ in }) {
         let line = lines.count - 1
         (lines[line].member, lines[line].label) = (id, call.label)
+        let end: (VisitorReply) -> Void = { [unowned self] reply in
+            guard lines[line].outputs.isEmpty else { return }
+            receive(reply, to: call, for: line)
+            done(lines[line].outputs[0].isError ? nil : lines[line].outputs[0].text)
+        }
         cluster.plan(after: Self.latency) { [unowned self] in
-            lines[line].request = cluster.call(call.method, call.request, at: id) { [unowned self] reply in
-                cluster.plan(after: Self.latency) { [unowned self] in receive(reply, to: call, for: line) }
+            let request = cluster.call(call.method, call.request, at: id) { [unowned self] reply in
+                cluster.plan(after: Self.latency) { end(reply) }
             }
+            requests[request.rawValue] = line
         }
-        guard setup.style != .manual else { return }
-        cluster.plan(after: Self.patience) { [unowned self] in
-            receive(.error("context deadline exceeded"), to: call, for: line)
-        }
+        guard setup.style != .manual || lines[line].isAutomatic else { return }
+        cluster.plan(after: Self.patience) { end(.error("context deadline exceeded")) }
     }
 
     private func receive(_ reply: VisitorReply, to call: Call, for line: Int) {
-        guard lines[line].outputs.isEmpty else { return }
         switch reply {
         case .error(let why): print("Error: \(why)", isError: true, for: line)
         case .response(let bytes):
@@ -62,9 +77,9 @@ extension Sandbox {
         }
     }
 
-    /// Tells the referee which entry a confirmed request has become. A read has none.
+    /// Tells the referee which entry a confirmed request has become. A read makes no entry.
     private func notePromise(for line: Int) {
-        guard let place = entries.first(where: { $0.line == line })?.place else { return }
+        guard !lines[line].label.isEmpty, let place = entries.first(where: { $0.line == line })?.place else { return }
         referee.promise(place, label: lines[line].label)
     }
 

@@ -1,7 +1,7 @@
 // Film.swift: what the page shows of a run: the data of a replay, and what the client has sent and printed.
 //
 // A run can last for hours, so the trace keeps only the last seconds completely. Of older events it keeps those that
-// still matter for the picture. Their number depends on the lines that were entered, and not on the time.
+// still matter for the picture. Their number depends on the entries of the log, and not on the time.
 //
 // This is the last file of the module.
 
@@ -18,22 +18,27 @@ import TraceModel
 
 extension Sandbox {
     /// For how many milliseconds all events are kept.
-    private static let memory = 12_000
+    static let memory = 12_000
 
-    package var film: String {
+    var history: CausalHistory {
         var loader = HistoryLoader()
         (loader.isComplete, loader.isExcerpt) = (true, true)
         for record in trace.records { loader.add(record) }
+        return loader.finish()
+    }
+
+    package var film: String {
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
         json.key("replay")
-        json.raw(json: Replay(PictureRequest(loader.finish(), title: "The cluster in this tab")).json)
+        json.raw(json: Replay(PictureRequest(history, title: "The cluster in this tab")).json)
         json.field("end", cluster.now)
         json.field("latency", Self.latency)
         json.list("lines", lines) { json, line in
             json.field("text", line.text)
             json.field("time", line.time)
             json.field("member", line.member.map(cluster.name) ?? "")
+            json.field("isAutomatic", line.isAutomatic ? 1 : 0)
             json.list("outputs", line.outputs) { json, output in
                 json.field("time", output.time)
                 json.field("text", output.text)
@@ -69,9 +74,7 @@ extension Sandbox {
         for record in trace.records {
             switch record.event {
             case .requestReceived(let request):
-                asked[record.member, default: [:]][record.sequence] = lines.firstIndex {
-                    $0.request?.rawValue == request.call
-                }
+                asked[record.member, default: [:]][record.sequence] = requests[request.call]
             case .requestProposed(let proposal):
                 guard let line = asked[record.member]?[proposal.request] else { continue }
                 proposed[proposal.id] = line

@@ -4,13 +4,16 @@
 
 import Diagrams
 import Identifiers
+import Prompts
 import Raft
 import RaftMessages
 import Simulation
 
 extension Sandbox {
     private static let help = """
+        Look     status    logs n1    replay    draw election|replication|write|read|mvcc|timeline
         Use      put x 1    get x    get a --prefix    get x --rev=2    get x --consistency=s    del x
+                 data config|kubernetes    load    load 10    load stop
                  watch x    watch x --rev=2    watch stop    compact 3
                  txn value("x") = "1" then put y 2; del x else get x
                  lease grant 5    put x 1 --lease=last    lease keep-alive|timetolive|revoke last    lease list
@@ -18,13 +21,13 @@ extension Sandbox {
         Break    kill n1    pause n1    cut n1 n2    isolate leader    partition n1 | n2 n3
                  slow-disk n1 500    hang-disk n1    drop n1 n2    timeout n2
         Repair   start n1    resume n1    mend n1 n2    mend-disk n1    heal
-        Operate  status    stop n1    restart n1    transfer n2    add    remove n3
+        Operate  stop n1    restart n1    transfer n2    add    remove n3
         """
 
     func operate(_ command: String, _ words: inout Words) throws(Mistake) {
         switch command {
         case "help": print(Self.help)
-        case "status": print(present.map(status).joined(separator: "\n"))
+        case "status": print((present.map(status) + (load.map { [$0.report.line] } ?? [])).joined(separator: "\n"))
         case "start", "stop":
             let named = try members(&words, 0...1)
             for id in named.isEmpty ? present : named {
@@ -45,8 +48,15 @@ extension Sandbox {
         case "mend-disk": mendDisk(of: try one(&words))
         case "cut", "mend", "isolate", "partition", "drop", "heal": try changeNetwork(command, &words)
         case "transfer", "add", "remove": try askLeader(command, &words)
-        case "draw", "replay", "logs", "commands", "data", "load":
-            throw Mistake("`\(command)` needs the program `playground`. Here, the button Details shows what happened")
+        case "load": try changeLoad(&words)
+        case "data": try writeExamples(&words)
+        case "draw": try draw(&words)
+        case "logs":
+            _ = words.has("follow")
+            try showEvents(of: members(&words, 0...1))
+        case "replay": print("The button Details shows the replay.")
+        case "commands": print("These members have no command lines, because they run inside this page.")
+        case "exit": print("To end this cluster, close the tab. Its address repeats the run.")
         default: throw Mistake("there is no command `\(command)`; `help` lists all")
         }
     }

@@ -20,7 +20,7 @@ import Simulation
 import Watch
 
 package final class Sandbox {
-    /// A line that was entered, and what it has printed since. Times are in milliseconds.
+    /// A line that was entered, and its output so far. Times are in milliseconds.
     struct Line {
         struct Output {
             let time: Int
@@ -33,7 +33,8 @@ package final class Sandbox {
         /// If the line is a request: the member that it was sent to, and a few letters for its entry in the log.
         var member: MemberID?
         var label = ""
-        var request: RequestID?
+        /// Whether `load` or `data` has made this request. The prompt does not show it.
+        var isAutomatic = false
         var outputs: [Output] = []
     }
 
@@ -45,6 +46,11 @@ package final class Sandbox {
     let trace = ClusterTrace()
     let cluster: Cluster
     var lines: [Line] = []
+    /// The line of each request that has reached its member, by the ID in the trace.
+    var requests: [UInt64: Int] = [:]
+    var load: Load?
+    /// How many writes `load` and `data` have made.
+    var automaticWrites = 0
     var referee = Referee()
     var watches: [(stream: WatchStreamID, member: MemberID)] = []
     var lastLease = LeaseID.none

@@ -16,51 +16,16 @@
 // READ NEXT  DataCommands.swift
 
 import Bytes
-import Diagrams
 import EtcdAPI
 import EtcdClient
 import EventLoop
 import Files
 import Identifiers
+import Prompts
 import Synchronization
-
-/// What a load has done so far.
-struct LoadReport: Sendable {
-    var (writes, reads, errors) = (0, 0, 0)
-    /// In nanoseconds.
-    var longestPause: UInt64 = 0
-    var lastWrite: UInt64?
-    /// Confirmed writes that were missing at the end.
-    var lost: Int?
-
-    var line: String { "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(pause)" }
-    var pause: String { Waterfall.spelled(Int64(longestPause)) }
-
-    var summary: String {
-        let result =
-            switch lost {
-            case nil: "The cluster did not reply, so the keys could not be checked."
-            case 0?: "All \(writes) confirmed writes are there."
-            case let lost?: "\(lost) of \(writes) confirmed writes are LOST."
-            }
-        return """
-            \(writes) writes and \(reads) reads succeeded, and \(errors) failed or were not confirmed.
-            \(result)
-            The longest time without a confirmed write was \(pause).
-            """
-    }
-
-    mutating func noteWrite(at now: UInt64) {
-        writes += 1
-        if let lastWrite { longestPause = max(longestPause, now - lastWrite) }
-        lastWrite = now
-    }
-}
 
 final class Load: Sendable {
     private static let interval: UInt64 = 10_000_000
-    /// All its keys begin with this. Pictures of keys leave them out.
-    static let prefix = "load/"
     private let shared: Shared
     private let thread: WorkerThread
 

@@ -13,6 +13,7 @@ import EtcdAPI
 import EtcdClient
 import Files
 import Identifiers
+import Prompts
 
 extension Session {
     func status(_ words: [String]) throws(Problem) {

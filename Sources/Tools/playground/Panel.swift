@@ -21,6 +21,7 @@
 
 import EtcdClient
 import Files
+import Prompts
 import Synchronization
 
 final class Panel: Sendable {

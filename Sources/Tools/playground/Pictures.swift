@@ -1,16 +1,15 @@
 // Pictures.swift: draws what has just happened, from the traces of the members.
 //
-// `draw write` and `draw read` show the last request, `draw replication` how a log was last repaired, and `draw mvcc`
-// all keys with their revisions, except those of `load`. For the other pictures, LastElection.swift chooses the part
-// around the last election. Only the part of the traces that a picture needs is read (RecentTraces.swift).
+// Prompts.swift chooses what a picture shows. Only the part of the traces that it needs is read (RecentTraces.swift).
 //
-// READ NEXT  LastElection.swift
+// READ NEXT  Logs.swift
 
 import Bytes
 import Diagrams
 import Disk
 import Files
 import Graphviz
+import Prompts
 import TraceModel
 
 extension Session {
@@ -24,16 +23,7 @@ extension Session {
             throw Problem("the name of the file must end in .svg, .png or .pdf")
         }
         if words[0] == "key", key == nil { throw Problem("name a key, such as `draw key color`") }
-        var request = PictureRequest(try readTraces(for: kind, about: key))
-        if let key { request.filter.keys = [key] }
-        if kind == .mvcc { request.filter.hiddenKeys = [Load.prefix] }
-        let isRepair = kind == .replication && request.history.lastRepair != nil
-        if [.election, .replication, .timeline].contains(kind), !isRepair,
-            let election = LastElection(in: request.history)
-        {
-            request.filter.window = election.window
-            if kind == .election { request.title = election.title(request.names) }
-        }
+        let request = PictureRequest(latest: kind, in: try readTraces(for: kind, about: key), key: key)
         let picture: Picture
         do { picture = try kind.draw(request, width: StandardStream.output.columns ?? 80) } catch {
             let isCut = request.history.isExcerpt && key != nil
@@ -61,7 +51,7 @@ extension Session {
             loader.running = cluster.running
             do {
                 if kind == .mvcc {
-                    try loader.loadKeys(of: cluster.traceDirectory, except: Load.prefix, on: FileSystem())
+                    try loader.loadKeys(of: cluster.traceDirectory, except: LoadReport.prefix, on: FileSystem())
                 }
                 try loader.load(part, of: cluster.traceDirectory, on: FileSystem(), bytes: Self.readBytes)
             } catch { throw Problem("cannot read the traces: \(error)") }

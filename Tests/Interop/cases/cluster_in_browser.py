@@ -265,6 +265,36 @@ def etcdctl():
     same(outputs(run(["watch a --prefix --endpoints=n2", "put ab 1", "put b 2", "del ab", "watch stop", "put ab 2"]))[0], "PUT\nab\n1\nDELETE\nab\n", "a watch")
 
 
+def playground():
+    """The prompt accepts each example in the help of the playground, and draws pictures. A load notices a lost write."""
+    table = open(f"{CHECKOUT}/Sources/Tools/playground/Commands.swift").read()
+    examples = re.findall(r'"([^"]+)",\s+Session\.', table)
+    expect(len(examples) > 20, f"the playground has only the examples {examples}")
+    for example in examples:
+        film = run([example], rest=500)
+        expect(not any(output["isError"] for output in film["lines"][1]["outputs"]), f"`{example}` prints {outputs(film)[0]}")
+    pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
+    film = run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="paper")
+    expect(film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}")
+    expect("n2 leads term 3" in outputs(film)[6], outputs(film)[6])
+    expect("too old" in outputs(run(["status", "draw election"], gap=20_000))[1], "an election is drawn without its messages")
+    for command, words in [("load 3", "All 6 confirmed writes are there"), ("data config", "15 keys were written")]:
+        printed = outputs(run([command], rest=5000))[0]
+        expect(words in printed, printed)
+    printed = outputs(run(["isolate n1", "load 3", "timeout n2"], rest=5000, style="manual", without="majority"))[1]
+    expect("2 of 6 confirmed writes are LOST" in printed, printed)
+
+
+def long_run():
+    """A reader can leave a run of six hours before it has been repeated."""
+    browser.evaluate("location.hash = 'sandbox&members=7&at=21600000'")
+    browser.wait_for("site.player.simulator.waiting.length > 0")
+    browser.evaluate("window.busy = site.player.simulator.worker; 0")
+    visit("story=write")
+    settle()
+    expect(browser.evaluate("site.player.simulator.worker !== busy"), "the story has waited for the long run")
+
+
 def mistakes():
     """Wrong addresses and commands get a message, and a trap offers its link and a new start."""
     for address, words in [("story=x", "no story"), ("story=write&step=99", "no step"), ("challenge=x", "no challenge"), ("x", "no part"),
@@ -274,7 +304,7 @@ def mistakes():
         expect(words in browser.text("#problem:not([hidden])"), f"#{address}: {browser.text('#problem')}")
     lines = ["x", "put", "put a", "put a 1 --x", "get a b c", "get a --rev=x", "kill", "kill n9", "cut n1 n1", "partition", "slow-disk n1 0", "put 'a",
              "lease", "lease grant 99999999999", "lease revoke last", "lease revoke zz", "txn", "txn a then", "txn x() = 1 then", "txn then kill n1",
-             "drop n1 n2 99999999999", "draw election", "heal n1", "''", "put '' 1"]
+             "drop n1 n2 99999999999", "draw x", "draw key", "data x", "load 0", "load stop", "logs n9", "heal n1", "''", "put '' 1"]
     for line in run(lines, gap=10)["lines"][1:]:
         expect(line["outputs"] and line["outputs"][0]["isError"], f"`{line['text']}` prints {line['outputs']}")
     visit("sandbox&do=0:timeout+n1&at=1000")
@@ -342,12 +372,12 @@ def timers():
 
 def memory():
     """Neither the memory nor the film grows with the time, although one member never stops campaigning."""
-    wanted = json.dumps({"setup": {"members": 3, "seed": 1, "style": "paper"}, "actions": [[3000, "put x 1"], [4000, "isolate follower"]]})
-    # An hour of watching at the normal speed is 800 simulated seconds.
+    wanted = json.dumps({"setup": {"members": 3, "seed": 1, "style": "paper"}, "actions": [[3000, "load 2"], [8000, "isolate follower"]]})
+    # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
     early, late = (browser.evaluate(f"""site.player.simulator.film({wanted}, {time}).then((film) =>
         [site.player.simulator.bytes, film.chapter.steps.length, film.scene({time}).members.map(({{ keys }}) => keys.length)])""")
-                   for time in (40_000, 800_000 if results.JUDGES_TIMES else 160_000))
-    expect(late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [1, 1, 1], f"first {early}, then {late}")
+                   for time in (40_000, 4_000_000 if results.JUDGES_TIMES else 160_000))
+    expect(late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], f"first {early}, then {late}")
     return f"{late[0] >> 20} MiB, and {late[1]} events in the film"
 
 
@@ -500,8 +530,8 @@ def in_new_page(test):
 
 def main():
     global browser
-    tests = results.chosen([build, native, stories, false_caption, story_controls, controls, dropping, keyboard, etcdctl, mistakes, challenges,
-                            monkey, timers, memory, layout, colours, recorded, firefox, published])
+    tests = results.chosen([build, native, stories, false_caption, story_controls, controls, dropping, keyboard, etcdctl, playground, long_run,
+                            mistakes, challenges, monkey, timers, memory, layout, colours, recorded, firefox, published])
     if build in tests:
         tests.remove(build)
         if not results.run(build):

@@ -12,7 +12,7 @@
 // the crash of a busy leader can come after the election that it causes, because no message connects the two. `window`
 // is therefore the smallest range that contains all events from the reason to the first write.
 //
-// READ NEXT  Logs.swift
+// READ NEXT  ExampleData.swift
 
 import Diagrams
 import Identifiers

@@ -1,0 +1,45 @@
+// LoadReport.swift: what the command `load` counts, and how it reports the result.
+//
+// This is the last file of the module.
+
+import Diagrams
+
+/// What a load has done so far.
+package struct LoadReport: Sendable {
+    /// All keys of a load begin with this. Pictures of keys leave them out.
+    package static let prefix = "load/"
+
+    package private(set) var writes = 0
+    package var reads = 0
+    package var errors = 0
+    /// In nanoseconds.
+    var longestPause: UInt64 = 0
+    var lastWrite: UInt64?
+    /// Confirmed writes that were missing at the end.
+    package var lost: Int?
+
+    package init() {}
+
+    package var line: String { "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(pause)" }
+    var pause: String { Waterfall.spelled(Int64(longestPause)) }
+
+    package var summary: String {
+        let result =
+            switch lost {
+            case nil: "The cluster did not reply, so the keys could not be checked."
+            case 0?: "All \(writes) confirmed writes are there."
+            case let lost?: "\(lost) of \(writes) confirmed writes are LOST."
+            }
+        return """
+            \(writes) writes and \(reads) reads succeeded, and \(errors) failed or were not confirmed.
+            \(result)
+            The longest time without a confirmed write was \(pause).
+            """
+    }
+
+    package mutating func noteWrite(at now: UInt64) {
+        writes += 1
+        if let lastWrite { longestPause = max(longestPause, now - lastWrite) }
+        lastWrite = now
+    }
+}

@@ -1,0 +1,26 @@
+// Prompts.swift: what the prompt of `playground` shares with the one in a browser tab. START HERE.
+//
+// One controls real processes and the other a simulated cluster, but both draw the same pictures, write the same
+// example keys, and report a load in the same words.
+//
+// `draw write` and `draw read` show the last request, `draw replication` how a log was last repaired, and `draw mvcc`
+// all keys with their revisions, except those of `load`. The other pictures show the part around the last election.
+//
+// READ NEXT  LastElection.swift
+
+package import Diagrams
+package import TraceModel
+
+extension PictureRequest {
+    /// Chooses what the command `draw` shows of a history.
+    package init(latest kind: PictureKind, in history: CausalHistory, key: String?) {
+        self.init(history)
+        if let key { filter.keys = [key] }
+        if kind == .mvcc { filter.hiddenKeys = [LoadReport.prefix] }
+        let isRepair = kind == .replication && history.lastRepair != nil
+        guard [.election, .replication, .timeline].contains(kind), !isRepair, let election = LastElection(in: history)
+        else { return }
+        filter.window = election.window
+        if kind == .election { title = election.title(names) }
+    }
+}

@@ -1,0 +1,105 @@
+// AutomaticRequests.swift: the commands `load` and `data`, which make many requests.
+//
+// As in the playground, each write of a load creates a key of its own. At the end, all keys are read, and every
+// confirmed write must be among them. This load is much slower, so that a reader can follow each request.
+//
+// Every write makes the logs and the film longer, so a run has a limit for the writes of these two commands.
+//
+// READ NEXT  Referee.swift
+
+import Prompts
+import Simulation
+
+final class Load {
+    /// The line that prints the result.
+    var line: Int
+    /// The time at which it sends no more requests.
+    var end: Int
+    var report = LoadReport()
+    var confirmed: Set<String> = []
+    var openRequests = 0
+
+    init(line: Int, end: Int) { (self.line, self.end) = (line, end) }
+}
+
+extension Sandbox {
+    private static let mostAutomaticWrites = 120
+    /// The milliseconds between two writes of a load.
+    private static let loadInterval = 500
+
+    /// `load` and `load stop`, or `load 10` for ten seconds.
+    func changeLoad(_ words: inout Words) throws(Mistake) {
+        if words.rest == ["stop"] {
+            guard let load else { throw Mistake("no load is running") }
+            (load.line, load.end) = (lines.count - 1, cluster.now)
+            return
+        }
+        guard load == nil else { throw Mistake("a load is running already; `load stop` ends it") }
+        let seconds = try Words.number(words.rest.isEmpty ? "60" : words.take("seconds"), in: 1...60)
+        try words.end()
+        try checkLimit(for: 1)
+        print("2 writes and 2 reads per second, for \(seconds) s. `load stop` ends them and shows the result.")
+        let load = Load(line: lines.count - 1, end: cluster.now + 1000 * Int(seconds))
+        self.load = load
+        sendNext(of: load)
+    }
+
+    private func checkLimit(for writes: Int) throws(Mistake) {
+        guard automaticWrites + writes > Self.mostAutomaticWrites else { return }
+        throw Mistake("`load` and `data` make at most \(Self.mostAutomaticWrites) writes in a run; start again")
+    }
+
+    private func sendNext(of load: Load) {
+        if automaticWrites == Self.mostAutomaticWrites { load.end = cluster.now }
+        if cluster.now >= load.end, load.openRequests == 0 { return checkKeys(of: load) }
+        cluster.plan(after: Self.loadInterval) { [unowned self] in sendNext(of: load) }
+        guard cluster.now < load.end else { return }
+        automaticWrites += 1
+        load.openRequests += 2
+        let key = "\(LoadReport.prefix)\(automaticWrites)"
+        sendAutomatic(["put", key, "x"]) { [unowned self] output in
+            load.openRequests -= 1
+            guard output != nil else { return load.report.errors += 1 }
+            load.report.noteWrite(at: UInt64(cluster.now) * 1_000_000)
+            load.confirmed.insert(key)
+        }
+        cluster.plan(after: Self.loadInterval / 2) { [unowned self] in
+            sendAutomatic(["get", key]) { output in
+                load.openRequests -= 1
+                if output == nil { load.report.errors += 1 } else { load.report.reads += 1 }
+            }
+        }
+    }
+
+    private func checkKeys(of load: Load) {
+        sendAutomatic(["get", LoadReport.prefix, "--prefix", "--keys-only"]) { [unowned self] output in
+            if let output {
+                load.report.lost = load.confirmed.subtracting(output.split(separator: "\n").map { String($0) }).count
+            }
+            print(load.report.summary, for: load.line)
+            self.load = nil
+        }
+    }
+
+    /// `data config` or `data kubernetes`.
+    func writeExamples(_ words: inout Words) throws(Mistake) {
+        guard let (entries, summary) = ExampleData.named(words.rest.joined(separator: " ")) else {
+            throw Mistake("after `data` comes kubernetes or config")
+        }
+        try checkLimit(for: entries.count)
+        automaticWrites += entries.count
+        let line = lines.count - 1
+        var (answered, failed) = (0, 0)
+        for (number, (key, value)) in entries.enumerated() {
+            cluster.plan(after: 40 * number) { [unowned self] in
+                sendAutomatic(["put", key, value]) { [unowned self] output in
+                    answered += 1
+                    if output == nil { failed += 1 }
+                    guard answered == entries.count else { return }
+                    let text = failed == 0 ? summary : "\(failed) of \(answered) writes were not confirmed"
+                    print(text, isError: failed > 0, for: line)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+// Looking.swift: the commands `draw` and `logs`, which show what has just happened.
+//
+// The trace has all messages only of the last seconds (Film.swift). A picture of an earlier event would lack them, so
+// it is refused. Only the picture of the keys needs no messages.
+//
+// READ NEXT  Film.swift
+
+import Diagrams
+import Identifiers
+import Prompts
+import Simulation
+import TraceModel
+
+extension Sandbox {
+    private static let columns = 80
+
+    /// `draw election`, or `draw write KEY`.
+    func draw(_ words: inout Words) throws(Mistake) {
+        let name = try words.take("a picture")
+        guard let kind = name == "key" ? .mvcc : PictureKind(rawValue: name) else {
+            throw Mistake("there is no picture `\(name)`; `help` lists all")
+        }
+        let isAboutKeys = [.write, .read, .mvcc].contains(kind)
+        let key = name == "key" || isAboutKeys && !words.rest.isEmpty ? try words.take("a key") : nil
+        try words.end()
+        var request = PictureRequest(latest: kind, in: history, key: key)
+        let limit = Int64(cluster.now - Self.memory) * 1_000_000
+        guard kind != .mvcc, let old = request.history.shown().filter({ $0.moment < limit }).map(\.position).max()
+        else { return print(try text(of: kind, request)) }
+        let advice = "This page keeps the messages of \(Self.memory / 1000) s; drag the time back for earlier ones"
+        let start = request.filter.window?.lowerBound ?? 0
+        if kind == .election, start <= old { throw Mistake("the last election is too old. \(advice)") }
+        if start <= old { request.filter.window = (old + 1)...max(old + 1, request.history.count) }
+        do throws(Mistake) { print(try text(of: kind, request)) } catch {
+            throw Mistake("\(error.description). \(advice)")
+        }
+    }
+
+    /// `logs`. Log files are written by the server around a member, so a simulated member has only its events.
+    func showEvents(of members: [MemberID]) throws(Mistake) {
+        var request = PictureRequest(history, title: "A simulated member has no log file. These are the last events.")
+        request.filter.members = members.map(cluster.name)
+        let limit = Int64(cluster.now - 2000) * 1_000_000
+        let start = request.history.shown().filter { $0.moment >= limit }.map(\.position).min()
+        request.filter.window = start.map { $0...request.history.count }
+        print(try text(of: .timeline, request))
+    }
+
+    private func text(of kind: PictureKind, _ request: PictureRequest) throws(Mistake) -> String {
+        do throws(PictureError) { return try kind.draw(request, width: Self.columns).text.plain } catch {
+            throw Mistake(error.reason)
+        }
+    }
+}
