@@ -274,14 +274,14 @@ def playground():
         film = run([example], rest=500)
         expect(not any(output["isError"] for output in film["lines"][1]["outputs"]), f"`{example}` prints {outputs(film)[0]}")
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
-    film = run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="paper")
+    film = run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual")
     expect(film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}")
     expect("n2 leads term 3" in outputs(film)[6], outputs(film)[6])
     expect("too old" in outputs(run(["status", "draw election"], gap=20_000))[1], "an election is drawn without its messages")
     for command, words in [("load 3", "All 6 confirmed writes are there"), ("data config", "15 keys were written")]:
         printed = outputs(run([command], rest=5000))[0]
         expect(words in printed, printed)
-    printed = outputs(run(["isolate n1", "load 3", "timeout n2"], rest=5000, style="manual", without="majority"))[1]
+    printed = outputs(run(["isolate n1", "load 3", "timeout n2"], rest=7000, style="manual", without="majority"))[1]
     expect("2 of 6 confirmed writes are LOST" in printed, printed)
 
 
