@@ -107,7 +107,9 @@ let shell = [
     program("Sources/Tools/etcdctl", "ToolConnection V2Commands", unhurried),
     program("Sources/Tools/etcdutl", "OfflineData ToolConnection"),
     program("Sources/Tools/examiner", "Course Files OptionReader"),
-    program("Sources/Tools/playground", "CommandTree EtcdCaller Graphviz OptionReader Replay TraceFiles etcd etcdctl"),
+    program(
+        "Sources/Tools/playground",
+        "CommandTree EtcdCaller Graphviz OptionReader Prompts Replay TraceFiles etcd etcdctl"),
     program("Sources/Tools/MessageGenerator", "Files Protobuf", unhurried),
 ]
 
@@ -128,7 +130,8 @@ let visualizer = [
     module("Visualizer/Exports", "Diagrams"),
     module("Visualizer/TLAExport", "TraceModel"),
     module("Visualizer/Replay", "Diagrams ReplayPage"),
-    module("Visualizer/Sandbox", "Disasters Replay"),
+    module("Visualizer/Prompts", "Diagrams"),
+    module("Visualizer/Sandbox", "Disasters Prompts Replay"),
     module("Visualizer/Evidence", "Catalogue EtcdCaller OfflineData TraceModel"),
     module("Visualizer/Diagnosis", "Diagrams Evidence"),
     program("Visualizer/visualizer", "Diagnosis Disasters Exports Graphviz OptionReader Replay TLAExport"),

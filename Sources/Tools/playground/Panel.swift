@@ -21,6 +21,7 @@
 
 import EtcdCaller
 import Files
+import Prompts
 import Synchronization
 
 final class Panel: Sendable {
