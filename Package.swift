@@ -401,6 +401,7 @@ let tools: [Target] = [
 
 /// Benchmarks. The one that counts allocations is a program of its own, because it replaces `malloc`.
 let benchmarks: [Target] = [
+    program("own-student", in: "Tests/Simulation", imports: ["Files", "JSON", "Protobuf", "Raft", "RaftMessages"]),
     .target(name: "AllocationCounter", path: "Tests/Benchmarks/AllocationCounter", swiftSettings: strict),
     program(
         "MessageBenchmarks", in: "Tests/Benchmarks",

@@ -77,6 +77,10 @@ struct EventWords: Sendable {
     }
 
     private func fault(_ fault: FaultInjected) -> Sentence {
+        // The examiner's remarks about a student's program (StudentTrace.swift).
+        if fault.fault == .messagesDisturbed, fault.what.hasPrefix("! ") {
+            return Sentence("✕", String(fault.what.dropFirst(2)), .failure)
+        }
         let others = names.sortedList(fault.unreachable)
         let (words, label): (String, String?) =
             switch fault.fault {

@@ -22,12 +22,20 @@ package struct BrokenRule: Error {
         case oldLeadersAreRejected = "Course-R1"
         /// A member applies only committed entries, and skips none.
         case committedIsAppliedInOrder = "Course-R2"
-        /// A follower removes entries only if the leader's log has others there.
+        /// A follower removes no entry that it has acknowledged to its leader.
         case onlyConflictsAreRemoved = "Course-R3"
+        /// A member that sees a higher term adopts it.
+        case higherTermsAreAdopted = "Course-R4"
+        /// A get is answered only when no other member can have been elected before it arrived.
+        case readsAreConfirmed = "Course-R5"
+        /// After `compact`, a snapshot has replaced the applied entries.
+        case logsAreCompacted = "Course-R6"
         /// Without faults, a leader stays in office.
         case workingLeaderStays = "Course-T1"
         /// Without a timer or a request, the members stop sending.
         case messagesComeToAnEnd = "Course-T2"
+        /// The election timer restarts for the current leader and for a vote, and for no member that is refused.
+        case timersFollowTheLeader = "Course-T3"
         /// A write that was refused never takes effect.
         case refusedWritesHaveNoEffect = "Course-K1"
     }

@@ -4,7 +4,10 @@
 // Each put writes a value of its own, so a value tells which write a read has seen. A read is linearizable if that
 // write is committed, and is not older than one that any client knew of when the read was sent.
 //
-// READ NEXT  Troublemaker.swift
+// From stage 9 on, a put names its client and its sequence number. A client may send copies of it, and only the first
+// copy that is committed counts.
+//
+// READ NEXT  Stories.swift
 
 import JSON
 import Simulation
@@ -24,6 +27,14 @@ final class ClientJudge {
         /// Nil until the reply. A watch whose member has crashed counts as refused.
         var ok: Bool?
         var isCommitted = false
+        /// A put: the id of its first copy, and in stage 9 its client and its number among that client's puts.
+        var original = 0
+        var client = 0
+        var sequence = 0
+        var isCopy = false
+        /// When it was sent: the number of the next message, and what its member had applied.
+        var firstMessage = 0
+        var applied = 0
     }
 
     /// The id of a request is its place here, counted from 1.
@@ -39,26 +50,60 @@ final class ClientJudge {
     subscript(id: Int) -> Request? { requests.indices.contains(id - 1) ? requests[id - 1] : nil }
 
     /// Returns the input for a new request.
-    func send(_ call: Call, to member: Int, voters: [Int]) -> JSONValue {
+    func send(_ call: Call, to member: Int, voters: [Int], firstMessage: Int, applied: Int) -> JSONValue {
         func revision(_ back: Int) -> Int { back == 0 ? 0 : max(1, puts.count + 2 - back) }
         var request =
             switch call {
-            case .put(let key): Request(kind: .put, member: member, key: key)
+            case .put(let key): newPut(key, at: member)
+            case .again(let back): copy(of: original(back: back)!, at: member)
             case .get(let key, let back): Request(kind: .get, member: member, key: key, revision: revision(back))
             case .watch(let key, let back): Request(kind: .watch, member: member, key: key, revision: revision(back))
             case .addOrRemove(let other):
                 Request(kind: .change, member: member, members: Set(voters).symmetricDifference([other]).sorted())
             }
+        (request.firstMessage, request.applied) = (firstMessage, applied)
         request.floor = known[request.key] ?? 0
         requests.append(request)
         trace?.request(requests.count, request)
         return .fields([
             "type": .string(request.kind.rawValue), "id": .int(requests.count),
             "key": request.kind == .change ? nil : .string(request.key),
-            "value": request.kind == .put ? .string("v\(requests.count)") : nil,
+            "value": request.kind == .put ? .string("v\(request.original)") : nil,
+            "client": request.client > 0 ? .int(request.client) : nil,
+            "sequence": request.client > 0 ? .int(request.sequence) : nil,
             "revision": request.revision > 0 ? .int(request.revision) : nil,
             "members": request.members.map { .array($0.map(JSONValue.int)) },
         ])
+    }
+
+    /// A client sends its next put only when its last one is acknowledged.
+    private func newPut(_ key: String, at member: Int) -> Request {
+        var put = Request(kind: .put, member: member, key: key)
+        put.original = requests.count + 1
+        guard stage >= .retries else { return put }
+        func last(_ client: Int) -> Request? {
+            requests.filter { $0.client == client }.max { $0.sequence < $1.sequence }
+        }
+        put.client = (1...).first { client in
+            last(client).map { last in requests.contains { $0.original == last.original && $0.ok == true } } ?? true
+        }!
+        put.sequence = (last(put.client)?.sequence ?? 0) + 1
+        return put
+    }
+
+    private func copy(of put: Request, at member: Int) -> Request {
+        var copy = Request(kind: .put, member: member, key: put.key)
+        (copy.original, copy.client, copy.sequence) = (put.original, put.client, put.sequence)
+        copy.isCopy = true
+        return copy
+    }
+
+    func original(back: Int) -> Request? {
+        zip(1..., requests).filter { $0 == $1.original }.dropLast(back - 1).last?.1
+    }
+
+    private func execution(of put: Request) -> (revision: Int, key: String, value: String)? {
+        puts.last { $0.value == "v\(put.original)" }
     }
 
     func disconnect(_ member: Int) {
@@ -69,12 +114,13 @@ final class ClientJudge {
 
     func commit(_ id: Int) throws(BrokenRule) {
         guard let request = self[id], request.kind == .put || request.kind == .change else { return }
+        if request.client > 0, execution(of: request) != nil { return }
         if request.isCommitted {
             throw BrokenRule(cluster: .requestsAreAppliedOnce, "request \(id) is committed twice.")
         }
         if request.ok == false { throw refusal(id) }
         requests[id - 1].isCommitted = true
-        if request.kind == .put { puts.append((puts.count + 2, request.key, "v\(id)")) }
+        if request.kind == .put { puts.append((puts.count + 2, request.key, "v\(request.original)")) }
     }
 
     private func refusal(_ id: Int) -> BrokenRule {
@@ -98,13 +144,21 @@ final class ClientJudge {
             return
         }
         if request.kind == .get { return try read(request, id: id, value: value) }
-        guard request.isCommitted else {
+        guard request.isCommitted || execution(of: request) != nil else {
             throw BrokenRule(
                 cluster: .acknowledgedWritesAreKept,
                 "n\(member) acknowledges request \(id), which is not committed. Reply after `apply`, and only if the "
                     + "entry still holds this request.")
         }
-        guard let put = puts.last(where: { $0.value == "v\(id)" }) else { return }
+        // A client that has sent its next put no longer reads this reply.
+        let isAwaited = !requests.contains { $0.client == request.client && $0.sequence > request.sequence }
+        guard let put = execution(of: request), isAwaited else { return }
+        if request.original != id, revision != put.revision {
+            throw BrokenRule(
+                cluster: .requestsAreAppliedOnce,
+                "put \(id) repeats put \(request.original), which has revision \(put.revision), but n\(member) replies "
+                    + "with revision \(revision). Remember each client's last put and its reply, also in snapshots.")
+        }
         known[put.key] = max(known[put.key] ?? 0, put.revision)
         try expect(value, of: put.key, at: put.revision - 1, "n\(member) says that put \(id) has replaced")
         guard stage < .store || revision == put.revision else {

@@ -3,9 +3,11 @@
 // The student's program answers each line of input with one line of effects (Tutorials/build-your-own/protocol.md).
 // This module is everything around it:
 //
-//     Troublemaker --steps--> StudentCluster --input--> the student's program
+//     steps ----------------> StudentCluster --input--> the student's program
 //                                   |        <-effects--'
 //                                   '--> RaftJudge, ClientJudge --> a finding --> fewer steps --> StudentTrace
+//
+// The steps come from the stage's goal, from stories, from trying all orders of a few steps, and from the Troublemaker.
 //
 // A run is a list of steps, and any list is a run, because an impossible step does nothing. Shrinking therefore only
 // deletes steps, and keeps each deletion after which the same rule is still broken. The result is small, but not
@@ -17,6 +19,7 @@
 // READ NEXT  Stage.swift
 
 import JSON
+import RandomGenerator
 import Simulation
 
 /// The processes that run the student's program, numbered from 0.
@@ -32,28 +35,87 @@ package struct Programs {
 }
 
 /// The tests of one stage.
-package struct Exam {
+package final class Exam {
     let stage: Stage
     let programs: Programs
+    /// For how many steps all orders are tried.
+    private let depth: Int
+    private let stories: [Story]
+    /// The beginnings of the stories, by the number of voters.
+    private lazy var searches: [Int: Search<Step>] = stories.reduce(into: [:]) { searches, story in
+        let steps = tell(story, seed: 0).steps
+        for end in steps.indices { searches[story.voters, default: Search()].keep(Array(steps[...end])) }
+    }
 
-    package init(_ stage: Stage, of programs: Programs) { (self.stage, self.programs) = (stage, programs) }
+    package init(_ stage: Stage, of programs: Programs, depth: Int) {
+        (self.stage, self.programs, self.depth, stories) = (stage, programs, depth, Story.all(upTo: stage))
+    }
 
-    /// Plays one run. Seed 0 is the stage's goal, and every other seed is a random run.
+    package var storyCount: Int { stories.count }
+    /// Seed 0 is the stage's goal. The stories follow, then the searches of all orders, and from here on random runs.
+    package var firstRandomSeed: Int { 1 + stories.count + stage.crossroads.count }
+
+    private func tell(_ story: Story, seed: UInt64) -> StudentCluster {
+        let cluster = StudentCluster(self, seed: seed, voters: story.voters)
+        story.play(cluster)
+        return cluster
+    }
+
+    private func play(seed: UInt64) -> StudentCluster {
+        if seed == 0 { return replay(stage.goal, seed: seed, voters: 3) }
+        if seed <= stories.count { return tell(stories[Int(seed) - 1], seed: seed) }
+        if seed < firstRandomSeed { return tryAllOrders(after: stage.crossroads[Int(seed) - 1 - stories.count], seed) }
+        var random = RandomGenerator(seed: seed &* 16 &+ UInt64(stage.rawValue))
+        let voters = seed % 3 == 2 ? 5 : 3
+        let cluster = replay(searches[voters]?.beginning(using: &random) ?? [], seed: seed, voters: voters)
+        Troublemaker(cluster, random: random).play()
+        return cluster
+    }
+
+    /// Returns the first run that fails, or else the last one.
+    private func tryAllOrders(after beginning: [Step], _ seed: UInt64) -> StudentCluster {
+        var last = replay(beginning, seed: seed, voters: 3)
+        Search.tryAllOrders(after: beginning, depth: depth) { steps -> ([[String]], [Step])? in
+            last = replay(steps, seed: seed, voters: 3)
+            // The state of a member follows from its inputs (Course-P3).
+            let inputs = last.ids.map { id in last.transcript.filter { $0.member == id }.map(\.input) }
+            return last.finding == nil ? (inputs, last.possibleSteps) : nil
+        }
+        return last
+    }
+
+    /// The messages between three members, and their bytes, for twenty puts in a row. Nil if a put is not acknowledged.
+    package func costOfWrites() -> (puts: Int, messages: Int, bytes: Int)? {
+        let cluster = replay([.timeout(1), .settle, .heartbeat(1), .settle], seed: 0, voters: 3)
+        let (first, puts) = (cluster.sent.count, 20)
+        for _ in 0..<puts {
+            [.request(.put("a"), at: 1), .settle].forEach(cluster.perform)
+            // A leader may collect entries until its next heartbeat.
+            for _ in 0..<3 where cluster.judge.clients.requests.last?.ok != true {
+                [.heartbeat(1), .settle].forEach(cluster.perform)
+            }
+        }
+        guard cluster.judge.clients.requests.count(where: { $0.ok == true }) == puts else { return nil }
+        return (puts, cluster.sent.count - first, cluster.sent[first...].reduce(0) { $0 + $1.json.line.utf8.count })
+    }
+
     package func run(seed: UInt64) -> StudentCluster {
-        let cluster = StudentCluster(self, seed: seed)
-        if seed == 0 { stage.goal.forEach(cluster.perform) } else { Troublemaker(cluster).play() }
+        let cluster = play(seed: seed)
         cluster.perform(.calm)
         // A failure counts only if new processes repeat it. The first runs that pass are repeated, too.
         if cluster.finding?.isRepeatable ?? (seed < 3) {
             if cluster.finding != nil { programs.end() }
-            cluster.compare(with: replay(cluster.steps, seed: seed, firstProcess: 1))
+            cluster.compare(
+                with: replay(cluster.steps, seed: seed, voters: cluster.judge.firstVoters.count, firstProcess: 1))
         }
         return cluster
     }
 
     /// Repeats a run, and records its events. A run that has passed is repeated without the calm at its end.
     package func traced(_ run: StudentCluster) -> StudentCluster {
-        replay(run.finding == nil ? run.steps.dropLast() : run.steps, seed: run.seed, trace: StudentTrace())
+        replay(
+            run.finding == nil ? run.steps.dropLast() : run.steps, seed: run.seed, voters: run.judge.firstVoters.count,
+            trace: StudentTrace())
     }
 
     /// Deletes the steps that a failure does not need: long stretches first, then single steps, then pairs.
@@ -63,7 +125,7 @@ package struct Exam {
         var budget = failed.finding?.isRepeatable == true ? 150_000 : 0
         func attempt(_ steps: [Step]) -> StudentCluster? {
             guard budget > 0 else { return nil }
-            let run = replay(steps, seed: failed.seed)
+            let run = replay(steps, seed: failed.seed, voters: failed.judge.firstVoters.count)
             budget -= run.transcript.count + (run.finding?.needsNewProcesses == true ? 2000 : 0)
             return run.finding?.rule == failed.finding?.rule ? run : nil
         }
@@ -81,10 +143,10 @@ package struct Exam {
         return best
     }
 
-    private func replay(_ steps: [Step], seed: UInt64, firstProcess: Int = 0, trace: StudentTrace? = nil)
+    private func replay(_ steps: [Step], seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil)
         -> StudentCluster
     {
-        let cluster = StudentCluster(self, seed: seed, firstProcess: firstProcess, trace: trace)
+        let cluster = StudentCluster(self, seed: seed, voters: voters, firstProcess: firstProcess, trace: trace)
         steps.forEach(cluster.perform)
         trace?.end(cluster.ids.map { ($0, cluster.judge[$0]) })
         return cluster
@@ -92,6 +154,17 @@ package struct Exam {
 }
 
 extension StudentCluster {
+    /// Each message that is on its way or is the last to have arrived, and each timer, crash and put.
+    fileprivate var possibleSteps: [Step] {
+        let places = (settled..<sent.count).filter { !arrived.contains($0) || $0 == arrived.max() }
+        let own = judge.firstVoters.flatMap { id -> [Step] in
+            let crash: [Step] = stage >= .persistence && transcript.last?.member == id ? [.crash(id)] : []
+            guard judge[id].role == .leader else { return [.timeout(id)] + crash }
+            return [.heartbeat(id)] + crash + (stage >= .replication ? [.request(.put("a"), at: id)] : [])
+        }
+        return places.map { delivery(of: $0) } + own
+    }
+
     /// Replaces the finding if a repetition of this run has received another answer.
     fileprivate func compare(with repetition: StudentCluster) {
         func meaning(_ line: String) -> JSONValue? { try? JSONValue(parsing: line).sorted }

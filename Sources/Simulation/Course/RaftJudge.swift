@@ -7,8 +7,9 @@
 // A rule is checked at the first effect that breaks it, which is usually long before a client would notice. The run is
 // then short, and its last step is the one with the mistake.
 //
-// READ NEXT  ClientJudge.swift
+// READ NEXT  Majorities.swift
 
+import JSON
 import Raft
 import Simulation
 
@@ -21,12 +22,17 @@ struct Seat {
     var votes: Set<Int> = []
     /// The highest index of each member whose acknowledgement has arrived in this term.
     var acknowledged: [Int: Int] = [:]
+    /// The highest index that this member has acknowledged, and in which term. A crash does not take that back.
+    var promised = (term: 0, index: 0)
 
+    var saved: JSONValue?
     var savedTerm = 0
     var savedVote = 0
     var snapshot: StudentSnapshot
-    /// The log on disk from index 1 on, with the entries that the snapshot has replaced.
+    /// The log from index 1 on, with the entries that the snapshot has replaced.
     var log: [StudentEntry] = []
+    /// The log is on disk up to here. A leader may send entries before it writes them.
+    var durable = 0
 
     func term(at index: Int) -> Int? { index == 0 ? 0 : index <= log.count ? log[index - 1].term : nil }
 }
@@ -40,23 +46,29 @@ final class RaftJudge {
         /// A leader that removes itself acts and steps down in one answer.
         let leads: Bool
         let lastApplied: Int
+        let effects: [Answer.Effect]
     }
 
     let clients: ClientJudge
     /// All entries that any leader has committed, each with the term in which that happened.
     private(set) var committed: [(entry: StudentEntry, inTerm: Int)] = []
-    private let stage: Stage
-    private let firstVoters: [Int]
+    let stage: Stage
+    let ids: [Int]
+    let firstVoters: [Int]
+    /// The explanations that fit the run so far.
+    var moments = ChangeMoment.allCases
+    /// For each sender, the number of its newest message that has arrived anywhere.
+    var newestArrived: [Int: Int] = [:]
     private let trace: StudentTrace?
     private var seats: [Seat]
     private var leaders: [Int: Int] = [:]
     /// The candidate of each pair of voter and term.
-    private var ballots: [[Int]: Int] = [:]
+    private(set) var ballots: [[Int]: Int] = [:]
     /// For each pair of index and term, the entry that the leader created, and the term of the one before it.
     private var created: [[Int]: (entry: StudentEntry, after: Int)] = [:]
 
     init(_ stage: Stage, ids: [Int], voters: [Int], trace: StudentTrace?) {
-        (self.stage, firstVoters, self.trace) = (stage, voters, trace)
+        (self.stage, self.ids, firstVoters, self.trace) = (stage, ids, voters, trace)
         clients = ClientJudge(stage, trace: trace)
         seats = ids.map { _ in Seat(snapshot: StudentSnapshot(members: voters)) }
     }
@@ -66,21 +78,12 @@ final class RaftJudge {
         _modify { yield &seats[id - 1] }
     }
 
-    /// The members according to the last change in a log, committed or not.
-    func voters(of id: Int, upTo index: Int = .max) -> [Int] {
-        guard stage >= .membership, let change = self[id].log.prefix(index).last(where: isChange) else {
-            return firstVoters
-        }
-        return clients[change.request]?.members ?? firstVoters
-    }
-
-    private func isChange(_ entry: StudentEntry) -> Bool { clients[entry.request]?.members != nil }
-
-    private func hasCommitted(_ id: Int, at index: Int) -> Bool {
+    func hasCommitted(_ id: Int, at index: Int) -> Bool {
         index == 0 || index <= committed.count && self[id].term(at: index) == committed[index - 1].entry.term
     }
 
     func restart(_ id: Int) {
+        self[id].log.removeSubrange(self[id].durable...)
         let disk = self[id]
         (self[id].role, self[id].term, self[id].applied) = (.follower, disk.savedTerm, disk.snapshot.index)
         clients.disconnect(id)
@@ -104,19 +107,22 @@ final class RaftJudge {
         let hasChanged = answer.term > term || answer.role != self[id].role
         (self[id].role, self[id].term) = (answer.role, answer.term)
         if hasChanged { trace?.changeRole(id, self[id]) }
+        if let cause, led, cause.kind == .appendReply { trace?.progress(of: cause.from, leader: id, self[id]) }
         if answer.role == .leader, !led { try elect(id) }
         var lastApplied = 0
         for case .apply(let index) in answer.effects { lastApplied = max(lastApplied, index) }
-        return Turn(id: id, cause: cause, leads: led || answer.role == .leader, lastApplied: lastApplied)
+        return Turn(
+            id: id, cause: cause, leads: led || answer.role == .leader, lastApplied: lastApplied,
+            effects: answer.effects)
     }
 
     private func elect(_ id: Int) throws(BrokenRule) {
-        let (term, voters) = (self[id].term, voters(of: id))
-        let supporters = voters.filter { $0 == id || self[id].votes.contains($0) }
-        guard supporters.count > voters.count / 2 else {
+        let (term, voters) = (self[id].term, voters(of: id, moments[0]))
+        let supporters = ids.filter { $0 == id || self[id].votes.contains($0) }
+        guard explains({ supporters.isMajority(of: self.voters(of: id, $0)) }) else {
             throw BrokenRule(
                 cluster: .leadersHaveDurableVotes,
-                "n\(id) leads term \(term), but of the members \(voters) only \(supporters) gave it a vote in this "
+                "n\(id) leads term \(term), but of the members \(voters) only \(supporters.filter(voters.contains)) gave it a vote in this "
                     + "term. A reply can arrive twice, or in a later term.")
         }
         if let other = leaders.updateValue(id, forKey: term), other != id {
@@ -134,12 +140,14 @@ final class RaftJudge {
         switch effect {
         case .resetTimer: break
         case .send(let mail): try send(mail, in: turn)
-        case .save(let term, let vote): (self[turn.id].savedTerm, self[turn.id].savedVote) = (term, vote)
+        case .save(let term, let vote, let json):
+            (self[turn.id].savedTerm, self[turn.id].savedVote, self[turn.id].saved) = (term, vote, json)
         case .write(let index, let entries): try write(entries, from: index, in: turn)
         case .saveSnapshot(let snapshot): try save(snapshot, turn.id)
         case .apply(let index): try apply(index, in: turn)
         case .reply(let id, let ok, let value, let revision):
             try clients.receiveReply(to: id, from: turn.id, ok: ok, value: value, revision: revision)
+            if ok { try checkConfirmation(of: id, by: turn.id) }
         case .event(let id, let value, let revision):
             try clients.receiveEvent(of: id, from: turn.id, value: value, revision: revision)
         }
@@ -149,10 +157,14 @@ final class RaftJudge {
 
     private func send(_ mail: Mail, in turn: Turn) throws(BrokenRule) {
         let (id, term) = (turn.id, self[turn.id].term)
-        guard mail.term == term else {
-            throw BrokenRule(raft: .stateFitsRole, "n\(id) is in term \(term), but its message has term \(mail.term).")
+        guard mail.term == term || !mail.kind.isJudged else {
+            throw BrokenRule(
+                raft: .stateFitsRole,
+                "n\(id) is in term \(term), but its message has term \(mail.term)."
+                    + (mail.term > term ? " To ask before a new term begins, send `preVote`." : ""))
         }
         switch mail.kind {
+        case .preVote, .preVoteReply, .other: break
         case .vote:
             try vote(id, for: id)
             let log = self[id].log
@@ -167,6 +179,7 @@ final class RaftJudge {
             guard turn.leads else {
                 throw BrokenRule(raft: .stateFitsRole, "n\(id) sends `\(mail.kind)`, but does not lead term \(term).")
             }
+            try learnUnwritten(from: mail, in: turn)
             try checkEntries(of: mail)
             try commit(upTo: mail.commit, by: id)
         case .appendReply: if mail.ok { try acknowledge(mail, cause: turn.cause) }
@@ -189,13 +202,26 @@ final class RaftJudge {
         }
     }
 
+    /// A leader may write its entries while the followers do (10.2.1 of the dissertation).
+    private func learnUnwritten(from mail: Mail, in turn: Turn) throws(BrokenRule) {
+        func learn(_ entries: [StudentEntry], from first: Int) throws(BrokenRule) {
+            for (index, entry) in zip(first..., entries)
+            where index == self[turn.id].log.count + 1 && index <= mail.index + mail.entries.count {
+                try append(entry, in: turn)
+                trace?.append(turn.id, self[turn.id], from: index, voters: voters(of: turn.id), clients)
+            }
+        }
+        for case .write(let index, let entries) in turn.effects { try learn(entries, from: index) }
+        try learn(mail.entries, from: mail.index + 1)
+    }
+
     private func checkEntries(of mail: Mail) throws(BrokenRule) {
         let (seat, end) = (self[mail.from], mail.index + mail.entries.count)
         guard end <= seat.log.count else {
             throw BrokenRule(
-                raft: .noReplyBeforeDurable,
-                "the message of n\(mail.from) reaches to index \(end), but the log on its disk ends at "
-                    + "\(seat.log.count). `write` must come before the message, and the first index is 1.")
+                raft: .logIsConsecutive,
+                "the message of n\(mail.from) follows index \(mail.index), but the entries that it has written or sent "
+                    + "end at \(seat.log.count). The first index is 1.")
         }
         guard seat.term(at: mail.index) == mail.logTerm, seat.log[mail.index..<end].elementsEqual(mail.entries) else {
             throw BrokenRule(
@@ -216,6 +242,11 @@ final class RaftJudge {
                 raft: .noReplyBeforeDurable,
                 "n\(id) accepts the leader of term \(seat.term), but its disk has term \(seat.savedTerm).")
         }
+        if index > seat.durable, index <= seat.log.count {
+            throw BrokenRule(raft: .noReplyBeforeDurable, "n\(id) acknowledges entry \(index) before it writes it.")
+        }
+        self[id].promised =
+            seat.promised.term == seat.term ? (seat.term, max(index, seat.promised.index)) : (seat.term, index)
         if seat.term(at: index) == reply.term || hasCommitted(id, at: index) { return }
         guard let cause, (cause.index...(cause.index + cause.entries.count)).contains(index) else {
             throw BrokenRule(
@@ -235,34 +266,47 @@ final class RaftJudge {
 
     private func write(_ entries: [StudentEntry], from index: Int, in turn: Turn) throws(BrokenRule) {
         let (id, old) = (turn.id, self[turn.id])
-        guard index > old.snapshot.index, index <= old.log.count + 1 else {
+        guard index > old.snapshot.index, index <= old.durable + 1 else {
             throw BrokenRule(
                 raft: .logIsConsecutive,
-                "n\(id) writes at index \(index). Its log allows \(old.snapshot.index + 1) to \(old.log.count + 1).")
+                "n\(id) writes at index \(index). Its log allows \(old.snapshot.index + 1) to \(old.durable + 1).")
         }
         let same = zip(old.log[(index - 1)...], entries).prefix { $0 == $1 }.count
         let first = index + same
-        if first <= old.log.count {
-            guard !turn.leads else {
-                throw BrokenRule(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).")
+        // Entries that were only sent so far stay if the write ends before them.
+        if same < entries.count || first <= old.durable {
+            if first <= old.log.count {
+                trace?.truncate(id, old, from: first)
+                try checkRemoval(from: first, in: turn)
             }
-            guard same < entries.count else {
-                throw BrokenRule(
-                    .onlyConflictsAreRemoved,
-                    "n\(id) removes entry \(first), and puts no other in its place. An append can be late, and the "
-                        + "leader may have counted this entry since.")
-            }
-            guard !hasCommitted(id, at: first) else {
-                throw BrokenRule(raft: .committedNeverChanges, "n\(id) replaces entry \(first), which is committed.")
-            }
+            self[id].log.removeSubrange((first - 1)...)
+            // The picture shows the entries also if one of them breaks a rule.
+            defer { trace?.append(id, self[id], from: first, voters: voters(of: id), clients) }
+            for entry in entries.dropFirst(same) { try append(entry, in: turn) }
         }
-        self[id].log.removeSubrange((first - 1)...)
-        for entry in entries.dropFirst(same) { try append(entry, in: turn) }
-        trace?.write(id, self[id], from: first, replacing: old.log.count, voters: voters(of: id), clients)
+        self[id].durable = index - 1 + entries.count
+        trace?.durable(id, self[id])
+    }
+
+    /// How and when a follower removes entries is its own affair, unless a leader relies on them.
+    private func checkRemoval(from first: Int, in turn: Turn) throws(BrokenRule) {
+        let (id, seat) = (turn.id, self[turn.id])
+        guard !turn.leads else { throw BrokenRule(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).") }
+        if seat.promised.term == seat.term, first <= seat.promised.index {
+            throw BrokenRule(
+                .onlyConflictsAreRemoved,
+                "n\(id) removes entry \(first), which it has acknowledged in this term. The leader may have counted "
+                    + "it. An append can be late, so remove entries only from the first one whose term differs.")
+        }
+        // A member that has missed the term of the commit may still obey an earlier leader (figure 8).
+        if hasCommitted(id, at: first), committed[first - 1].inTerm <= seat.term {
+            throw BrokenRule(raft: .committedNeverChanges, "n\(id) removes entry \(first), which is committed.")
+        }
     }
 
     private func append(_ entry: StudentEntry, in turn: Turn) throws(BrokenRule) {
         let (id, index, after) = (turn.id, self[turn.id].log.count + 1, self[turn.id].log.last?.term ?? 0)
+        defer { self[id].log.append(entry) }
         if turn.leads, entry.term == self[id].term {
             if isChange(entry) { try checkChange(by: id) }
             created[[index, entry.term]] = (entry, after)
@@ -273,25 +317,11 @@ final class RaftJudge {
                 "n\(id) writes an entry of term \(entry.term) at index \(index), after one of term \(after). The "
                     + "leader of term \(entry.term) had no such log. Compare prevIndex and prevTerm before you write.")
         }
-        self[id].log.append(entry)
-    }
-
-    private func checkChange(by id: Int) throws(BrokenRule) {
-        let seat = self[id]
-        if let last = seat.log.lastIndex(where: isChange), !hasCommitted(id, at: last + 1) {
-            throw BrokenRule(
-                raft: .oneChangeAtATime, "n\(id) appends a change while the one at \(last + 1) is not committed.")
-        }
-        guard committed.contains(where: { $0.entry.term == seat.term }) else {
-            throw BrokenRule(
-                raft: .oneChangeAtATime,
-                "n\(id) appends a change before it has committed an entry of its term. Until then, a change by an "
-                    + "earlier leader that n\(id) has never seen can still be committed.")
-        }
     }
 
     private func save(_ snapshot: StudentSnapshot, _ id: Int) throws(BrokenRule) {
         let (index, old) = (snapshot.index, self[id].snapshot.index)
+        trace?.saveSnapshot(id, snapshot, keepsLog: index >= old && self[id].term(at: index) == snapshot.term)
         guard index >= old else {
             throw BrokenRule(raft: .indexesNeverFall, "n\(id) replaces its snapshot at \(old) with one at \(index).")
         }
@@ -301,8 +331,8 @@ final class RaftJudge {
                 raft: .stateMachinesAgree,
                 "the snapshot of n\(id) ends with entry \(index) of term \(snapshot.term), which is not committed.")
         }
-        let keepsLog = hasCommitted(id, at: index)
-        if !keepsLog { self[id].log = committed.prefix(index).map(\.entry) }
+        if !hasCommitted(id, at: index) { (self[id].log, self[id].durable) = (committed.prefix(index).map(\.entry), 0) }
+        self[id].durable = max(self[id].durable, index)
         let voters = voters(of: id, upTo: index)
         guard snapshot.members.sorted() == voters else {
             throw BrokenRule(
@@ -310,7 +340,6 @@ final class RaftJudge {
                 "the snapshot of n\(id) has the members \(snapshot.members). At index \(index) they were \(voters).")
         }
         (self[id].snapshot, self[id].applied) = (snapshot, max(self[id].applied, index))
-        trace?.saveSnapshot(id, self[id], keepsLog: keepsLog)
     }
 
     // MARK: Commits
@@ -318,10 +347,11 @@ final class RaftJudge {
     /// A leader shows its commit index in its messages, and by applying entries.
     private func commit(upTo index: Int, by id: Int) throws(BrokenRule) {
         guard index > committed.count else { return }
-        let (seat, voters) = (self[id], voters(of: id))
-        let holders = voters.filter { $0 == id || seat.acknowledged[$0] ?? 0 >= index }
-            .filter { index <= seat.log.count && self[$0].term(at: index) == seat.term(at: index) }
-        guard holders.count > voters.count / 2 else {
+        var isAllowed = false
+        defer { if !isAllowed { trace?.commit(id, index, self[id]) } }
+        let (seat, voters) = (self[id], voters(of: id, moments[0]))
+        guard explains({ mayCommit(index, leader: id, $0) }) else {
+            let holders = holders(of: index, leader: id).filter(voters.contains)
             throw BrokenRule(
                 cluster: .commitsAreDurable,
                 "n\(id) commits entry \(index), but of the members \(voters) only \(holders) have it on disk "
@@ -336,6 +366,7 @@ final class RaftJudge {
         guard hasCommitted(id, at: committed.count) else {
             throw BrokenRule(raft: .stateMachinesAgree, "n\(id) commits another entry at index \(committed.count).")
         }
+        isAllowed = true
         for entry in seat.log[committed.count..<index] {
             committed.append((entry, seat.term))
             try clients.commit(entry.request)
@@ -348,6 +379,7 @@ final class RaftJudge {
             throw BrokenRule(raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
         }
         if turn.leads { try commit(upTo: turn.lastApplied, by: id) }
+        if index == turn.lastApplied || !hasCommitted(id, at: index) { trace?.apply(id, index, self[id]) }
         guard index == applied + 1, index <= committed.count else {
             let fault = index == applied + 1 ? "no leader has committed it" : "the last one was \(applied)"
             throw BrokenRule(.committedIsAppliedInOrder, "n\(id) applies entry \(index), but \(fault).")
@@ -359,6 +391,5 @@ final class RaftJudge {
                     + "\(committed[index - 1].entry.term). The leader's commit index covers only entries that match.")
         }
         self[id].applied = index
-        if index == turn.lastApplied { trace?.apply(id, self[id]) }
     }
 }

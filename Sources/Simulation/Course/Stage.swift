@@ -7,9 +7,25 @@
 
 package enum Stage: Int, CaseIterable, Comparable, Sendable {
     case elections = 1
-    case replication, persistence, repair, snapshots, reads, membership, store
+    case replication, persistence, repair, snapshots, reads, membership, store, retries
 
     package static func < (left: Stage, right: Stage) -> Bool { left.rawValue < right.rawValue }
+
+    /// The moments from which all orders of the next steps are tried. Each has messages of the stage's feature under way.
+    var crossroads: [[Step]] {
+        let (led, put): ([Step], Step) = ([.timeout(1), .settle], .request(.put("a"), at: 1))
+        return switch self {
+        case .elections: [[.timeout(1)], [.timeout(1), .timeout(2)]]
+        case .replication: [led + [put, put]]
+        case .persistence: [[.timeout(1), .timeout(2)], led + [put]]
+        case .repair: [led + [put, .timeout(2)]]
+        case .snapshots: [led + [.split([3]), put, .settle, .split([]), .heartbeat(1), .compact(1), .heartbeat(1)]]
+        case .reads: [led + [put, .request(.get("a"), at: 1)]]
+        case .membership: [led + [.request(.addOrRemove(3), at: 1)]]
+        case .store: [led + [.request(.watch("a", back: 1), at: 2), put]]
+        case .retries: [led + [put, .request(.again(back: 1), at: 1)]]
+        }
+    }
 
     var goal: [Step] {
         func elect(_ member: Int) -> [Step] { [.timeout(member), .settle] }
@@ -28,6 +44,7 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
             case .membership: [send(.addOrRemove(4), to: 1), send(.addOrRemove(1), to: 1), elect(4)]
             case .store:
                 [send(a, to: 1), send(.watch("a", back: 1), to: 2), send(a, to: 1), send(.get("a", back: 2), to: 1)]
+            case .retries: [send(a, to: 1), [.crash(1)], elect(2), send(.again(back: 1), to: 2)]
             }
         return elect(1) + parts.joined()
     }
@@ -46,6 +63,10 @@ enum Step: Equatable {
     case compact(Int)
     /// Cuts these members off from the others, and ends the last split.
     case split([Int])
+    /// The oldest message that is on its way arrives, unless the network is split there.
+    case next
+    /// All messages on their way are held back. Only `deliver` can bring them now.
+    case lose
     /// Messages arrive in order, until none is left.
     case settle
     /// All faults end, clocks run, and the cluster must work again (Calm.swift).
@@ -65,4 +86,6 @@ enum Call: Equatable {
     case get(String, back: Int = 0)
     case watch(String, back: Int)
     case addOrRemove(Int)
+    /// The client of the newest put, or with `back` 2 of the one before it, sends it again.
+    case again(back: Int)
 }

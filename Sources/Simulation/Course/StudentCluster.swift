@@ -36,6 +36,7 @@ package final class StudentCluster {
     private(set) var sent: [Mail] = []
     /// The messages before this one have arrived or are lost, as far as `settle` is concerned.
     var settled = 0
+    private(set) var arrived: Set<Int> = []
     private(set) var cutOff: [Int] = []
     /// Heartbeat intervals since each member's election timer was reset. Only the calm lets them pass.
     var silence: [Int: Int] = [:]
@@ -45,9 +46,8 @@ package final class StudentCluster {
     /// The process of each member. The spare one is at place 0.
     private var processes: [Int]
 
-    init(_ exam: Exam, seed: UInt64, firstProcess: Int = 0, trace: StudentTrace? = nil) {
+    init(_ exam: Exam, seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil) {
         (stage, programs, self.seed, self.trace) = (exam.stage, exam.programs, seed, trace)
-        let voters = seed % 3 == 2 ? 5 : 3
         let count = stage >= .membership ? max(voters, 4) : voters
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }
@@ -82,6 +82,9 @@ package final class StudentCluster {
             return canReach(from, to) && place(of: kind, from: from, to: to, age: age) != nil
                 && (crashAfter == nil || isPossible(.crash(to)))
         case .request(.addOrRemove(let other), let id): return judge.voters(of: id).count { $0 != other } >= 2
+        case .request(.again(let back), _): return judge.clients.original(back: back) != nil
+        case .next: return settled < sent.count
+        case .lose: return settled < sent.count
         case .request(_, let id): return stage >= .repair || ids.allSatisfy { judge[$0].term <= judge[id].term }
         case .compact, .split, .settle, .calm: return true
         }
@@ -93,10 +96,15 @@ package final class StudentCluster {
             trace?.timeout(id, judge[id])
             try feed(id, .fields(["type": .string("timeout")]))
         case .heartbeat(let id): try feed(id, .fields(["type": .string("heartbeat")]))
-        case .compact(let id): try feed(id, .fields(["type": .string("compact")]))
+        case .compact(let id): try feed(id, .fields(["type": .string("compact")]), isRequest: true)
         case .deliver(let kind, let from, let to, let age, let crashAfter):
             try deliver(place(of: kind, from: from, to: to, age: age)!, crashAfter: crashAfter)
-        case .request(let call, let id): try feed(id, judge.clients.send(call, to: id, voters: judge.voters(of: id)))
+        case .request(let call, let id):
+            let input = judge.clients.send(
+                call, to: id, voters: judge.voters(of: id), firstMessage: sent.count, applied: judge[id].applied)
+            try feed(id, input, isRequest: true)
+        case .next: try deliverNext()
+        case .lose: settled = sent.count
         case .crash(let id):
             trace?.crash(id)
             processes.swapAt(0, id)
@@ -126,7 +134,9 @@ package final class StudentCluster {
 
     private func deliver(_ place: Int, crashAfter: Int? = nil) throws(BrokenRule) {
         let mail = sent[place]
-        trace?.receive(mail, number: place)
+        trace?.receive(mail, number: place, judge[mail.to])
+        arrived.insert(place)
+        judge.newestArrived.merge([mail.from: place], uniquingKeysWith: max)
         try feed(mail.to, mail.input, cause: mail, effects: crashAfter ?? .max)
         guard let crashAfter else { return }
         transcript[transcript.count - 1].notes += "\n(the member crashes after \(crashAfter) effects of this answer)"
@@ -142,9 +152,13 @@ package final class StudentCluster {
                     "1,000 messages followed each other without a pause. Answer a reply with another append only if "
                         + "there is something new to send, and change the next index after a rejection.")
             }
-            settled += 1
-            if canReach(sent[settled - 1].from, sent[settled - 1].to) { try deliver(settled - 1) }
+            try deliverNext()
         }
+    }
+
+    private func deliverNext() throws(BrokenRule) {
+        settled += 1
+        if canReach(sent[settled - 1].from, sent[settled - 1].to) { try deliver(settled - 1) }
     }
 
     // MARK: The processes
@@ -152,22 +166,25 @@ package final class StudentCluster {
     private func start(_ id: Int) throws(BrokenRule) {
         judge.restart(id)
         let disk = judge[id]
-        try feed(
-            id,
-            .fields([
-                "type": .string("start"), "id": .int(id), "members": .array(disk.snapshot.members.map(JSONValue.int)),
-                "term": .int(disk.savedTerm), "vote": .int(disk.savedVote),
-                "entries": .array(disk.log[disk.snapshot.index...].map(\.json)),
-                "snapshot": disk.snapshot.index > 0 ? disk.snapshot.json : nil,
-            ]))
+        let known = JSONValue.fields([
+            "type": .string("start"), "id": .int(id), "members": .array(disk.snapshot.members.map(JSONValue.int)),
+            "term": .int(disk.savedTerm), "vote": .int(disk.savedVote),
+            "entries": .array(disk.log[disk.snapshot.index...].map(\.json)),
+            "snapshot": disk.snapshot.index > 0 ? disk.snapshot.json : nil,
+        ])
+        let added = (disk.saved?.members ?? []).filter { known[$0.name] == nil }
+        try feed(id, .object(known.members! + added))
     }
 
-    private func feed(_ id: Int, _ input: JSONValue, cause: Mail? = nil, effects limit: Int = .max) throws(BrokenRule) {
+    private func feed(
+        _ id: Int, _ input: JSONValue, cause: Mail? = nil, isRequest: Bool = false, effects limit: Int = .max
+    ) throws(BrokenRule) {
         let line = input.line
         transcript.append(Exchange(member: id, input: line))
         let (text, notes) = try programs.ask(processes[id], line)
         transcript[transcript.count - 1] = Exchange(member: id, input: line, answer: text, notes: notes)
         let answer = try Answer(text, of: id)
+        try judge.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
         let turn = try judge.begin(id, answer, cause: cause)
         for effect in answer.effects.prefix(limit) {
             if case .resetTimer = effect { silence[id] = 0 }

@@ -15,7 +15,8 @@ struct Answer {
     enum Effect {
         case resetTimer
         case send(Mail)
-        case save(term: Int, vote: Int)
+        /// `start` returns all fields of the last one.
+        case save(term: Int, vote: Int, JSONValue)
         case write(index: Int, [StudentEntry])
         case saveSnapshot(StudentSnapshot)
         case apply(Int)
@@ -34,7 +35,9 @@ struct Answer {
                 "n\(member) printed `\(line.prefix(200))`, which is not a JSON object. Standard output is only for "
                     + "answers: print everything else to standard error.")
         }
-        role = try json.field("role", "follower, candidate or leader") { $0.string.flatMap(Role.init) }
+        role = try json.field("role", "follower, candidate or leader") {
+            $0.string == "preCandidate" ? .follower : $0.string.flatMap(Role.init)
+        }
         term = try json.number("term")
         for effect in try json.field("effects", "a list", \.elements) {
             effects.append(try Self.effect(effect, of: member))
@@ -46,7 +49,7 @@ struct Answer {
         let (value, revision) = (json["value"]?.string ?? "", Int(json["revision"]?.integer(UInt32.self) ?? 0))
         switch type {
         case "resetTimer": return .resetTimer
-        case "save": return .save(term: try json.number("term"), vote: try json.number("vote"))
+        case "save": return .save(term: try json.number("term"), vote: try json.number("vote"), json)
         case "write": return .write(index: try json.number("index"), try json.entries())
         case "saveSnapshot": return .saveSnapshot(try StudentSnapshot(in: json))
         case "apply": return .apply(try json.number("index"))
@@ -92,7 +95,12 @@ struct StudentSnapshot {
 
 /// A message between members.
 struct Mail {
-    enum Kind: String { case vote, voteReply, append, appendReply, snapshot }
+    enum Kind: String, CaseIterable {
+        case vote, voteReply, append, appendReply, snapshot, preVote, preVoteReply, other
+
+        /// The other messages promise nothing, so a program can use them as it likes.
+        var isJudged: Bool { ![.preVote, .preVoteReply, .other].contains(self) }
+    }
 
     let kind: Kind
     let from: Int
@@ -108,9 +116,14 @@ struct Mail {
     let json: JSONValue
 
     init(_ kind: Kind, _ json: JSONValue, from: Int) throws(BrokenRule) {
-        (self.kind, self.from, self.json) = (kind, from, json)
+        let isPre = json["pre"]?.bool ?? json["preVote"]?.bool ?? false
+        self.kind = isPre && kind == .vote ? .preVote : isPre && kind == .voteReply ? .preVoteReply : kind
+        (self.from, self.json) = (from, json)
         (to, term) = (try json.number("to"), try json.number("term"))
-        switch kind {
+        switch self.kind {
+        case .preVote: (index, logTerm) = ((try? json.number("lastIndex")) ?? 0, (try? json.number("lastTerm")) ?? 0)
+        case .preVoteReply: ok = json["granted"]?.bool ?? false
+        case .other: break
         case .vote: (index, logTerm) = (try json.number("lastIndex"), try json.number("lastTerm"))
         case .voteReply: ok = try json.flag("granted")
         case .append:
@@ -126,7 +139,7 @@ struct Mail {
     /// The message as its receiver reads it.
     var input: JSONValue {
         let rest = (json.members ?? []).filter { $0.name != "type" && $0.name != "to" && $0.name != "from" }
-        return .object([.init("type", .string(kind.rawValue)), .init("from", .int(from))] + rest)
+        return .object([.init("type", json["type"]!), .init("from", .int(from))] + rest)
     }
 }
 

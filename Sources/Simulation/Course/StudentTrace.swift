@@ -2,7 +2,7 @@
 //
 // The program records nothing itself. Each event here stands for an input or an effect that the simulator has seen.
 // Pictures explain some events with Raft's reasons, such as "synced before it replies" or "a majority has it". A
-// faulty program may have had other reasons, so these events are recorded only where the judge knows them to be true.
+// faulty program may have had other reasons, so the effect that breaks a rule is followed by the judge's sentence.
 //
 // This is the last file of the module. The program that prints a finding is examiner.swift.
 
@@ -18,7 +18,10 @@ package final class StudentTrace {
     private var names: [Int: MessageName] = [:]
     private var requests: [Int: EventSequence] = [:]
     private var shownVoters: [Int: [Int]] = [:]
-    private var stopped: Int?
+    /// The number of the event with the judge's sentence, counted from 1.
+    package private(set) var offence: Int?
+    /// For each leader and follower, the entry after the last one that was sent.
+    private var next: [[Int]: Int] = [:]
     private var milliseconds: Int64 = 0
 
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
@@ -53,14 +56,19 @@ package final class StudentTrace {
     func crash(_ id: Int) { record(id, .faultInjected(FaultInjected(.crash))) }
 
     func stop(_ id: Int, _ finding: BrokenRule) {
-        stopped = id
-        record(id, .memberStopped(MemberStopped(reason: "the run ends with \(finding.rule.prefix { $0 != " " })")))
+        note(id, "breaks \(finding.rule.prefix { $0 != " " }): \(finding.what.split(separator: ". ")[0].prefix(200))")
+        offence = records.count
+    }
+
+    /// This is the one event with free words that leaves its member running. After "! ", pictures print only them.
+    private func note(_ id: Int, _ words: String) {
+        record(id, .faultInjected(FaultInjected(.messagesDisturbed, what: "! " + words)))
     }
 
     /// A reader of traces takes a message for lost only if the trace of its receiver continues for a while without it.
     func end(_ seats: [(id: Int, seat: Seat)]) {
         milliseconds += 2000
-        for (id, seat) in seats where positions[id] != nil && id != stopped {
+        for (id, seat) in seats where positions[id] != nil {
             record(id, .entriesApplied(EntriesApplied(applied: seat.applied.index)))
         }
     }
@@ -93,23 +101,41 @@ package final class StudentTrace {
         names[number] = MessageName(connection, UInt64(names.values.count { $0.connection == connection } + 1))
         record(
             mail.from, .raftMessageSent(RaftMessageSent(message: mail.traced, afterTicket: 0)), message: names[number])
+        guard mail.kind == .append || mail.kind == .snapshot else { return }
+        next[[mail.from, mail.to]] = mail.index + mail.entries.count + 1
+        progress(of: mail.to, leader: mail.from, seat)
     }
 
-    func receive(_ mail: Mail, number: Int) {
+    /// The leader's view, as far as its messages show it.
+    func progress(of peer: Int, leader id: Int, _ seat: Seat) {
+        let match = seat.acknowledged[peer] ?? 0
+        let view = ProgressChanged(
+            peer: peer.member, mode: match == 0 ? .probe : .replicate, match: match.index,
+            next: max(next[[id, peer]] ?? 0, match + 1).index, inflight: 0, pendingSnapshot: 0.index, paused: false,
+            active: true, learner: false)
+        record(id, .progressChanged(view))
+    }
+
+    func receive(_ mail: Mail, number: Int, _ seat: Seat) {
         record(mail.to, .raftMessageReceived(RaftMessageReceived(message: mail.traced)), message: names[number])
+        // The label of a reply has no term.
+        guard [.voteReply, .appendReply].contains(mail.kind), mail.term != seat.term else { return }
+        note(mail.to, "is in term \(seat.term), and this reply is of term \(mail.term)")
     }
 
     // MARK: Logs
 
-    func write(_ id: Int, _ seat: Seat, from first: Int, replacing oldCount: Int, voters: [Int], _ clients: ClientJudge)
-    {
+    func truncate(_ id: Int, _ seat: Seat, from first: Int) {
+        let term = (seat.term(at: first - 1) ?? 0).term
+        record(id, .entriesTruncated(EntriesTruncated(first: first.index, last: (first - 1).index, lastTerm: term)))
+    }
+
+    func durable(_ id: Int, _ seat: Seat) {
+        record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: seat.durable.index)))
+    }
+
+    func append(_ id: Int, _ seat: Seat, from first: Int, voters: [Int], _ clients: ClientJudge) {
         let last = seat.log.count
-        if first <= oldCount {
-            let term = seat.term(at: first - 1) ?? 0
-            record(
-                id,
-                .entriesTruncated(EntriesTruncated(first: first.index, last: (first - 1).index, lastTerm: term.term)))
-        }
         guard first <= last else { return }
         for (index, entry) in zip(first..., seat.log[(first - 1)...]) where clients[entry.request]?.member == id {
             guard seat.role == .leader, let request = requests[entry.request] else { continue }
@@ -119,7 +145,6 @@ package final class StudentTrace {
         }
         let entries = seat.log[(first - 1)...].map(\.traced)
         record(id, .entriesAppended(EntriesAppended(first: first.index, last: last.index, entries: entries)))
-        record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: last.index)))
         if shownVoters.updateValue(voters, forKey: id) != voters {
             // With the index of the entry, a picture would take the change for applied.
             let changed = ConfigurationChanged(index: seat.applied.index, configuration: voters.configuration)
@@ -127,20 +152,24 @@ package final class StudentTrace {
         }
     }
 
-    func saveSnapshot(_ id: Int, _ seat: Seat, keepsLog: Bool) {
-        let (index, term) = (seat.snapshot.index, seat.snapshot.term.term)
+    func saveSnapshot(_ id: Int, _ snapshot: StudentSnapshot, keepsLog: Bool) {
+        let (index, term) = (snapshot.index, snapshot.term.term)
         if keepsLog {
             record(id, .logCompacted(LogCompacted(first: (index + 1).index, baseTerm: term)))
         } else {
-            let members = seat.snapshot.members.configuration
+            let members = snapshot.members.configuration
             record(id, .snapshotRestored(SnapshotRestored(index: index.index, term: term, configuration: members)))
             record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: index.index)))
         }
     }
 
-    func apply(_ id: Int, _ seat: Seat) {
-        record(id, .commitAdvanced(CommitAdvanced(commit: seat.applied.index, term: seat.term.term)))
-        record(id, .entriesApplied(EntriesApplied(applied: seat.applied.index)))
+    func commit(_ id: Int, _ index: Int, _ seat: Seat) {
+        record(id, .commitAdvanced(CommitAdvanced(commit: index.index, term: seat.term.term)))
+    }
+
+    func apply(_ id: Int, _ index: Int, _ seat: Seat) {
+        commit(id, index, seat)
+        record(id, .entriesApplied(EntriesApplied(applied: index.index)))
     }
 
     // MARK: Clients
@@ -189,7 +218,10 @@ extension StudentEntry {
 
 extension Mail {
     fileprivate var traced: TraceMessage {
-        let types: [Kind: TraceMessageType] = [.vote: .vote, .voteReply: .voteResp, .append: .app, .snapshot: .snap]
+        let types: [Kind: TraceMessageType] = [
+            .vote: .vote, .voteReply: .voteResp, .append: .app, .snapshot: .snap, .preVote: .preVote,
+            .preVoteReply: .preVoteResp, .other: .other,
+        ]
         var message = TraceMessage()
         (message.type, message.from, message.to) = (types[kind] ?? .appResp, from.member, to.member)
         (message.term, message.logTerm, message.index) = (term.term, logTerm.term, index.index)

@@ -16,13 +16,12 @@ final class Troublemaker {
     private var random: RandomGenerator
     /// Places in `StudentCluster.sent` of the messages on their way, and of those that were held back.
     private var (travelling, delayed): ([Int], [Int]) = ([], [])
-    private var seen = 0
+    private var seen: Int
     /// In how many of 1,000 steps each of these happens.
     private let (crashes, timeouts, delays, echoes, requests): (Int, Int, Int, Int, Int)
 
-    init(_ cluster: StudentCluster) {
-        self.cluster = cluster
-        random = RandomGenerator(seed: cluster.seed &* 8 &+ UInt64(cluster.stage.rawValue))
+    init(_ cluster: StudentCluster, random generator: RandomGenerator) {
+        (self.cluster, random, seen) = (cluster, generator, cluster.settled)
         crashes = cluster.stage >= .persistence ? random.pick([0, 15, 80]) : 0
         timeouts = random.pick([0, 15, 80])
         delays = random.pick([0, 50, 200])
@@ -31,8 +30,10 @@ final class Troublemaker {
     }
 
     func play() {
-        for _ in 0..<random.roll(3...(cluster.stage >= .repair ? 8 : 6)) {
-            beginEpisode()
+        // A story has already led somewhere, so its network stays as it is for the first episode.
+        let continues = cluster.stepCount > 0
+        for episode in 0..<random.roll(continues ? 1...3 : 3...(cluster.stage >= .repair ? 8 : 6)) {
+            if episode > 0 || !continues { beginEpisode() }
             for _ in 0..<random.roll(3...(cluster.ids.count * 7)) where cluster.finding == nil {
                 cluster.perform(nextStep())
             }
@@ -114,7 +115,7 @@ final class Troublemaker {
     /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
     private func oldMessage() -> Int {
         let (sent, judge) = (cluster.sent, cluster.judge)
-        let kind = random.pick([Mail.Kind.vote, .voteReply, .append, .appendReply, .snapshot])
+        let kind = random.pick(Mail.Kind.allCases.filter { kind in sent.contains { $0.kind == kind } })
         let awaited = sent.indices.filter {
             let (mail, receiver) = (sent[$0], judge[sent[$0].to])
             if mail.kind == .voteReply { return mail.ok && receiver.role == .candidate }
@@ -126,6 +127,9 @@ final class Troublemaker {
 
     private func request(to member: Int) -> Step {
         let (stage, key) = (cluster.stage, random.pick(["a", "a", "b"]))
+        if stage >= .retries, random.happens(perMille: 350) {
+            return .request(.again(back: random.roll(1...3)), at: member)
+        }
         if stage >= .store, random.happens(perMille: 200) {
             return .request(.watch(key, back: random.roll(1...3)), at: random.pick(cluster.ids))
         }

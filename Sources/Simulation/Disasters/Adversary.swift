@@ -10,7 +10,7 @@
 // committed something, and no other member knows it.
 //
 // Most runs are the same with the rule and without it, and cannot end badly. The adversary keeps the beginnings of
-// those that differ, and spends half of its runs on continuing them.
+// those that differ, and spends half of its runs on continuing them (Search.swift).
 //
 // READ NEXT  Shrinking.swift
 
@@ -25,7 +25,7 @@ struct Adversary {
     private let size: Int
     private var random: RandomGenerator
     /// Beginnings of runs in which the rule has made a difference.
-    private var promising: [[RunStep]] = []
+    private var search = Search<RunStep>()
 
     init(_ rule: SafetyRule, size: Int, seed: UInt64) {
         (self.rule, self.size, random) = (rule, size, RandomGenerator(seed: seed))
@@ -40,7 +40,7 @@ struct Adversary {
     }
 
     private mutating func tryRun() -> Disaster? {
-        let beginning = !promising.isEmpty && random.happens(perMille: 500) ? random.pick(promising) : []
+        let beginning = search.beginning(using: &random)
         let cluster = SteppedCluster(rule, isKept: false, size: size, after: beginning)
         var episodeEnds: [Int] = []
         for _ in 0..<random.roll(beginning.isEmpty ? 2...5 : 1...3) {
@@ -50,7 +50,7 @@ struct Adversary {
         if beginning.isEmpty {
             let correct = SteppedCluster(rule, isKept: true, size: size, after: cluster.steps)
             guard let fork = cluster.firstDifference(from: correct) else { return nil }
-            promising.append(Array(cluster.steps.prefix(episodeEnds.first { $0 > fork } ?? 0)))
+            search.keep(Array(cluster.steps.prefix(episodeEnds.first { $0 > fork } ?? 0)))
         }
         guard cluster.client.hasPromise else { return nil }
         cluster.perform(.end)

@@ -1,56 +1,46 @@
 // PipedProcess.swift: a program that answers each line of its input with a line of output.
 //
 // The program is not trusted to behave. It may end, hang, stop reading or print without end, so all three pipes are
-// served by one `poll` with a deadline, and what is kept of its output is limited.
+// served by one `poll` with a deadline, and what is kept of its output is limited. It may also start other
+// processes, and a keeper ends them all when this object or this process ends (keeper.c).
 //
 // READ NEXT  SystemClock.swift
 
 import Bytes
+internal import CFiles
 package import Disk
 import Glibc
 
 package final class PipedProcess {
     package enum Failure: Error { case ended, silent, endlessLine }
 
-    private let id: pid_t
-    /// Our ends of its standard input, output and error.
+    private let keeper: pid_t
+    /// Our ends of its standard input, output and error, and of the keeper's lifeline.
     private var pipes: [pollfd] = []
     private var (output, errors): ([UInt8], [UInt8]) = ([], [])
     private var buffer = [UInt8](repeating: 0, count: 16384)
 
     /// Starts the program at this path. The caller must ignore SIGPIPE.
     package init(_ path: String) throws(DiskError) {
-        // SAFETY: the structure and the arrays are local, and no call keeps a pointer to them or to the strings.
-        var actions = unsafe posix_spawn_file_actions_t()
-        unsafe posix_spawn_file_actions_init(&actions)
-        defer { unsafe _ = posix_spawn_file_actions_destroy(&actions) }
         var theirs: [Int32] = []
         defer { for end in theirs { close(end) } }
-        for stream: Int32 in 0...2 {
+        for stream: Int32 in 0...3 {
             var ends: [Int32] = [0, 0]
+            // SAFETY: pipe writes two numbers.
             _ = try retrying(.open, path) { unsafe pipe(&ends) }
-            if stream == 0 { ends.reverse() }
+            if stream == 0 || stream == 3 { ends.reverse() }
             for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
             _ = fcntl(ends[0], F_SETFL, O_NONBLOCK)
-            // SAFETY: as above.
-            unsafe posix_spawn_file_actions_adddup2(&actions, ends[1], stream)
             pipes.append(pollfd(fd: ends[0], events: Int16(POLLIN), revents: 0))
             theirs.append(ends[1])
         }
-        // SAFETY: the copies end with nil, and are freed only after the call, which keeps no pointer.
-        let environment = unsafe ThisProcess.environment.map { unsafe strdup("\($0.name)=\($0.value)") } + [nil]
-        let arguments = unsafe [strdup(path), nil]
-        defer { unsafe (arguments + environment).forEach { unsafe free($0) } }
-        var id = pid_t()
-        let problem = unsafe posix_spawn(&id, path, &actions, nil, arguments, environment)
-        guard problem == 0 else { throw DiskError(.open, path, errno: problem) }
-        self.id = id
+        // SAFETY: the call reads three numbers and the path, and keeps no pointer.
+        keeper = try retrying(.open, path) { unsafe files_start_kept_program(path, theirs, theirs[3]) }
     }
 
     deinit {
         for pipe in pipes { close(pipe.fd) }
-        ChildProcess.send(.kill, to: id)
-        _ = ChildProcess.wait(for: id)
+        _ = ChildProcess.wait(for: keeper)
     }
 
     /// Writes a line, and returns the next line of the output. Neither includes its newline.

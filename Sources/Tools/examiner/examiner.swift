@@ -18,8 +18,10 @@ struct Examiner {
 
           examiner [FOLDER] [OPTIONS]    all stages, up to the first that fails; the default is this folder
 
-          --stage N       only this stage, from 1 to 8
-          --runs N        random runs per stage; the default is 300
+          --stage N       only this stage, from 1 to 9
+          --runs N        random runs per stage; the default is 200
+          --thorough      3,000 random runs per stage, and all orders of five steps instead of three
+          --cost          only print the messages and bytes that a write needs
           --seed N        with --stage: only this run, which is drawn even if it passes; seed 0 is the stage's goal
           --patience N    seconds to wait for an answer; the default is 5, and the first answer may take 120 more
           --brief         do not shrink or draw a failure, and write no files
@@ -30,8 +32,8 @@ struct Examiner {
         """
 
     var folder = "."
-    var numbers = ["--runs": 300, "--patience": 5]
-    var isBrief = false
+    var numbers = ["--patience": 5]
+    var (isBrief, isThorough, printsCost) = (false, false, false)
 
     static func main() {
         StandardStream.ignoreClosedPipes()
@@ -41,6 +43,8 @@ struct Examiner {
             switch option {
             case "--help", "-h": return say(help)
             case "--brief": examiner.isBrief = true
+            case "--thorough": examiner.isThorough = true
+            case "--cost": examiner.printsCost = true
             case "--stage", "--runs", "--seed", "--patience": examiner.numbers[option] = Int(reader.number(UInt32.self))
             default: quit("unknown option \(option); see --help")
             }
@@ -52,13 +56,14 @@ struct Examiner {
     /// Returns whether all runs have passed.
     private func examine() -> Bool {
         let stages = Stage.allCases.filter { $0.rawValue == numbers["--stage"] ?? $0.rawValue }
-        if stages.isEmpty || numbers["--seed"] != nil && stages.count > 1 { Self.quit("give a --stage from 1 to 8") }
-        let seeds = numbers["--seed"].map { $0...$0 } ?? 0...numbers["--runs"]!
+        if stages.isEmpty || numbers["--seed"] != nil && stages.count > 1 { Self.quit("give a --stage from 1 to 9") }
+        let (runs, depth) = (numbers["--runs"] ?? (isThorough ? 3000 : 200), isThorough ? 5 : 3)
         let processes = StudentProcesses(script: joinPath(folder, "run-raft"), patience: numbers["--patience"]!)
         defer { processes.end() }
+        if printsCost { return printCost(Exam(.replication, of: processes.programs, depth: 0)) }
         for stage in stages {
-            let (exam, title) = (Exam(stage, of: processes.programs), "stage \(stage.rawValue), \(stage)")
-            for seed in seeds {
+            let (exam, title) = (Exam(stage, of: processes.programs, depth: depth), "stage \(stage.rawValue), \(stage)")
+            for seed in numbers["--seed"].map({ $0..<($0 + 1) }) ?? 0..<(exam.firstRandomSeed + runs) {
                 let run = exam.run(seed: UInt64(seed))
                 if let finding = run.finding {
                     Self.say("\(title): FAILED with seed \(seed): \(finding.rule)")
@@ -68,9 +73,21 @@ struct Examiner {
                 if numbers["--seed"] != nil, !isBrief { draw(exam.traced(run), stage, title: title) }
             }
             Self.say(
-                "\(title): passed " + (numbers["--seed"].map { "seed \($0)" } ?? "its goal and \(seeds.count - 1) runs")
+                "\(title): passed "
+                    + (numbers["--seed"].map { "seed \($0)" }
+                        ?? "its goal, \(exam.storyCount) stories, all orders of \(depth) steps, and \(runs) runs")
             )
         }
+        return true
+    }
+
+    private func printCost(_ exam: Exam) -> Bool {
+        guard let (puts, messages, bytes) = exam.costOfWrites() else {
+            Self.say("The program does not acknowledge puts yet.")
+            return false
+        }
+        let tenths = messages * 10 / puts
+        Self.say("per write: \(tenths / 10).\(tenths % 10) messages, \(bytes / puts) bytes")
         return true
     }
 
@@ -85,7 +102,9 @@ struct Examiner {
         draw(run, stage, title: finding.rule)
         if finding.isRepeatable, !finding.isStandstill { Self.say("\nThe last input:\n\(last.text)") }
         Self.say("\n\(finding.rule): \(finding.what)")
-        Self.say("\nTo repeat it: examiner \(folder) --stage \(stage.rawValue) --seed \(run.seed)")
+        Self.say(
+            "\nTo repeat it: examiner \(folder) --stage \(stage.rawValue) --seed \(run.seed)"
+                + (isThorough ? " --thorough" : ""))
     }
 
     /// Writes the folder last-run, and prints the run as text.
@@ -118,9 +137,19 @@ struct Examiner {
             ] {
                 _ = ChildProcess.wait(for: try ChildProcess.start([visualizer] + command + source, adding: [:]))
             }
+            if let event = run.trace?.offence { try open(joinPath(output, "replay.html"), at: event, on: disk) }
             Self.say(
                 "\nIn \(output): election.svg, replication.svg, replay.html, and all inputs and answers in lines.txt")
         } catch { Self.say("The run cannot be drawn: \(error)") }
+    }
+
+    /// A replay takes its first step from its address (Address.js), so one more line gives it an address.
+    private func open(_ replay: String, at event: Int, on disk: FileSystem) throws(DiskError) {
+        var page = ByteBuffer()
+        _ = try disk.open(replay, .reading).read(1 << 26, at: 0, into: &page)
+        let script = "<script>if (!location.hash) history.replaceState(null, '', '#event=\(event)');</script>\n"
+        let bytes = ByteSlice(utf8: page.view.lossyText + script)
+        try disk.replace(replay, with: bytes.view, permissions: .shared)
     }
 
     static func say(_ text: String) { StandardStream.output.write(text + "\n") }

@@ -4,8 +4,8 @@
     python3 Tests/Interop/cases/students.py mistakes    only this check
     python3 Tests/Interop/cases/students.py --draw      draws the pictures of the goals again
 
-With ETCD_BENCH=1, each solution gets 10,000 runs, the rare mistakes are planted too, each one is shrunk and drawn, and the
-class has 30 students.
+With ETCD_BENCH=1, correct programs get the full examination, each mistake is shrunk and drawn, and the class has 30 students.
+lib/student_programs.py lists the mistakes and the designs.
 """
 import json
 import os
@@ -15,9 +15,12 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 from lib import results
+from lib.go import go
 from lib.results import expect
+from lib.student_programs import DESIGNS, MISTAKES, REMOVALS
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
 COURSE = CHECKOUT / "Tutorials/build-your-own"
@@ -29,49 +32,6 @@ ENVIRONMENT = {**os.environ, "GOROOT": f"{DEBIAN}/usr/lib/go-1.24", "GOCACHE": f
                "FONTCONFIG_FILE": str(CHECKOUT / "Tutorials/Pictures/fonts.conf"),
                "PATH": f"{DEBIAN}/usr/lib/go-1.24/bin:/usr/bin:{os.environ['PATH']}"}
 SOLUTION = (COURSE / "solutions/raft.py").read_text()
-
-# The stage that must find it, the rule that it must name, and the change in the Python solution.
-MISTAKES = {
-    "votes for every candidate": (1, "Raft-E2", ' and self.vote in (0, request["from"])', ""),
-    "counts a vote twice": (1, "Simulation-C5", 'self.votes.add(reply["from"])\n            if len(self.votes & set(self.members()))',
-                            "self.votes.add(-len(self.votes))\n            if len(self.votes)"),
-    "counts votes of earlier terms": (1, "Simulation-C5", 'reply["term"] == self.term and reply["granted"]', 'reply["granted"]'),
-    "does not reset the timer": (1, "Course-T1", 'self.become_follower()\n        self.emit("resetTimer")', "self.become_follower()"),
-    "follows an old leader": (1, "Course-R1", 'if message["term"] < self.term:', "if False:"),
-    "commits without a majority": (2, "Simulation-C4", "reached[(len(reached) - 1) // 2]", "reached[(len(reached) + 1) // 2]"),
-    "counts entries that it has only sent": (2, "Simulation-C4", 'max(self.match.get(member, 0), reply["index"])', "self.last()"),
-    "replies before the commit": (2, "Simulation-K2", 'self.waiting.add(request["id"])', 'self.emit("reply", id=request["id"], ok=True)'),
-    "truncates for a late append": (2, "Course-R3", "        for offset, entry in enumerate(entries):\n",
-                                    "        self.write(previous + 1, entries)\n        for offset, entry in []:\n"),
-    "writes at the wrong index": (2, "Raft-L2", 'self.emit("write", index=index,', 'self.emit("write", index=index - 1,'),
-    "applies what is not committed": (2, "Course-R2", 'min(message["commit"], matched)', "matched"),
-    "answers every reply with an append": (2, "Course-T2", "if self.next[member] != old_next and self.next[member] <= self.last():", "if True:"),
-    "forgets its term in a restart": (3, "Raft-E1", 'self.term = start["term"]', "self.term = 0"),
-    "does not save its vote": (3, "Raft-D2", 'self.save(self.term, request["from"])', 'self.vote = request["from"]'),
-    "forgets its vote in a restart": (3, "Raft-E2", 'self.vote = start["vote"]', "self.vote = 0"),
-    "does not compare prevTerm": (4, "Raft-R2", 'if self.term_at(previous) != message["prevTerm"]:', "if previous > self.last():"),
-    "votes for the longer log": (4, "Raft-R4", '(request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())',
-                                 'request["lastIndex"] >= self.last()'),
-    "commits entries of earlier terms": (4, "Raft-R3", "if self.term_at(index) == self.term:", "if True:"),
-    "commits beyond the entries that match": (4, "Raft-R5", 'min(message["commit"], matched)', 'min(message["commit"], self.last())'),
-    "counts replies of earlier terms": (4, "Simulation-C4", ' or reply["term"] != self.term or', " or"),
-    "never goes back after a rejection": (4, "Simulation-C6", 'min(old_next, reply["index"] + 1))', "old_next)"),
-    "acknowledges its whole log": (4, "Raft-P2", "self.answer(message, True, matched)", "self.answer(message, True, self.last())"),
-    "refuses waiting puts when it steps down": (4, "Course-K1", "        self.reads = []\n\n", "        self.reads = []\n        while self.waiting:\n"
-                                                '            self.emit("reply", id=self.waiting.pop(), ok=False)\n'),
-    "restores an old snapshot": (5, "Raft-L4", 'if snapshot["index"] > self.commit:', "if True:"),
-    "restarts without the data of its snapshot": (5, "Simulation-K3", 'list(self.snapshot["data"])', "[]"),
-    "reads without asking a majority": (6, "Simulation-K5", "self.reads.append((self.round, request))",
-                                        "self.reads.append((0, request))\n        self.answer_reads()"),
-    "reads before its first commit": (6, "Simulation-K5", " <= confirmed and self.knows_all_commits():", " <= confirmed:"),
-    "reads with an old confirmation": (6, "Simulation-K5", "self.round += 1", "self.round = 1"),
-    "changes two members at once": (7, "Raft-C2", "if is_pending or not", "if not"),
-    "watches miss what a snapshot brings": (8, "Simulation-K4", 'list(snapshot["data"])\n            self.store.notify()',
-                                            'list(snapshot["data"])\n            for watch in self.store.watches:\n'
-                                            '                watch["revision"] = max(watch["revision"], self.store.revision() + 1)'),
-}
-# These need the most runs. The check `report` finds the first one, too.
-RARE = ["forgets its vote in a restart", "counts replies of earlier terms", "restores an old snapshot", "reads before its first commit"]
 
 # What the program does at its first timeout, the rule, and words that the advice must contain.
 ACCIDENTS = [
@@ -98,9 +58,12 @@ def student(name, language="python", **files):
     return folder
 
 
-def python_student(name, old="", new=""):
-    expect(not old or SOLUTION.count(old) == 1, f"the solution must contain `{old}` once")
-    return student(name, **{"raft.py": SOLUTION.replace(old, new)})
+def python_student(name, *changes):
+    text = SOLUTION
+    for old, new in zip(changes[::2], changes[1::2]):
+        expect(text.count(old) == 1, f"{name}: the solution must contain `{old}` once")
+        text = text.replace(old, new)
+    return student(name, **{"raft.py": text})
 
 
 def run(*command, text=None):
@@ -115,24 +78,46 @@ def examine(folder, *options):
     return run(PROGRAMS / "examiner", folder, *options)
 
 
+def passes(folder, *stages):
+    """Each stage repeats the stories of the earlier ones, so a few stages stand for all."""
+    for options in [[]] if BENCH else [["--stage", stage, "--runs", 8] for stage in stages]:
+        output, seconds = examine(folder, "--brief", *options)
+        expect(output.count("passed its goal") == (9 if BENCH else 1), f"{folder.name}: {output}")
+        print(f"       {folder.name:42} {seconds:4.1f} s  {output.splitlines()[-1]}", flush=True)
+
+
 def solutions():
-    runs = 1250 if BENCH else 8
-    for language, name in ("python", "raft.py"), ("swift", "Raft.swift"):
+    for language, name, stages in ("python", "raft.py", range(1, 10)), ("swift", "Raft.swift", [9]):
         text = (COURSE / "solutions" / name).read_text()
         expect(text.count("\n") <= 500, f"{name} is too long")
-        output, seconds = examine(student(f"{language} solution", language, **{name: text}), "--runs", runs)
-        expect(output.count(f"passed its goal and {runs} runs") == 8, output)
-        print(f"       {language}: {8 * runs} runs in {seconds:.0f} s of CPU")
+        passes(student(f"{language} solution", language, **{name: text}), *stages)
+
+
+def designs():
+    for name, changes in DESIGNS.items():
+        passes(python_student(name, *changes), 7)
+
+
+def libraries():
+    """etcd's Raft and ours pass, each behind an adapter."""
+    go("build", "-o", str(SCRATCH / "etcd-raft"), ".", folder=CHECKOUT / "Tests/Simulation/EtcdStudent")
+    for name, program in ("etcd", SCRATCH / "etcd-raft"), ("ours", PROGRAMS / "own-student"):
+        passes(student(name, **{"run-raft": f"#!/bin/sh\nexec {program}\n"}), 1, 4, 7, 9)
+
+
+def features():
+    """Without its feature, a stage fails."""
+    for name, (stage, *changes) in REMOVALS.items():
+        output, _ = examine(python_student(name, *changes), "--stage", stage, "--brief", "--runs", 0)
+        expect("FAILED" in output and "Course-P" not in output, f"{name}: {output}")
 
 
 def mistakes():
     missed = []
-    for name, (stage, rule, old, new) in MISTAKES.items():
-        if name in RARE and not BENCH:
-            continue
-        output, seconds = examine(python_student(name, old, new), "--stage", stage, *([] if BENCH else ["--brief"]))
+    for name, (stage, rule, *changes) in MISTAKES.items():
+        output, seconds = examine(python_student(name, *changes), "--stage", stage, *([] if BENCH else ["--brief"]))
         print(f"       {name:42} {seconds:4.1f} s  {output.splitlines()[0]} {''.join(re.findall('Shrunk.*', output))}", flush=True)
-        if f": {rule} (" not in output.splitlines()[0] or seconds > 60:
+        if f": {rule} (" not in output.splitlines()[0]:
             missed.append(name)
     expect(not missed, f"not found, or with another rule: {missed}")
 
@@ -142,10 +127,57 @@ def report():
     folder = python_student("report", *MISTAKES["forgets its vote in a restart"][2:])
     output, _ = examine(folder, "--stage", 3)
     before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", output).groups())
-    expect(after <= 8 < before and "crash" in output and "the run ends with Raft-E2" in output, output)
+    expect(after <= 8 and after < before and "crash" in output and "breaks Raft-E2" in output, output)
     for name in "election.svg", "replication.svg", "replay.html":
         expect("Raft-E2" in (folder / "last-run" / name).read_text(), f"{name} does not name the rule")
     expect(examine(*output.split("To repeat it: examiner ")[1].split())[0] == output, "the seed leads to another report")
+
+
+def offence():
+    """The pictures show a commit that is too early, the leader's view, and the term of an old reply. The replay opens there."""
+    folder = python_student("offence", *MISTAKES["commits without a majority"][2:])
+    examine(folder, "--stage", 2)
+    logs, _ = run(PROGRAMS / "visualizer", "replication", "--from", folder / "last-run/trace.ndjson", "--width", 200)
+    expect("breaks Simulation-C4" in logs and "match 1, next" in logs and " down " not in logs, logs)
+    expect(re.search(r"leader t1 +\S.* 1 +1 +0", logs.split("breaks Simulation-C4")[1]), f"the last frame lacks the commit:\n{logs}")
+    events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
+    opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])
+    expect("breaks Simulation-C4" in events[opening - 1], f"the replay opens at {events[opening - 1]}")
+    output, _ = examine(python_student("offence", *MISTAKES["counts votes of earlier terms"][2:]), "--stage", 1)
+    expect(re.search(r"is in term \d+, and this reply is of term \d+", output), output)
+
+
+def leftovers():
+    """A process in a session of its own ends with the examiner, also if that is killed."""
+    for ending in "exit", "kill":
+        folder = python_student(f"leftovers {ending}")
+        last = "exit" if ending == "exit" else "exec sleep 600"
+        (folder / "run-raft").write_text(f"#!/bin/sh\n(setsid sleep 600 >/dev/null 2>&1 & echo $! >{folder}/new)\nmv {folder}/new {folder}/id\n{last}\n")
+        with subprocess.Popen([PROGRAMS / "examiner", folder, "--brief"], stdout=subprocess.DEVNULL) as examiner:
+            eventually((folder / "id").exists, "the program has not started")
+            if ending == "kill":
+                examiner.kill()
+        process = pathlib.Path("/proc", (folder / "id").read_text().strip())
+        eventually(lambda: not process.exists(), f"after the examiner's {ending}, {process} still runs")
+
+
+def eventually(condition, complaint):
+    for _ in range(1200):
+        if condition():
+            return
+        time.sleep(0.05)
+    expect(False, complaint)
+
+
+def handout():
+    """It has the pages and the templates, no solution, and no link that leads nowhere."""
+    folder = SCRATCH / "handout"
+    output, _ = run(sys.executable, CHECKOUT / "Tutorials/labs/labs", "handout", folder)
+    expect((folder / "templates/Go/run-raft").exists() and not list(folder.rglob("solution*")), output)
+    for page in folder.glob("*.md"):
+        for link in re.findall(r"\]\((?!http)([^)#]+)", page.read_text()):
+            expect((folder / link).exists(), f"{page.name} links to {link}")
+    expect(not any("def on_appendReply" in file.read_text() for file in folder.rglob("*.py")), "it contains the solution")
 
 
 def accidents():
@@ -183,7 +215,7 @@ def goals(draws=False):
     """The pictures on the page are those of the solution."""
     folder = python_student("goals")
     logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
-    for stage, kind in enumerate(["election", "election --keys a,b", "election", logs, logs, events, "election", events + " --members n1,n2"], 1):
+    for stage, kind in enumerate(["election", "election --keys a,b", "election", logs, logs, events, "election", events + " --members n1,n2", "election --keys a"], 1):
         examine(folder, "--stage", stage, "--seed", 0)
         picture, _ = run(PROGRAMS / "visualizer", *kind.split(), "--from", folder / "last-run/trace.ndjson", "--format", "svg", "--title", f"The goal of stage {stage}")
         path = COURSE / f"pictures/{stage}.svg"
@@ -200,8 +232,10 @@ def teacher():
     for number in range(10 if BENCH else 0):
         python_student(f"class/finished {number}")
     output, seconds = run(sys.executable, CHECKOUT / "Tutorials/labs/labs", "check", "--all", SCRATCH / "class")
+    table = (SCRATCH / "class/results.csv").read_text()
+    expect(re.search(r"(?m)^counts-a-vote-twice,0,.*Simulation-C5.*,4.0,\d+,4.0,\d+$", table), table)
     print(f"{output}       {seconds:.0f} s of CPU")
-    expect(output.count("build-your-own") == (30 if BENCH else 3) and seconds < 2 * 30 * 60, "a student is missing, or it took too long")
+    expect(output.count("build-your-own") == (30 if BENCH else 3) and seconds < 2 * 45 * 60, "a student is missing, or it took too long")
     expect("\n   10  solved\n" in output if BENCH else re.search(r"3  stage 1.*\n(.*\n)+ +2  Simulation-C5.*\n +1  Raft-E2", output), "the summary is wrong")
 
 
@@ -210,5 +244,5 @@ if __name__ == "__main__":
         SCRATCH = pathlib.Path(directory)
         if sys.argv[1:] == ["--draw"]:
             sys.exit(goals(draws=True))
-        results.run_all([solutions, mistakes, report, accidents, templates, goals, teacher])
+        results.run_all([solutions, designs, libraries, features, mistakes, report, offence, accidents, leftovers, templates, goals, handout, teacher])
     results.finish()

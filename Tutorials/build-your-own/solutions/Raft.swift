@@ -1,4 +1,4 @@
-// Raft.swift: all eight stages in Swift. To run it, put it in a copy of templates/Swift.
+// Raft.swift: all nine stages in Swift. To run it, put it in a copy of templates/Swift.
 //
 // Numbers such as 5.2 are sections of the Raft paper. The types of inputs and effects are in Lines.swift.
 
@@ -34,7 +34,14 @@ struct Store {
     var revision: Int { puts.count + 1 }
 
     func get(_ key: String?, at revision: Int? = nil) -> String? {
-        puts.prefix((revision ?? self.revision) - 1).last { $0.key == key }?.value
+        puts.prefix(max(0, (revision ?? self.revision) - 1)).last { $0.key == key }?.value
+    }
+
+    /// Returns the revision of the put. The history also tells which puts were executed, so snapshots need no more.
+    mutating func put(_ put: Command) -> Int {
+        let first = puts.firstIndex { $0.client != nil && ($0.client, $0.sequence) == (put.client, put.sequence) }
+        if first == nil { puts.append(put) }
+        return first.map { $0 + 2 } ?? revision
     }
 
     /// Old changes, new ones and those from a snapshot all take this path, so none is missed or sent twice.
@@ -281,13 +288,11 @@ struct Raft {
     }
 
     mutating func apply(_ command: Command) {
-        let replaced = store.get(command.key)
-        if command.type == "put" {
-            store.puts.append(command)
-            effects += store.events()
-        }
+        let revision = command.type == "put" ? store.put(command) : store.revision
+        let replaced = store.get(command.key, at: revision - 1)
+        effects += store.events()
         if waiting.remove(command.id) != nil {
-            effects.append(.reply(id: command.id, ok: true, value: replaced, revision: store.revision))
+            effects.append(.reply(id: command.id, ok: true, value: replaced, revision: revision))
         }
     }
 

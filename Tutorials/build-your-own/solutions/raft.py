@@ -1,4 +1,4 @@
-"""raft.py: all eight stages in Python. To run it, put it in a copy of templates/Python.
+"""raft.py: all nine stages in Python. To run it, put it in a copy of templates/Python.
 
 Each method `on_...` handles one input. Numbers such as 5.2 are sections of the Raft paper.
 """
@@ -12,7 +12,7 @@ class Store:
 
     def __init__(self, emit):
         self.emit = emit
-        self.puts = []  # pairs of key and value; the first has revision 2
+        self.puts = []  # key, value, client and sequence; the first has revision 2
         self.watches = []  # the requests, each with the first revision that it has not seen
 
     def revision(self):
@@ -20,7 +20,16 @@ class Store:
 
     def get(self, key, revision=None):
         puts = self.puts[:revision - 1] if revision else self.puts
-        return next((value for name, value in reversed(puts) if name == key), None)
+        return next((put[1] for put in reversed(puts) if put[0] == key), None)
+
+    def put(self, command):
+        """Returns the revision of the put. The history also tells which puts were executed, so snapshots need no more."""
+        put = [command["key"], command["value"], command.get("client"), command.get("sequence")]
+        if "client" in command and put in self.puts:
+            return self.puts.index(put) + 2
+        self.puts.append(put)
+        self.notify()
+        return self.revision()
 
     def notify(self):
         """Old changes, new ones and those from a snapshot all take this path, so none is missed or sent twice."""
@@ -230,14 +239,13 @@ class Raft:
                 self.apply(command)
 
     def apply(self, command):
-        replaced = None
+        replaced, revision = None, self.store.revision()
         if command["type"] == "put":
-            replaced = self.store.get(command["key"])
-            self.store.puts.append([command["key"], command["value"]])
-            self.store.notify()
+            revision = self.store.put(command)
+            replaced = self.store.get(command["key"], revision - 1)
         if command["id"] in self.waiting:
             self.waiting.remove(command["id"])
-            self.emit("reply", id=command["id"], ok=True, value=replaced, revision=self.store.revision())
+            self.emit("reply", id=command["id"], ok=True, value=replaced, revision=revision)
 
     def on_watch(self, request):
         self.store.watches.append(request)

@@ -55,6 +55,10 @@ int files_terminal_rows(int descriptor);
 /// system kills it when the calling thread ends, for whatever reason. Returns its process ID, or -1.
 pid_t files_start_program(char *const arguments[], int output, bool ends_with_caller);
 
+/// Starts a program below a keeper (keeper.c), with `streams` as its standard input, output and error. When the other end
+/// of the pipe `lifeline` is closed, the keeper kills the program and all its descendants. Returns the keeper's ID, or -1.
+pid_t files_start_kept_program(const char *path, const int streams[3], int lifeline);
+
 /// From now on, SIGINT, SIGTERM and SIGHUP interrupt waiting system calls instead of ending the process. After SIGTERM or
 /// SIGHUP, the process is ended if it does not react within a second, by calling `files_forget_interrupt` or by ending.
 void files_catch_interrupts(void);

@@ -13,6 +13,8 @@ struct Command: Codable {
     var key: String?
     var value: String?
     var members: [Int]?
+    var client: Int?
+    var sequence: Int?
 }
 
 struct Entry: Codable {

@@ -1,0 +1,50 @@
+// TimerJudge.swift: what one input requires of the term and of the election timer (figure 2 of the paper).
+//
+// A mistake here loses no data. It causes needless elections, or prevents one that is needed, and only in an unlucky
+// order of timeouts. The answer itself is therefore judged, and only where all correct designs agree:
+//
+//     must reset the timer        the leader's append or snapshot; a vote that is given for the first time
+//     must not reset the timer    a message of an earlier term; a refused candidate of this term; a client's request
+//     may do either               everything else, such as a new term, or a message of the program's own
+//
+// READ NEXT  ClientJudge.swift
+
+import Raft
+
+extension RaftJudge {
+    /// Call this before the answer changes the member's seat.
+    func checkTermAndTimer(of id: Int, _ answer: Answer, cause: Mail?, isRequest: Bool) throws(BrokenRule) {
+        let resets = answer.effects.contains { if case .resetTimer = $0 { true } else { false } }
+        func forbidReset(_ input: String) throws(BrokenRule) {
+            guard resets, answer.role != .leader, self[id].role != .leader, answer.term == self[id].term else { return }
+            throw BrokenRule(
+                .timersFollowTheLeader,
+                "n\(id) resets its timer for \(input). A member that cannot lead could then keep n\(id) from ever "
+                    + "campaigning. Reset it for the current leader, and when you give your vote.")
+        }
+        if isRequest { try forbidReset("an input that does not come from a leader") }
+        guard let cause, cause.kind.isJudged else { return }
+        if cause.term < self[id].term { return try forbidReset("a message of the earlier term \(cause.term)") }
+        // A member may ignore candidates while it has a leader, and members that it does not know.
+        let isKnown = ChangeMoment.allCases.allSatisfy { voters(of: id, $0).contains(cause.from) }
+        if answer.term < cause.term, cause.kind != .vote, isKnown {
+            throw BrokenRule(
+                .higherTermsAreAdopted,
+                "n\(id) stays in term \(answer.term), although the `\(cause.kind)` of n\(cause.from) has term "
+                    + "\(cause.term). Replies, too, make a member a follower in a higher term.")
+        }
+        var grants = false
+        for case .send(let mail) in answer.effects where mail.kind == .voteReply && mail.ok { grants = true }
+        if cause.kind == .vote, !grants { return try forbidReset("a candidate that it refuses") }
+        let isFromLeader = [.append, .snapshot].contains(cause.kind) && answer.term == cause.term
+        if isFromLeader, answer.role != .follower {
+            throw BrokenRule(
+                raft: .stateFitsRole, "n\(id) remains a \(answer.role), although n\(cause.from) leads its term.")
+        }
+        guard !resets, isFromLeader || cause.kind == .vote && ballots[[id, answer.term]] == nil else { return }
+        throw BrokenRule(
+            .timersFollowTheLeader,
+            "n\(id) \(isFromLeader ? "receives the `\(cause.kind)` of its leader" : "gives its vote to") "
+                + "n\(cause.from) without `resetTimer`. Its timer could fire at once, and depose a working leader.")
+    }
+}

@@ -1,0 +1,230 @@
+// OwnStudent.swift: this project's Raft as a student's program, for students.py.
+//
+// Each message carries Raft's own message in the field `raw`, and shows the examiner what the protocol asks for.
+// Heartbeats are of the type `other`. A write is durable at once, but a leader still sends its entries before it.
+
+import Bytes
+import Files
+import Identifiers
+import JSON
+import Protobuf
+import Raft
+import RaftMessages
+
+@main
+struct OwnStudent {
+    var raft: Raft
+    var effects: [JSONValue] = []
+    var (puts, watches): ([JSONValue], [(request: JSONValue, next: Int)]) = ([], [])
+    var waiting: [Int: JSONValue] = [:]
+    var reads: [(index: LogIndex, request: JSONValue)] = []
+
+    static func main() throws {
+        var member: OwnStudent?
+        while let line = readLine() {
+            let input = try JSONValue(parsing: line)
+            if input["type"] == .string("start") { member = try OwnStudent(input) } else { try member!.step(input) }
+            StandardStream.output.write(member!.answer().text + "\n")
+        }
+    }
+
+    init(_ start: JSONValue) throws {
+        var (stored, options) = (Raft.PersistentState(), Raft.Options())
+        stored.confState = ConfState(voters: start.members(named: "members"))
+        if let shown = start["snapshot"] {
+            let snapshot = try Snapshot(decoding: shown.raw)
+            (stored.snapshot, stored.applied) = (snapshot.metadata, snapshot.metadata.index)
+            puts = try JSONValue(parsing: snapshot.data.view).elements!
+        }
+        stored.entries = try start["entries"]!.elements!.map { try Entry(decoding: $0.raw) }
+        stored.hardState = HardState(
+            term: Term(rawValue: UInt64(start.int("term"))), vote: MemberID(rawValue: UInt64(start.int("vote"))),
+            commit: max(stored.applied, LogIndex(rawValue: UInt64(start.int("commit")))))
+        // Timers belong to the examiner.
+        (options.electionTicks, options.checkQuorum, options.maxMessageBytes) = (1 << 20, false, 200)
+        (options.forwardsProposals, options.stepsDownOnRemoval) = (false, true)
+        raft = Raft(id: MemberID(rawValue: UInt64(start.int("id"))), options: options, restoring: stored)
+        try run(.applied(through: stored.applied))
+    }
+
+    mutating func step(_ input: JSONValue) throws {
+        let (type, line) = (input["type"]!.string!, ByteSlice(utf8: input.text))
+        if ["put", "get", "change"].contains(type) {
+            let isEarly = type == "change" && raft.log.applied < raft.log.last.index
+            if raft.role != .leader || isEarly { return emit("reply", ["id": input["id"]!, "ok": .bool(false)]) }
+            waiting[input.int("id")] = input
+        }
+        switch type {
+        case "timeout": try run(.campaign)
+        case "heartbeat": try run(.tick)
+        case "watch": watches.append((input, input.int("revision")))
+        case "put": try run(.propose([Entry(data: line)]))
+        case "get": try run(.readIndex(context: line))
+        case "change":
+            let wanted = input.members(named: "members")
+            let other = Set(wanted).symmetricDifference(raft.configuration.allMembers).first!
+            let change = ConfChange(type: wanted.contains(other) ? .addNode : .removeNode, nodeID: other, context: line)
+            try run(.proposeChange(.single(change)))
+        case "compact":
+            let (index, members) = (raft.log.applied, raft.configuration.confState)
+            let place = SnapshotMetadata(confState: members, index: index, term: raft.log.term(at: index)!)
+            emit("saveSnapshot", ["snapshot": Snapshot(data: state, metadata: place).shown])
+            try run(.compact(through: index))
+        default:
+            let message = try Message(decoding: input.raw)
+            if [.app, .heartbeat, .snap].contains(message.type), message.term >= raft.term { emit("resetTimer", [:]) }
+            try run(.received(message))
+        }
+    }
+
+    var state: ByteSlice { ByteSlice(utf8: JSONValue.array(puts).text) }
+
+    mutating func emit(_ type: String, _ fields: KeyValuePairs<String, JSONValue>) {
+        effects.append(.object([.init("type", .string(type))] + JSONValue(fields).members!))
+    }
+
+    /// Steps an input, and then the inputs that report its finished effects.
+    mutating func run(_ first: Raft.Input) throws {
+        var inputs = [first]
+        while !inputs.isEmpty {
+            var output = Raft.Output()
+            raft.step(inputs.removeFirst(), into: &output)
+            for effect in output.effects { inputs += try execute(effect, of: output) }
+        }
+    }
+
+    mutating func execute(_ effect: Raft.Effect, of output: Raft.Output) throws -> [Raft.Input] {
+        switch effect {
+        case .persist(let place):
+            let write = output.writes[place]
+            if write.hardState != nil { save(commit: raft.log.applied) }
+            if let snapshot = write.snapshot { emit("saveSnapshot", ["snapshot": snapshot.shown]) }
+            if let first = write.entries.first {
+                emit("write", ["index": .init(first.index), "entries": .array(try write.entries.map { try $0.shown })])
+            }
+            return write.mustSync ? [.durable(write.ticket)] : []
+        case .send(let place), .promise(let place, _): try send(output.messages[place])
+        case .sendSnapshot(let place):
+            var message = output.messages[place]
+            message.snapshot?.data = state
+            try send(message)
+            // Otherwise Raft would never repeat it.
+            return [.snapshotReported(to: message.to, delivered: false)]
+        case .apply(let from, let through):
+            let changes = try raft.log.entries(from: from, through: through, limit: .max).flatMap { try apply($0) }
+            save(commit: through)
+            return changes + [.applied(through: through)]
+        case .restore(let snapshot):
+            puts = try JSONValue(parsing: snapshot.data.view).elements!
+            return [.applied(through: snapshot.metadata.index)]
+        case .replyToRead(let index, let context): reads.append((index, try JSONValue(parsing: context.view)))
+        case .rejectRead, .rejectProposal, .leadership: break
+        case .alarm(let alarm): fatalError(alarm.description)
+        }
+        return []
+    }
+
+    mutating func save(commit: LogIndex) {
+        emit("save", ["term": .init(raft.term), "vote": .init(raft.vote), "commit": .init(commit)])
+    }
+
+    mutating func send(_ message: Message) throws {
+        let isPre = JSONValue.bool(message.type == .preVote || message.type == .preVoteResp)
+        let (index, term) = (JSONValue(message.index), JSONValue(message.logTerm))
+        if message.type == .voteResp, !message.reject { emit("resetTimer", [:]) }
+        switch message.type {
+        case .vote, .preVote: emit("vote", ["lastIndex": index, "lastTerm": term, "pre": isPre])
+        case .voteResp, .preVoteResp: emit("voteReply", ["granted": .bool(!message.reject), "pre": isPre])
+        case .app:
+            let entries = JSONValue.array(try message.entries.map { try $0.shown })
+            emit("append", ["prevIndex": index, "prevTerm": term, "commit": .init(message.commit), "entries": entries])
+        // The answer to an old leader has index 0.
+        case .appResp: emit("appendReply", ["ok": .bool(!message.reject && message.index > .zero), "index": index])
+        case .snap: emit("snapshot", ["snapshot": message.snapshot!.shown])
+        default: emit("other", [:])
+        }
+        let head = JSONValue(["to": .init(message.to), "term": .init(message.term), "raw": .init(message.encoded())])
+        effects.append(.object(effects.removeLast().members! + head.members!))
+    }
+
+    func value(of request: JSONValue, afterPuts count: Int) -> JSONValue {
+        puts.prefix(count).last { $0["key"] == request["key"] }?["value"] ?? .null
+    }
+
+    mutating func apply(_ entry: Entry) throws -> [Raft.Input] {
+        emit("apply", ["index": .init(entry.index)])
+        let command = try entry.command
+        let first = puts.firstIndex { put in ["client", "sequence"].allSatisfy { put[$0] ?? .null == command[$0] } }
+        let place = first ?? puts.count
+        if command["type"] == .string("put"), first == nil { puts.append(command) }
+        if waiting.removeValue(forKey: command.int("id")) != nil {
+            let (value, revision) = (value(of: command, afterPuts: place), JSONValue.number("\(place + 2)"))
+            emit("reply", ["id": command["id"]!, "ok": .bool(true), "value": value, "revision": revision])
+        }
+        return Raft.Change(entry).map { [.appliedChange($0.meaning, at: entry.index)] } ?? []
+    }
+
+    mutating func answer() -> JSONValue {
+        while let (index, get) = reads.first, index <= raft.log.applied {
+            let count = get["revision"] == nil ? puts.count : get.int("revision") - 1
+            emit("reply", ["id": get["id"]!, "ok": .bool(true), "value": value(of: get, afterPuts: count)])
+            reads.removeFirst()
+        }
+        for (place, watch) in watches.enumerated() {
+            for (revision, put) in zip(2..., puts) where revision >= watch.next && put["key"] == watch.request["key"] {
+                emit("event", ["id": watch.request["id"]!, "revision": .number("\(revision)"), "value": put["value"]!])
+                watches[place].next = revision + 1
+            }
+        }
+        defer { effects = [] }
+        return JSONValue(["role": .string("\(raft.role)"), "term": .init(raft.term), "effects": .array(effects)])
+    }
+}
+
+extension Entry {
+    var command: JSONValue {
+        get throws {
+            let line = Raft.Change(self)?.meaning.context ?? data
+            return line.isEmpty ? .null : try JSONValue(parsing: line.view)
+        }
+    }
+
+    var shown: JSONValue {
+        get throws { JSONValue(["term": .init(term), "command": try command, "raw": .init(encoded())]) }
+    }
+}
+
+extension Snapshot {
+    var shown: JSONValue {
+        JSONValue([
+            "index": .init(metadata.index), "term": .init(metadata.term), "raw": .init(encoded()),
+            "members": .array(metadata.confState.voters.map { JSONValue($0) }),
+        ])
+    }
+}
+
+extension JSONValue {
+    init(_ fields: KeyValuePairs<String, JSONValue>) { self = .object(fields.map { Member($0, $1) }) }
+    init(_ number: some RawRepresentable<UInt64>) { self = .number("\(number.rawValue)") }
+
+    /// Each byte becomes two letters from a to p.
+    init(_ bytes: ByteSlice) {
+        let letters = (0..<bytes.count).flatMap { place -> [UInt8] in [97 + bytes[place] / 16, 97 + bytes[place] % 16] }
+        self = .string(String(decoding: letters, as: UTF8.self))
+    }
+
+    var raw: ByteSlice {
+        let letters = self["raw"]!.string!.utf8.map { $0 - 97 }
+        return ByteSlice(stride(from: 0, to: letters.count, by: 2).map { letters[$0] << 4 | letters[$0 + 1] })
+    }
+
+    func int(_ name: String) -> Int { self[name]?.integer() ?? 0 }
+    func members(named name: String) -> [MemberID] { self[name]!.elements!.map { MemberID(rawValue: $0.integer()!) } }
+
+    var text: String {
+        var writer = JSONWriter()
+        writer.value(self)
+        let buffer = writer.finish()
+        return buffer.view.lossyText
+    }
+}
