@@ -12,8 +12,8 @@ import (
 	"os"
 	"slices"
 
-	"go.etcd.io/etcd/raft/v3"
-	pb "go.etcd.io/etcd/raft/v3/raftpb"
+	"go.etcd.io/etcd/raft"
+	pb "go.etcd.io/etcd/raft/raftpb"
 )
 
 type object = map[string]any
