@@ -54,6 +54,8 @@ struct ReplicationScene: ClusterScene {
     private var held: [Int: [Int]] = [:]
     private var commands = EntryCommands()
     private(set) var lost: [Claim] = []
+    /// Whether the examiner has objected to a student's program, so that Raft's reasons no longer hold.
+    private var hasBrokenRule = false
     private let frameLimit = 6
     private let lineLimit = 7
 
@@ -296,12 +298,13 @@ struct ReplicationScene: ClusterScene {
             return line("steps down in term \(changed.term)", .success)
         case .raftStarted: return before == nil ? nil : line("restarts", .entry)
         case .faultInjected, .memberStopped:
+            if sentence.words.hasPrefix("breaks ") { hasBrokenRule = true }
             var fault = line(sentence.words, sentence.ink)
             fault.isFault = true
             return fault
         case .logCompacted, .snapshotRestored: return line(sentence.words, .success)
         case .commitAdvanced(let advanced) where isLeader:
-            return line("commits \(advanced.commit): a majority has it", .success)
+            return line("commits \(advanced.commit)" + (hasBrokenRule ? "" : ": a majority has it"), .success)
         case .commitAdvanced(let advanced):
             return line("learns that \(advanced.commit) is committed", .success, isMinor: true)
         case .requestCompleted: return line("replies to the client", .success)

@@ -348,7 +348,7 @@ final class RaftJudge {
     private func commit(upTo index: Int, by id: Int) throws(BrokenRule) {
         guard index > committed.count else { return }
         var isAllowed = false
-        defer { if !isAllowed { trace?.commit(id, index, self[id]) } }
+        defer { if !isAllowed { trace?.commitWrongly(id, index, self[id]) } }
         let (seat, voters) = (self[id], voters(of: id, moments[0]))
         guard explains({ mayCommit(index, leader: id, $0) }) else {
             let holders = holders(of: index, leader: id).filter(voters.contains)

@@ -163,7 +163,13 @@ package final class StudentTrace {
         }
     }
 
-    func commit(_ id: Int, _ index: Int, _ seat: Seat) {
+    /// The picture of the logs ends with the commit, so it needs a remark before it.
+    func commitWrongly(_ id: Int, _ index: Int, _ seat: Seat) {
+        note(id, "breaks a rule: it may not commit entry \(index)")
+        commit(id, index, seat)
+    }
+
+    private func commit(_ id: Int, _ index: Int, _ seat: Seat) {
         record(id, .commitAdvanced(CommitAdvanced(commit: index.index, term: seat.term.term)))
     }
 

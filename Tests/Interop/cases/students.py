@@ -123,11 +123,10 @@ def mistakes():
 
 
 def report():
-    """A failure is shrunk and drawn, and its seed repeats it."""
+    """A failure is drawn, and its seed repeats it."""
     folder = python_student("report", *MISTAKES["forgets its vote in a restart"][2:])
     output, _ = examine(folder, "--stage", 3)
-    before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", output).groups())
-    expect(after <= 8 and after < before and "crash" in output and "breaks Raft-E2" in output, output)
+    expect(" steps to 4." in output and "crash" in output and "breaks Raft-E2" in output, output)
     for name in "election.svg", "replication.svg", "replay.html":
         expect("Raft-E2" in (folder / "last-run" / name).read_text(), f"{name} does not name the rule")
     expect(examine(*output.split("To repeat it: examiner ")[1].split())[0] == output, "the seed leads to another report")
@@ -138,13 +137,14 @@ def offence():
     folder = python_student("offence", *MISTAKES["commits without a majority"][2:])
     examine(folder, "--stage", 2)
     logs, _ = run(PROGRAMS / "visualizer", "replication", "--from", folder / "last-run/trace.ndjson", "--width", 200)
-    expect("breaks Simulation-C4" in logs and "match 1, next" in logs and " down " not in logs, logs)
-    expect(re.search(r"leader t1 +\S.* 1 +1 +0", logs.split("breaks Simulation-C4")[1]), f"the last frame lacks the commit:\n{logs}")
+    expect("may not commit entry 1" in logs and "a majority has it" not in logs and "match 1, next" in logs and " down " not in logs, logs)
+    expect(re.search(r"leader t1 +\S.* 1 +1 +0", logs.split("may not commit")[1]), f"the last frame lacks the commit:\n{logs}")
     events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
     opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])
     expect("breaks Simulation-C4" in events[opening - 1], f"the replay opens at {events[opening - 1]}")
     output, _ = examine(python_student("offence", *MISTAKES["counts votes of earlier terms"][2:]), "--stage", 1)
-    expect(re.search(r"is in term \d+, and this reply is of term \d+", output), output)
+    before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", output).groups())
+    expect(after < before and re.search(r"is in term \d+, and this reply is of term \d+", output), output)
 
 
 def leftovers():
