@@ -113,7 +113,10 @@ struct Story {
                     run.deliver { run.judge.clients.requests.first?.ok == true }
                     run.steps(.compact(1), .heartbeat(1), .lose)
                     run.echo(to: 3, only: .append)
-                    if variant { run.put(3, at: 1, reaching: [2, 3]) }
+                    if variant {
+                        run.steps(.settle)
+                        run.put(3, at: 1, reaching: [2, 3])
+                    }
                     run.echo(to: 3, only: .snapshot)
                     run.steps(variant ? .heartbeat(1) : .timeout(3), .settle)
                     run.audit(3)
