@@ -190,10 +190,10 @@ def accidents():
 def templates():
     """Each template compiles, speaks the protocol, and fails only because it elects no leader. It can read and write all inputs."""
     folder = python_student("inputs")
-    inputs, seed = [], 0
+    inputs, seed = [], 23  # the last stories have changes, snapshots and watches
     while len({json.loads(line)["type"] for line in inputs}) < 12:  # all but `timeout`, which the templates answer themselves
         seed += 1
-        expect(seed < 20, "the runs lack a kind of input")
+        expect(seed < 40, "the runs lack a kind of input")
         examine(folder, "--stage", 8, "--seed", seed)
         inputs += [line for path in sorted(folder.glob("last-run/*.input")) for line in path.read_text().splitlines() if '"timeout"' not in line]
     for language in "python", "swift", "go", "rust", "java":
