@@ -158,6 +158,7 @@ let testing = [
     target("Tests/WholeServer/SimulatedKernel", "EventLoop Simulation SystemCalls", hot),
     program("Tests/WholeServer/whole-server", "EtcdServer OptionReader SimulatedKernel", replacing: replaced),
     program("Tests/Interop/lib/netserver", "EtcdAPI GRPC OptionReader"),
+    program("Tests/Simulation/own-student", "Files Raft"),
     program("Tests/Server/crashwriter", "StorageThreads"),
     program("Tests/Benchmarks/MessageBenchmarks", "AllocationCounter EtcdAPI RaftMessages"),
     program("Tests/Benchmarks/loader", "EtcdAPI GRPC RandomGenerator"),
