@@ -179,6 +179,14 @@ def serves_others(server):
     expect('"health":"true"' in page(server, "/health"), "the health check has failed")
 
 
+def has_its_keys(server):
+    count = call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count
+    expect(count == KEYS, f"the server has {count} of {KEYS} keys")
+    for number in (0, KEYS // 2, KEYS - 2):
+        pair, = call(server, "Range", pb.RangeRequest(key=b"k%07d" % number)).kvs
+        expect(pair.value == (b"%07d." % number) * (VALUE // 8), f"the value of {pair.key} has changed")
+
+
 def is_released(server):
     # The request for the metrics holds a little itself.
     wait_for(lambda: metric(server, "bytes") < 20_000, "the release of all memory")
@@ -412,6 +420,7 @@ def main():
             server.kill()
             report = scenario(server.start())
             is_released(server)
+            has_its_keys(server)
             return report or scenario.__doc__
         results.run(run, name=scenario.__name__)
     results.finish()

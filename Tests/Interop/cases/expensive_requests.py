@@ -126,13 +126,36 @@ def call(member, name, request, timeout=300):
     return METHODS[name].response.FromString(raw)
 
 
+def value_of(number):
+    return b"%016d" % (number * 7919 % 1_000_003)
+
+
+def check_keys(member, prefix, count, lease=0):
+    """The member has as many keys as `fill` has written, and the last 1,000 of them are unchanged."""
+    first = max(0, count - 1000)
+    assert call(member, "Range", pb.RangeRequest(**everything(prefix, count_only=True))).count == count, f"the number of keys {prefix}"
+    pairs = call(member, "Range", pb.RangeRequest(**everything(prefix) | {"key": prefix + b"%08d" % first})).kvs
+    expected = [(prefix + b"%08d" % number, value_of(number), lease) for number in range(first, count)]
+    assert [(pair.key, pair.value, pair.lease) for pair in pairs] == expected, f"the keys {prefix} have changed"
+
+
+def add_bystanders(member):
+    """Keys with a lease of their own, which no request may touch."""
+    call(member, "LeaseGrant", pb.LeaseGrantRequest(ID=999, TTL=100_000))
+    fill(member, b"bystander/", 100, lease=999)
+
+
+def check_bystanders(member):
+    check_keys(member, b"bystander/", 100, lease=999)
+
+
 def fill(member, prefix, count, batch=100, lease=0):
     """Puts `count` keys, `batch` in each transaction, and many transactions at once."""
     with member.direct_channel() as channel:
         put, running = channel.unary_unary(METHODS["Txn"].path), []
         for start in range(0, count, batch):
-            puts = [pb.RequestOp(request_put=pb.PutRequest(key=prefix + b"%08d" % number, value=b"%016d" % (number * 7919 % 1_000_003),
-                                                           lease=lease)) for number in range(start, min(start + batch, count))]
+            puts = [pb.RequestOp(request_put=pb.PutRequest(key=prefix + b"%08d" % number, value=value_of(number), lease=lease))
+                    for number in range(start, min(start + batch, count))]
             running.append(put.future(pb.TxnRequest(success=puts).SerializeToString(), timeout=120))
             if len(running) == 64:
                 for one in running:
@@ -204,6 +227,7 @@ def deletion(cluster, row, scale):
     fill(leader, b"delete/", 1_500_000 // scale)
     with row:
         assert call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"delete/"))).deleted == 1_500_000 // scale
+    check_keys(cluster.followers()[0], b"delete/", 0)
 
 
 def revocation(cluster, row, scale):
@@ -212,6 +236,7 @@ def revocation(cluster, row, scale):
     fill(leader, b"lease/", 500_000 // scale, lease=7)
     with row:
         call(leader, "LeaseRevoke", pb.LeaseRevokeRequest(ID=7))
+    check_keys(cluster.followers()[0], b"lease/", 0)
 
 
 def snapshot(cluster, row, scale):
@@ -235,6 +260,7 @@ def snapshot(cluster, row, scale):
             time.sleep(0.01)
         print(f"      the follower was silent for {1000 * slowest:.0f} ms", flush=True)
     second.resume()
+    check_keys(first, b"snapshot/", 2_500_000 // scale)
 
 
 def large_event(cluster, row, scale):
@@ -288,10 +314,12 @@ def main():
     flags += [f"--trace-dir={traces.name}"] if options.traced else []
     cluster = Cluster([options.kind] * 3, flags=flags).start()
     try:
+        add_bystanders(cluster.leader())
         for row in ROWS:
             if not options.rows or row.__name__ in options.rows:
                 patience = WRITE_PATIENCE if row in (deletion, revocation) else PATIENCE
                 row(cluster, Row(cluster, row.__name__.replace("_", " "), patience), 1 if options.full else 10)
+                check_bystanders(cluster.leader())
         for member in cluster.members if options.kind == "ours" else []:
             slow = [json.loads(line) for line in member.tail(100_000).splitlines() if '"raft-waited":true' in line]
             words = ", ".join(f"{line['took']} ({line['processor-time']}) {' '.join(line['commands'])}" for line in slow[:20])

@@ -32,7 +32,7 @@ from lib import results
 from lib.api import METHODS, pb
 from lib.http2 import frame
 from lib.servers import Server
-from expensive_requests import call, fill, nested
+from expensive_requests import add_bystanders, call, check_bystanders, fill, nested
 
 #: The processor time of a turn, in milliseconds.
 LIMIT = 50
@@ -435,12 +435,14 @@ def main():
         check_half_closed(server)
         call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))
         fill(server, b"k", keys, lease=1)
+        add_bystanders(server)
         with open(server.log, errors="replace") as log:
             rounds, end = 0, time.monotonic() + seconds
             while time.monotonic() < end:
                 names = play_round(server, keys, choices)
                 rounds += 1
                 found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
+        check_bystanders(server)
     finally:
         server.stop()
     found.sort(reverse=True)
