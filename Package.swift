@@ -140,7 +140,7 @@ let visualizer = [
 /// The functions that the simulated kernel replaces.
 let replaced = """
     malloc calloc realloc free aligned_alloc posix_memalign malloc_usable_size swift_allocObject swift_stdlib_random
-    RAND_bytes uv_queue_work uv_signal_start
+    RAND_bytes uv_queue_work uv_signal_start etcd_threshold
     """
 
 /// Tests that belong to no module, and programs for tests.
@@ -156,7 +156,7 @@ let testing = [
     target("Tests/Benchmarks/LMDBReference", linking: [.linkedLibrary("lmdb")]),
     target("Tests/WholeServer/SystemCalls"),
     target("Tests/WholeServer/SimulatedKernel", "EventLoop Simulation SystemCalls", hot),
-    program("Tests/WholeServer/whole-server", "EtcdServer OptionReader SimulatedKernel", replacing: replaced),
+    program("Tests/WholeServer/whole-server", "GRPCProxy OptionReader SimulatedKernel", replacing: replaced),
     program("Tests/Interop/lib/netserver", "EtcdAPI GRPC OptionReader"),
     program("Tests/Simulation/own-student", "Files Raft"),
     program("Tests/Server/crashwriter", "StorageThreads"),

@@ -19,20 +19,20 @@
 // simulation. ONE UNIT is what it takes to visit a key or to copy a kilobyte: between 0.1 and 1 us.
 //
 // IN ETCD    each request has a goroutine, and Go's scheduler interrupts it. Only a compaction counts its work.
-// READ NEXT  MVCC/RangeCursor.swift for work in slices, and Member/Job.swift for a job.
+// READ NEXT  Thresholds.swift; then MVCC/RangeCursor.swift for work in slices, and Member/Job.swift for a job.
 
 /// All limits for work, in the units of `Budget`. Simulations choose tiny ones, so that small runs take every path.
 package struct WorkLimits: Hashable, Sendable {
     /// A turn of a member begins no further entry or slice after this much.
-    package var turn = 5_000
+    package var turn = threshold(5_000, atLeast: 20)
     /// One slice of a read or of a cleanup.
-    package var slice = 1_000
+    package var slice = threshold(1_000, atLeast: 2)
     /// One slice of the history for lagging watchers. It is larger, so that a response can have 1,000 revisions.
-    package var history = 4_096
+    package var history = threshold(4_096, atLeast: 10)
     /// How many reads a turn answers that have waited for a ReadIndex.
-    package var reads = 500
+    package var reads = threshold(500, atLeast: 1)
     /// Work that cannot be split and costs more than this moves to another thread (Member/Job.swift).
-    package var expensive = 10_000
+    package var expensive = threshold(10_000, atLeast: 3)
 
     package init() {}
 

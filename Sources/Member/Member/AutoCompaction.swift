@@ -26,6 +26,7 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import StateMachine
+import Work
 
 extension Member {
     /// Which part of the history automatic compactions keep.
@@ -60,7 +61,7 @@ struct AutoCompaction {
         switch retention {
         case .everything: interval = .max
         case .period(let period): interval = max(1, min(period, Self.hour) / 10)
-        case .revisions: interval = 300_000
+        case .revisions: interval = Int64(threshold(300_000, atLeast: 300))
         }
     }
 

@@ -30,6 +30,7 @@ package import Protobuf
 import StateMachine
 import Trace
 import Watch
+import Work
 
 /// How a request proves which user sent it.
 package enum Credentials: Sendable {
@@ -84,7 +85,10 @@ struct EarlyRequests {
     var oldestSince: Int64? { waiting.first?.since }
 
     /// Whether they need so much memory that further ones are rejected. A client without a user can send them, too.
-    fileprivate var isFull: Bool { waiting.count >= 1000 || waiting.reduce(0) { $0 + $1.message.count } >= 16 << 20 }
+    fileprivate var isFull: Bool {
+        waiting.count >= Self.limit || waiting.reduce(0) { $0 + $1.message.count } >= 16 << 20
+    }
+    private static let limit = threshold(1000, atLeast: 1)
 
 }
 

@@ -34,7 +34,7 @@ struct PhysicalCompaction {
 /// Decides when the next slice is due.
 private struct CompactionPace {
     /// The number of slices that may be done without a pause.
-    private static let burst: Int64 = 32
+    private static let burst = Int64(threshold(32, atLeast: 1))
     /// Milliseconds per slice after that, while clients write.
     private static let interval: Int64 = 10
 

@@ -37,6 +37,7 @@ struct ExpensiveWork {
     /// Read-only transactions with their encoded requests. Each job evaluates one.
     private var transactions = Queue<(id: RequestID, message: ByteSlice)>()
     private var transactionBytes = 0
+    private static let transactionLimit = threshold(100_000, atLeast: 1)
     /// The next entry to apply, and the trace event that has committed it.
     var entry: (entry: Entry, cause: EventSequence)?
 
@@ -44,7 +45,7 @@ struct ExpensiveWork {
 
     /// Returns false if too many transactions wait already.
     mutating func add(transaction id: RequestID, _ message: ByteView) -> Bool {
-        guard transactions.count < 100_000, transactionBytes < 64 << 20 else { return false }
+        guard transactions.count < Self.transactionLimit, transactionBytes < 64 << 20 else { return false }
         transactions.append((id, ByteSlice(copying: message)))
         transactionBytes += message.count
         return true

@@ -70,7 +70,7 @@ struct LeaseCalls {
 
     fileprivate static let retryMilliseconds: Int64 = 50
     /// Each forwarded request has a connection of its own.
-    fileprivate static let forwardLimit = 32
+    fileprivate static let forwardLimit = threshold(32, atLeast: 1)
 
     var nextWake: Int64? { unexamined > 0 ? .atOnce : waiting.isEmpty ? nil : nextAttempt }
 }

@@ -81,9 +81,9 @@ struct LeaseClock {
     private var nextRevocation: Int64 = 0
 
     private static let stepMilliseconds: Int64 = 100
-    private static let revocationsPerStep = 100
+    private static let revocationsPerStep = threshold(100, atLeast: 1)
     /// The number of steps after which a lease is examined even if it has not expired.
-    private static let longestWait: Int64 = 600
+    private static let longestWait = Int64(threshold(600, atLeast: 2))
     /// The deadline of a lease whose revocation was proposed. Subtracting the time from it must not overflow.
     private static let isEnding = Int64.min / 2
 
@@ -200,8 +200,8 @@ package struct LeaseCounts: Sendable {
 
 extension ServingHalf {
     /// Every five minutes, the leader stores the remaining time of leases that have more than that left.
-    private static let checkpointMilliseconds: Int64 = 300_000
-    private static let checkpointsPerEntry = 1000
+    private static let checkpointMilliseconds = Int64(threshold(300_000, atLeast: 1_000))
+    private static let checkpointsPerEntry = threshold(1000, atLeast: 1)
 
     /// Whether this member leads, and has applied everything of earlier terms. Only then does it know all leases.
     var measuresLeases: Bool { isLeader && leaseClock.term == raft.term && leaseClock.isComplete }

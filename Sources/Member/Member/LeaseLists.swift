@@ -87,7 +87,7 @@ final class LeaseRenewal {
 /// The response to a request for the keys of a lease, which is written in slices.
 final class LeaseKeys {
     /// Shorter responses of the leader are decoded at once.
-    static let shortBytes = 64 << 10
+    static let shortBytes = threshold(64 << 10, atLeast: 0)
 
     fileprivate enum Source {
         /// The keys of a lease in this member's data, beginning at this one.

@@ -88,7 +88,7 @@ struct LinearizableReads {
     private var count = 0
     private var byteCount = 0
 
-    private static let byteLimit = 64 << 20
+    private static let byteLimit = threshold(64 << 20, atLeast: 100)
     /// The time between two attempts.
     fileprivate static let retryMilliseconds: Int64 = 500
 

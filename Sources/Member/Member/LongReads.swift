@@ -97,7 +97,8 @@ struct EvaluatedTransaction {
 
 extension ReplyParts {
     /// A long response is not copied into the turn's output. The shell sends it part by part.
-    var isLong: Bool { byteCount > 1 << 20 }
+    var isLong: Bool { byteCount > Self.shortBytes }
+    private static let shortBytes = threshold(1 << 20, atLeast: 1)
 }
 
 struct LongReads {

@@ -30,9 +30,9 @@ extension Member {
         /// How many entries before a snapshot stay in memory.
         package var keptEntries = 5_000
         /// How many committed entries may wait to be applied before new writes are rejected.
-        package var backlogEntries = 5_000
+        package var backlogEntries = threshold(5_000, atLeast: 4)
         /// How many requests of one kind may wait, for example without a leader, before more of them are rejected.
-        package var waitingRequests = 100_000
+        package var waitingRequests = threshold(100_000, atLeast: 4)
         /// How much memory all reads in slices may hold together (LongReads.swift).
         package var readBytes = 256 << 20
         /// How much work a turn and a slice may do, and what is expensive.

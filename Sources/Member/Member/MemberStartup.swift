@@ -35,6 +35,7 @@ import RaftMessages
 package import StateMachine
 package import Trace
 import Watch
+import Work
 
 extension Member {
     /// Restores a member from its files. `memory` is the content of the log; its `applied` and `confState` are those of
@@ -61,7 +62,7 @@ extension Member {
         state.auth.tokens.lifetimeMilliseconds = options.tokenMilliseconds
         if !options.appliesJointChanges { try state.check(memory.entries) }
         var watches = options.watches
-        watches.fragmentBytes = options.requestLimitBytes + 512 << 10
+        watches.fragmentBytes = threshold(options.requestLimitBytes + 512 << 10, atLeast: 100)
         var hub = WatchHub(notified: state.store.revision, limits: watches, seed: options.raft.seed)
         hub.trace = trace
         var raft = Raft(id: id, options: options.raft, restoring: memory)

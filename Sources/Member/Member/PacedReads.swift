@@ -28,6 +28,9 @@ import Trace
 import Work
 
 struct PausedReads {
+    /// The size of a message of RangeStream.
+    fileprivate static let messageBytes = threshold(256 << 10, atLeast: 1)
+
     /// The reads that wait for their clients, and since when.
     fileprivate var since: [RequestID: Int64] = [:]
     /// Since when a compaction has waited for reads.
@@ -70,7 +73,7 @@ extension ServingHalf {
 
     /// Sends the pairs of a RangeStream as a message, if they are enough.
     mutating func sendMessage(of cursor: RangeCursor, to id: RequestID, into output: inout Output) {
-        guard cursor.pairs.count >= 256 << 10 else { return }
+        guard cursor.pairs.count >= PausedReads.messageBytes else { return }
         let start = output.bytes.count
         cursor.takePiece(header: nil, into: &output.bytes)
         output.effects.append(.replyPart(id, from: start, count: output.bytes.count - start))

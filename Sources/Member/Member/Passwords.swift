@@ -25,6 +25,7 @@ import Identifiers
 import Protobuf
 import StateMachine
 import Trace
+import Work
 
 /// Slow work that the shell does on another thread.
 package enum PasswordTask: Sendable {
@@ -75,7 +76,9 @@ struct Passwords {
     fileprivate var count = 0
     fileprivate var byteCount = 0
 
-    fileprivate var areFull: Bool { count >= 1000 || byteCount >= 16 << 20 }
+    private static let limit = threshold(1000, atLeast: 2)
+
+    fileprivate var areFull: Bool { count >= Self.limit || byteCount >= 16 << 20 }
 }
 
 extension ServingHalf {

@@ -16,6 +16,7 @@ import Bytes
 import Identifiers
 import StateMachine
 import Trace
+import Work
 
 struct PinnedVersions {
     /// The transactions of the pinned versions, once for each reader.
@@ -29,7 +30,7 @@ extension ServingHalf {
     var pinnedVersionCount: Int { pins.current.count + pins.replaced.count }
 
     /// Each backup costs 256 KB, and the clients of a defragmentation are all answered in one turn.
-    private static let fileRequestLimit = 256
+    private static let fileRequestLimit = threshold(256, atLeast: 3)
 
     /// Whether further backups, hashes and defragmentations are rejected.
     var isBusyWithFile: Bool {

@@ -34,6 +34,7 @@ import Raft
 import RaftMessages
 import StateMachine
 import Trace
+import Work
 
 /// A client's entry, from the moment when the request is accepted until the entry is applied.
 struct ProposedEntry {
@@ -73,7 +74,7 @@ private struct PendingEntries {
     /// How many entries have been visited to remove dropped ones.
     private(set) var steps = 0
 
-    private static let byteLimit = 64 << 20
+    private static let byteLimit = threshold(64 << 20, atLeast: 500)
 
     var isEmpty: Bool { entries.count == droppedCount }
     func isFull(limit: Int) -> Bool { entries.count - droppedCount >= limit || byteCount >= Self.byteLimit }
@@ -136,6 +137,9 @@ extension WaitingRequests {
 
 /// The entries of this member on their way to Raft.
 struct Proposals {
+    /// With so many entries that are not committed, a leader collects the next ones.
+    fileprivate static let busyEntries = threshold(8, atLeast: 1)
+
     fileprivate var pending = PendingEntries()
     /// The entries that are being proposed. Empty at other times.
     fileprivate var current = PendingEntries()
@@ -250,7 +254,8 @@ extension ServingHalf {
 
     /// Whether this leader waits for more entries before it proposes the next batch.
     private var isCollecting: Bool {
-        isLeader && raft.last >= raft.committed + 8 && now < proposals.collectsUntil && !raft.isOnlyVoter
+        isLeader && raft.last >= raft.committed + Proposals.busyEntries && now < proposals.collectsUntil
+            && !raft.isOnlyVoter
     }
 
     /// When the collected entries are proposed at the latest. Nil if none are being collected.

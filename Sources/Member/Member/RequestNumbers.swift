@@ -25,6 +25,7 @@
 
 import Bytes
 import Identifiers
+import Work
 
 /// The request numbers of one run of a member.
 ///
@@ -43,7 +44,7 @@ struct RequestNumbers {
     private static let suffixMask: UInt64 = (1 << 48) - 1
 
     /// Its length is a power of two, so that masking gives the position.
-    private var ring = [RequestID?](repeating: nil, count: 64)
+    private var ring = [RequestID?](repeating: nil, count: 1 << threshold(6, atLeast: 0))
     private var head = 0
     /// The number of positions in use, gaps included.
     private var span = 0

@@ -46,7 +46,7 @@ internal import StorageThreads
 internal import TLS
 internal import Trace
 internal import Watch
-package import Work
+internal import Work
 
 /// Why a server does not start.
 package struct StartFailure: Error, CustomStringConvertible {
@@ -67,10 +67,8 @@ struct StartedParts: ~Copyable {
 }
 
 extension EtcdServer {
-    /// Starts a server. Call `run` to serve clients. Only simulations choose other limits for `work`.
-    package static func start(
-        _ settings: Settings, log: ServerLog, work: WorkLimits = WorkLimits()
-    ) throws(StartFailure) -> EtcdServer {
+    /// Starts a server. Call `run` to serve clients.
+    package static func start(_ settings: Settings, log: ServerLog) throws(StartFailure) -> EtcdServer {
         var settings = settings
         try settings.useOwnCertificates(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {
@@ -85,7 +83,7 @@ extension EtcdServer {
         let reports = Mailbox<StorageReport>(on: loop) { batch in
             for report in batch { relay.server?.take(report) }
         }
-        let parts = try restoreMember(directory, settings, work, log, listeners, reports)
+        let parts = try restoreMember(directory, settings, log, listeners, reports)
         let tokens = try starting(in: settings) { try settings.tokens() }
         let server = EtcdServer(parts, tokens, settings: settings, log: log, loop: loop)
         relay.server = server
@@ -103,8 +101,7 @@ extension EtcdServer {
     // MARK: Restoring the member
 
     private static func restoreMember(
-        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ work: WorkLimits, _ log: ServerLog,
-        _ listeners: Listeners,
+        _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ log: ServerLog, _ listeners: Listeners,
         _ reports: Mailbox<StorageReport>
     ) throws(StartFailure) -> StartedParts {
         log.warnAboutOtherFiles(in: settings.directory)
@@ -139,13 +136,13 @@ extension EtcdServer {
                     storage = try force(storage, settings, log)
                 }
             }
-            return try assemble(storage, directory, settings, work, log, listeners, reports)
+            return try assemble(storage, directory, settings, log, listeners, reports)
         }
     }
 
     private static func assemble(
         _ storage: consuming MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
-        _ work: WorkLimits, _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
+        _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
     ) throws -> StartedParts {
         for file in storage.damaged { log.warn("set a damaged snapshot aside") { $0.error(file) } }
         let (id, cluster) = (storage.owner.nodeID, storage.owner.clusterID)
@@ -159,7 +156,7 @@ extension EtcdServer {
         try rejectLaterVersion(backend, members, storage.memory.entries)
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
         var member = try Member(
-            id: id, cluster: cluster, options: settings.memberOptions(work), memory: storage.memory, backend: backend,
+            id: id, cluster: cluster, options: settings.memberOptions, memory: storage.memory, backend: backend,
             membership: members,
             requestSeed: UInt64(SystemClock.wallNanoseconds / 1_000_000), trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
@@ -338,23 +335,25 @@ extension Settings {
             segmentBytes: Int(logFileBytes))
     }
 
-    fileprivate func memberOptions(_ work: WorkLimits) -> Member.Options {
+    fileprivate var memberOptions: Member.Options {
         var options = Member.Options()
-        options.work = work
         options.raft.electionTicks = electionTicks
         options.raft.preVote = preVote
         options.electsEarly = electsEarly
         options.shortensFirstElection = shortensFirstElection
-        options.raft.maxInflightBytes = 16 << 20
+        options.raft.maxMessageBytes = threshold(options.raft.maxMessageBytes, atLeast: 1)
+        options.raft.maxApplyingBytes = threshold(options.raft.maxApplyingBytes, atLeast: 1)
+        options.raft.maxInflightMessages = threshold(options.raft.maxInflightMessages, atLeast: 2)
+        options.raft.maxInflightBytes = threshold(16 << 20, atLeast: 1 << 20)
         // Without a limit, writes would fill the memory while all disks hang.
-        options.raft.maxUncommittedBytes = 128 << 20
+        options.raft.maxUncommittedBytes = threshold(128 << 20, atLeast: 2_000)
         options.raft.seed = UInt64(bitPattern: SystemClock.wallNanoseconds)
         options.tickMilliseconds = Int64(heartbeatMilliseconds)
         options.requestLimitBytes = Int(maxRequestBytes)
         // The member fills these parts of the budget without asking, because it knows nothing about connections.
         options.readBytes = clientMemoryBytes / 4
         options.watches.watcherBytes = clientMemoryBytes / 4
-        options.watches.totalBytes = clientMemoryBytes / 4
+        options.watches.totalBytes = threshold(clientMemoryBytes / 4, atLeast: 256 << 10)
         options.txnOperations = Int(maxTxnOperations)
         options.snapshotCount = Int(snapshotCount)
         options.keptEntries = Int(keptEntries)

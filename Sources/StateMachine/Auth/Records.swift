@@ -8,6 +8,7 @@
 // READ NEXT  Tokens.swift
 
 internal import Bytes
+internal import Work
 
 /// A user or a role.
 protocol AuthRecord {
@@ -21,7 +22,7 @@ struct Records<Record: AuthRecord> {
         fileprivate var index = 0
     }
 
-    private static var chunkSize: Int { 256 }
+    private let chunkSize = threshold(256, atLeast: 2)
     /// None of them is empty.
     private(set) var chunks: [[Record]] = []
     private(set) var count = 0
@@ -59,8 +60,8 @@ struct Records<Record: AuthRecord> {
         guard !chunks.isEmpty else { return chunks.append([record]) }
         let place = place(for: record.name.view)
         chunks[place.chunk].insert(record, at: place.index)
-        guard chunks[place.chunk].count > Self.chunkSize else { return }
-        let (full, half) = (chunks[place.chunk], Self.chunkSize / 2)
+        guard chunks[place.chunk].count > chunkSize else { return }
+        let (full, half) = (chunks[place.chunk], chunkSize / 2)
         chunks.replaceSubrange(place.chunk...place.chunk, with: [Array(full[..<half]), Array(full[half...])])
     }
 

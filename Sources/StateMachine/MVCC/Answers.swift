@@ -92,7 +92,7 @@ package enum OperationResult {
 /// A response that is not complete yet. Continue it until it is finished, or end it with `abandon` (MVCC-C2).
 package final class ResponseCursor {
     /// A response with more bytes of pairs is always long.
-    package static let shortBytes = 128 << 10
+    package static let shortBytes = threshold(128 << 10, atLeast: 0)
 
     let result: OperationResult
     let header: HeaderFields

@@ -64,7 +64,7 @@ struct Compaction {
     var removed = 0
 
     /// A key with more changes than this after C is added to `busyKeys`.
-    static let busyAbove = 32
+    static let busyAbove = threshold(32, atLeast: 0)
     static let scheduledMark: ByteView = "scheduledCompactRev"
     static let finishedMark: ByteView = "finishedCompactRev"
 }

@@ -26,9 +26,10 @@
 
 import Bytes
 import Containers
+import Work
 
 struct KeyFinder: ~Copyable {
-    private static let tableBits = 10
+    private static let tableBits = threshold(10, atLeast: 4)
     private static let tableCount = 1 << tableBits
     private static let tableLimit = tableCount * 3 / 4
 

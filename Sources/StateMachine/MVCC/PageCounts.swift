@@ -31,9 +31,9 @@ struct PageCount {
 /// The last page of each list in progress, the oldest first.
 struct PageCounts {
     /// An API server that starts lists about a hundred kinds of objects at once.
-    private static let capacity = 256
+    private static let capacity = threshold(256, atLeast: 1)
     /// Longer keys are not worth their memory.
-    private static let keyBytes = 4096
+    private static let keyBytes = threshold(4096, atLeast: 3)
 
     private var pages: [PageCount] = []
 

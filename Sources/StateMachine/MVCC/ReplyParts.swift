@@ -7,6 +7,7 @@
 // READ NEXT  Costs.swift: what a write will cost.
 
 package import Bytes
+import Work
 
 /// A completed part of a response.
 package final class ReplyPart {
@@ -18,7 +19,7 @@ package final class ReplyPart {
 /// A response, or the part of it that is written and not taken yet.
 package final class ReplyParts {
     /// The approximate size of one part.
-    private static let partBytes = 256 << 10
+    private static let partBytes = threshold(256 << 10, atLeast: 16)
 
     /// The last part. The response is appended to it.
     package var bytes = ByteBuffer()

@@ -77,19 +77,19 @@ package struct WatchHub: ~Copyable {
         /// plus 512 KiB.
         package var fragmentBytes = 1_572_864 + 524_288
         /// How many bytes a client may leave unread before its stream is blocked.
-        package var streamBytes = 512 << 10
+        package var streamBytes = threshold(512 << 10, atLeast: 50)
         /// The same limit for all streams together.
         package var totalBytes = 256 << 20
         /// The memory for all watchers and their keys. One stream may have only as much of it as is still free.
         package var watcherBytes = Int.max
         /// The maximum number of revisions in one response to a lagging watcher.
-        package var revisionsInReply = 1_000
+        package var revisionsInReply = threshold(1_000, atLeast: 1)
         /// The maximum number of lagging watchers that read the history together.
-        package var readersInSlice = 512
+        package var readersInSlice = threshold(512, atLeast: 1)
         /// How many events of one revision are collected at once, at 8 bytes each. Further watchers get theirs later.
-        package var eventsInBatch = 1 << 22
+        package var eventsInBatch = threshold(1 << 22, atLeast: 1)
         /// Larger responses are encoded in parts.
-        package var longReplyBytes = 1 << 20
+        package var longReplyBytes = threshold(1 << 20, atLeast: 1)
         /// The interval of progress notifications. Each stream adds up to a tenth of it (WatchProgress.swift).
         package var progressMilliseconds: Int64 = 600_000
 

@@ -41,9 +41,9 @@ package struct Backend: ~Copyable {
         /// How many changes a batch may have.
         package var changes = 10_000
         /// How many batches may be waiting for the disk.
-        package var batchesInFlight = 2
+        package var batchesInFlight = threshold(2, atLeast: 1)
         /// How much memory changed pages may take before `isCongested` returns true.
-        package var residentBytes = 256 << 20
+        package var residentBytes = threshold(256 << 20, atLeast: 32 << 10)
 
         /// The same batch interval and size as etcd.
         package init() {}

@@ -21,6 +21,7 @@
 // READ NEXT  Versions.swift: reading an old state during later commits.
 
 import Bytes
+import Work
 
 /// What `becameDurable` needs to know about a batch.
 struct InFlight {
@@ -30,7 +31,7 @@ struct InFlight {
 
 extension BoltFile {
     /// How much a large file grows at a time, in bytes.
-    static var growthStep: Int { 16 << 20 }
+    static let growthStep = threshold(16 << 20, atLeast: 32768)
 
     /// Ends the current transaction and starts the next one. Returns the batch to write, or nil if nothing was
     /// changed.

@@ -45,7 +45,7 @@ package struct Defragmentation: Sendable {
     }
 
     /// When this many pages have changed since the last commit, the next one is due.
-    private static let pagesPerCommit = 2048
+    private static let pagesPerCommit = threshold(2048, atLeast: 4)
     /// Copying a page, in the units of a `Budget`.
     fileprivate static let costOfPage = 4
     private static let maximumWalks = 6

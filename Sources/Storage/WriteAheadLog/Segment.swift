@@ -29,6 +29,7 @@ package import Disk
 package import Identifiers
 internal import Protobuf
 package import RaftMessages
+internal import Work
 
 /// The parsed name of a log file.
 package struct SegmentName: Hashable, Comparable, Sendable, CustomStringConvertible {
@@ -102,7 +103,7 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
     private(set) var checksum: UInt32
     private var window = ByteBuffer()
     private var windowStart = 0
-    private static var windowBytes: Int { 256 << 10 }
+    private let windowBytes = threshold(256 << 10, atLeast: 64)
 
     /// The result of `next`.
     enum Step {
@@ -188,9 +189,9 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
     private mutating func bytes(_ count: Int, at start: Int) throws(DiskError) -> ByteView {
         if start < windowStart || start + count > windowStart + window.count {
             window.removeAll()
-            window.shrink(to: Self.windowBytes)
+            window.shrink(to: windowBytes)
             windowStart = start
-            let wanted = min(max(count, Self.windowBytes), sizeBytes - start)
+            let wanted = min(max(count, windowBytes), sizeBytes - start)
             let got = try file.read(wanted, at: start, into: &window)
             // `start + count` was within the file's size, so a short read means that the file was truncated meanwhile.
             guard got >= count else { throw DiskError(.read, file.path, .inputOutput) }

@@ -19,10 +19,11 @@ internal import GRPC
 internal import HTTP
 internal import Identifiers
 internal import Protobuf
+internal import Work
 
 final class ProxiedWatchCall: GRPCCallHandler {
     /// While more than this waits to be sent, the stream takes neither requests nor events.
-    private static let blockAboveBytes = 4 << 20
+    private static let blockAboveBytes = threshold(4 << 20, atLeast: 100)
 
     let call: GRPCServerCall
     let proxy: GRPCProxy

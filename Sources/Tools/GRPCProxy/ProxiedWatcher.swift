@@ -7,10 +7,11 @@ internal import EtcdAPI
 internal import GRPC
 internal import Identifiers
 internal import Protobuf
+internal import Work
 
 final class ProxiedWatcher {
     /// The size at which a response is split for a client that asks for fragments. It is a member's default.
-    private static let fragmentBytes = 3 << 19
+    private static let fragmentBytes = threshold(3 << 19, atLeast: 100)
 
     let interest: WatchInterest
     /// Nil until a member has accepted the watcher.

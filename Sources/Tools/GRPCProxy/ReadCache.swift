@@ -19,6 +19,7 @@ internal import Bytes
 internal import EtcdAPI
 internal import Identifiers
 internal import Protobuf
+internal import Work
 
 struct ReadCache {
     fileprivate struct Question: Hashable {
@@ -42,8 +43,9 @@ struct ReadCache {
         }
     }
 
-    private static let maxEntries = 2048
-    private static let maxBytes = 64 << 20
+    private static let maxEntries = threshold(2048, atLeast: 2)
+    private static let maxBytes = threshold(64 << 20, atLeast: 4096)
+    private static let maxOperations = threshold(16, atLeast: 1)
 
     /// In nanoseconds.
     private let lifetime: UInt64
@@ -134,7 +136,7 @@ struct ReadCache {
     private mutating func remove(changedBy txn: TxnRequest) {
         let operations = txn.operations
         // One pass over the entries for each operation would take too long.
-        guard operations.count <= 16 else { return restart(at: newest) }
+        guard operations.count <= Self.maxOperations else { return restart(at: newest) }
         for operation in operations {
             switch operation.request {
             case .requestPut(let put): remove(put.key, ByteSlice())

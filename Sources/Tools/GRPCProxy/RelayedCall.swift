@@ -24,10 +24,11 @@ internal import HTTP
 internal import HTTP2Session
 internal import Identifiers
 internal import Protobuf
+internal import Work
 
 final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// While more than this waits for the client, no further replies are read.
-    private static let holdAboveBytes = 1 << 20
+    private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
     /// The most that a call with many replies holds: those bytes, its window at the member, and two more replies.
     private static let streamBytes = 4 << 20
     private static let maxAttempts = 10

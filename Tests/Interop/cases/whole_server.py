@@ -8,6 +8,7 @@ Each seed is a process of its own. A run without a violation proves little if it
 Tests/robustness.md lists must have been reached: once in ten runs of a long search, and at least once in a short one.
 """
 import collections
+import glob
 import os
 import re
 import subprocess
@@ -27,6 +28,16 @@ def run(*arguments):
     done = subprocess.run([PROGRAM, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=300)
     expect(done.returncode == 0, f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}")
     return done.stdout.splitlines()
+
+
+def unvaried_thresholds(counts):
+    """The calls of `threshold` in the source for which no run has chosen a small value."""
+    small = {found.groups() for name in counts if (found := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}
+    for path in glob.glob(os.path.join(CHECKOUT, "Sources/**/*.swift"), recursive=True):
+        with open(path, encoding="utf-8") as file:
+            for least, shift in re.findall(r"(?m)^[^/\n]*\bthreshold\(.*atLeast: ([\d_]+)(?: << (\d+))?\)", file.read()):
+                if (os.path.basename(path), str(int(least) << int(shift or 0))) not in small:
+                    yield f"{os.path.basename(path)}, at least {least}"
 
 
 def seeds():
@@ -53,6 +64,8 @@ def seeds():
     minimum = counts["seeds"] // 10 if count >= 10_000 else int(count >= 100)
     rare = {point: counts[point] for point in points if counts[point] < minimum}
     expect(not rare, f"in {counts['seeds']} seeds, these points were reached less than {minimum} times: {rare}")
+    unvaried = list(unvaried_thresholds(counts)) if count >= 500 else []
+    expect(not unvaried, f"no seed has made these thresholds small: {unvaried}")
     calls = {name: number for name, number in counts.items() if name.startswith("/")}
     return (f"{counts['seeds']} without a violation; {counts['starts']} starts, {sum(calls.values())} successful calls of "
             f"{len(calls)} kinds, {counts['bad visits']} bad visits; each point at least {min(counts[point] for point in points)} times")

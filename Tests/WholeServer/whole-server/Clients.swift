@@ -6,7 +6,7 @@
 // Every call must end exactly once, with a response or with an error that etcd's clients know. Most calls have a time
 // limit that is longer than the run, so a request that the server has forgotten keeps its client from finishing.
 //
-// READ NEXT  KeyCalls.swift
+// READ NEXT  History.swift
 
 import Bytes
 import EtcdAPI
@@ -14,6 +14,7 @@ import EtcdCaller
 import EventLoop
 import GRPC
 import Identifiers
+import Member
 import Protobuf
 import SimulatedKernel
 import Simulation
@@ -21,6 +22,9 @@ import Simulation
 final class Client {
     let run: Run
     let etcd: EtcdCaller
+    /// Empty while auth is off.
+    let user: String
+    let usesProxy: Bool
     /// Whether it cancels some calls, by giving them only a few milliseconds.
     var isImpatient = false
     /// The last error, for a caller that expects a certain one.
@@ -29,9 +33,10 @@ final class Client {
     var known: [ByteSlice: Revision] = [:]
     var history: History { run.history }
 
-    init(_ run: Run, of servers: [Server]? = nil, as user: String = "root") {
-        var settings = ClientSettings(
-            endpoints: (servers ?? run.servers).shuffled(using: &kernel.random).map(\.clientURL))
+    init(_ run: Run, of servers: [Server]? = nil, as user: String = "root", usesProxy: Bool = false) {
+        let members = (servers ?? run.servers).shuffled(using: &kernel.random).map(\.clientURL)
+        var settings = ClientSettings(endpoints: usesProxy ? [Operator.proxyAddress] : members)
+        (self.user, self.usesProxy) = (run.hasUsers ? user : "", usesProxy)
         settings.requestTimeout = 600_000_000_000
         settings.requiresLeader = chance(700)
         if run.hasUsers { settings.user = (user, "secret") }
@@ -43,6 +48,7 @@ final class Client {
     @discardableResult
     func call<Request: UnaryRequest>(_ request: Request, within limit: Int? = nil) -> Request.Response? {
         let limit = limit ?? (isImpatient && chance(50) ? roll(1...20) * millisecond : nil)
+        let checkResult = checker(of: request)
         var ends = 0
         let result = etcd.wait { done in
             etcd.call(request, timeout: limit.map { UInt64($0) * 1_000 }) { result in
@@ -51,6 +57,7 @@ final class Client {
                 done(result)
             }
         }
+        checkResult(result)
         switch result {
         case .success(let response):
             error = nil
@@ -61,6 +68,29 @@ final class Client {
             if limit == nil || status.code != .deadlineExceeded { check(status, of: Request.path) }
             return nil
         }
+    }
+
+    /// Call this before the request is sent, and the returned function with its result.
+    func checker<Request: UnaryRequest>(of request: Request) -> (Result<Request.Response, GRPCStatus>) -> Void {
+        guard let command = Command(request) else { return { _ in } }
+        if command.operation == nil { history.requested.insert(command) }
+        let (start, starts) = (self.start, run.starts)
+        return { [self] result in
+            var start = start
+            // A member that has restarted may be back at an earlier revision.
+            if starts != run.starts { start.floor = .zero }
+            switch result {
+            case .success(let response): history.check(command, .success(Reply(response)), of: self, since: start)
+            case .failure(let status):
+                if let error = status.apiError { history.check(command, .failure(error), of: self, since: start) }
+            }
+        }
+    }
+
+    var start: History.Start {
+        History.Start(
+            index: history.steps.count - 1, proxyWrites: history.proxyWrites.count,
+            floor: run.servers.map { server in server.read { $0.revision } ?? .zero }.min() ?? .zero)
     }
 
     /// Makes a call until it succeeds, or fails because it was executed before.

@@ -15,16 +15,16 @@ extension Client {
         guard chance(200) else { return }
         var open = 0
         for _ in 0..<roll(2...40) {
-            let (request, minimum) = (someLongResponse(), history.highest)
+            let request = someLongResponse()
+            let checkResult = checker(of: request)
             var hasEnded = false
             open += 1
             etcd.call(request) { [self] result in
                 require(!exchange(&hasEnded, with: true), "a long call has ended twice")
                 open -= 1
+                checkResult(result)
                 switch result {
-                case .success(let response):
-                    run.count("long responses")
-                    history.record(request, response, knowing: minimum)
+                case .success: run.count("long responses")
                 case .failure(let status): check(status, of: TxnRequest.path)
                 }
             }

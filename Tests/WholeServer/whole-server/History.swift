@@ -1,195 +1,220 @@
-// History.swift: compares the responses that clients received with the true history.
+// History.swift: knows what has really happened, and compares members and responses with it.
 //
-// One watcher, the observer, records every revision (Truth.swift of the simulator). Each response names its revision,
-// so no search is needed to decide whether the keys are linearizable:
+// The simulator sees each entry as soon as any member has committed it, and applies it to a model (Model.swift). A
+// client notes how long this log was when it sent its request, so no search is needed to judge the response:
 //
-//     at once       The revision is not lower than any that a client knew before the request was sent.
-//     at the end    A simple model executes the request at that revision, and gets the same response and changes.
+//     committed entries    ... 40 | 41  42  43 | 44 ...
+//                            sent ^            ^ received
 //
-// READ NEXT  OtherCalls.swift
+//     a write                is one of the entries 41 to 43, and has the result that the model has computed for it
+//     a linearizable read    shows the state after one of the entries 40 to 43
+//     a serializable read    may show an earlier state, but none that all members have left
+//     a refused write        never takes effect
+//
+// READ NEXT  StateChecks.swift
 
 import Bytes
 import EtcdAPI
 import Identifiers
+import Protobuf
 import Raft
+import RaftMessages
 import SimulatedKernel
 import Simulation
 
 final class History {
-    var truth = Truth()
+    struct Step {
+        var command: Command?
+        var user = ""
+        var result: Result<Reply, APIError> = .success(.done)
+        var model = Model()
+        /// The revision that it has created.
+        var written: ModelKeys.Version?
+    }
+
+    /// One for each index of the log, from 0.
+    private(set) var steps = [Step()]
     var raft = Raft.ClusterChecker()
-    /// What the first member that applied an entry had afterwards.
-    var states: [LogIndex: [Int]] = [:]
+    /// The members that the first member to apply an entry had afterwards.
+    var members: [LogIndex: [MemberID]] = [:]
     /// The logs of all members, also of those that were replaced.
     var logs: [MemberID: SyncedLog] = [:]
-    /// The highest revision that any client has seen.
-    private(set) var highest: Int64 = 1
-    /// The highest revision that any member has reached.
-    var applied: Int64 = 1
-    /// The highest revision at which a client has requested a compaction.
-    var compacted: Int64 = 0
-    private var checks: [() -> Void] = []
+    /// The alarms for which the operator has given a reason.
+    var expectedAlarms: Set<AlarmType> = []
+    /// The old API compacts the history by rules of its own (V2Space.swift).
+    var compactsForV2 = false
+    /// The revisions whose clients have received their response from the proxy.
+    var proxyWrites: [ModelKeys.Version] = []
+    /// What clients have requested, although they may never learn the result.
+    var requested: Set<Command> = []
+    /// The values that were written or refused. Each request has new ones (`newValue`).
+    private var usedValues: Set<ByteSlice> = []
+    /// Until when a client may rely on each lease, and when each has expired.
+    private var promises: [LeaseID: Int] = [:]
+    private var expiries: [LeaseID: Int] = [:]
 
-    func saw(_ revision: Int64, knowing minimum: Int64 = 0) {
-        if revision < minimum {
-            fail(
-                .linearizableResponsesAreCurrent, "a response has revision \(revision), but \(minimum) was known before"
-            )
+    var model: Model { steps[steps.count - 1].model }
+    var revision: Int64 { model.keys.revision.rawValue }
+
+    // MARK: The log
+
+    func follow(_ raft: Raft) {
+        while case let next = LogIndex(rawValue: UInt64(steps.count)), next <= raft.log.committed {
+            require(next >= raft.log.first, "entry \(next) was deleted before the simulator saw it")
+            let entry = raft.log[next]
+            var step = Step(model: model)
+            // With a copy, the model holds no memory of the server.
+            if entry.type == .normal, let request = try? InternalRaftRequest(decoding: .init(copying: entry.data.view)),
+                let command = request.command
+            {
+                (step.command, step.user) = (command, request.header?.username ?? "")
+                step.result = step.model.apply(command, from: request.header ?? RequestHeader())
+                if step.revision > model.keys.revision { step.written = step.model.keys.newest }
+                if case .success = step.result { checkCause(of: command, at: next) }
+            }
+            steps.append(step)
         }
-        highest = max(highest, revision)
     }
 
-    /// The check runs when the observer has received everything.
-    func later(_ check: @escaping () -> Void) { checks.append(check) }
-
-    func checkAll() { for check in checks { check() } }
-
-    func state(at revision: Int64) -> [String: KeyState] {
-        guard let state = truth.state(at: revision) else {
-            fail(
-                .acknowledgedWritesAreKept,
-                "a client has seen revision \(revision), but the last one is \(truth.revision)")
+    private func checkCause(of command: Command, at index: LogIndex) {
+        if !use(valuesOf: command) { fail(.requestsAreAppliedOnce, "entry \(index) was applied or refused before") }
+        switch command {
+        case .alarm(let request) where request.action == .activate:
+            require(expectedAlarms.contains(request.alarm), "entry \(index) raises an alarm without a reason")
+        case .leaseRevoke(let request) where !requested.contains(command):
+            expiries[request.id] = kernel.now
+            promise(request.id, until: 0)
+        case .compaction(let request) where !requested.contains(command) && !compactsForV2:
+            require(request.revision.rawValue <= revision - Server.retention, "entry \(index) compacts too much")
+        default: break
         }
-        return state
     }
 
-    /// Puts, deletions and ranges are recorded as transactions with one operation.
-    func record(_ request: TxnRequest, _ response: TxnResponse, knowing minimum: Int64) {
-        let revision = response.header.revisionNumber
-        let wrote = response.responses.contains(where: \.changesKeys)
-        saw(revision, knowing: wrote ? minimum + 1 : minimum)
-        let client = kernel.process.name
-        later { [self] in
-            var model = Model(history: self, keys: state(at: wrote ? revision - 1 : revision), revision: revision)
-            let expected = model.execute(request)
-            guard expected == Outcome(response) else {
-                fail(
-                    .readsAreCorrect,
-                    "at revision \(revision), \(client) got \(Outcome(response)) instead of \(expected)")
+    /// Returns false if they were used before.
+    private func use(valuesOf command: Command) -> Bool {
+        let values = (command.operation?.puts ?? []).map(\.value).filter { $0.view.starts(with: "#") }
+        return values.allSatisfy { usedValues.insert($0.prefix(8)).inserted }
+    }
+
+    /// A member has confirmed a lease. Its TTL counts from the time at which the client sent the request.
+    func promise(_ lease: LeaseID, until time: Int) {
+        let promised = max(time, promises[lease] ?? 0)
+        promises[lease] = promised
+        // Members count whole milliseconds.
+        if let expiry = expiries[lease], expiry < promised - millisecond {
+            fail(.leasesEndInTime, "lease \(lease) has expired \((promised - expiry) / millisecond) ms too early")
+        }
+    }
+
+    // MARK: Responses
+
+    /// What was true when a client sent a request.
+    struct Start {
+        let index: Int
+        let proxyWrites: Int
+        /// The revision that all members had reached.
+        var floor: Revision
+    }
+
+    func check(_ command: Command, _ result: Result<Reply, APIError>, of client: Client, since start: Start) {
+        if let operation = command.operation, let ranges = operation.reads {
+            let isLocal = ranges.allSatisfy(\.serializable)
+            return checkRead(operation, result, of: client, in: steps[(isLocal ? 0 : start.index)...], since: start)
+        }
+        let entries = steps[(start.index + 1)...].filter { $0.command == command && $0.user == client.user }
+        switch result {
+        case .success(let reply):
+            guard entries.contains(where: { $0.result == result }) else {
+                fail(.acknowledgedWritesAreKept, "\(command) has the reply \(reply), not \(entries.map(\.result))")
             }
-            guard !wrote || model.changes == truth.changes(at: revision) else {
-                fail(.acknowledgedWritesAreKept, "revision \(revision) is not the write of \(client): \(model.changes)")
+            if client.usesProxy, entries.count == 1, let version = entries[0].written { proxyWrites.append(version) }
+        case .failure(let error) where Self.refusals.contains(error) || Self.verdicts.contains(error):
+            if Self.verdicts.contains(error), !entries.contains(where: { $0.result == result }) {
+                fail(.readsAreCorrect, "\(command) has failed with \(error), not \(entries.map(\.result))")
+            }
+            require(error != .permissionDenied || client.user != "root", "root may not send \(command)")
+            if !use(valuesOf: command) {
+                fail(.requestsAreAppliedOnce, "\(command) has failed with \(error), but was applied")
+            }
+        case .failure: break
+        }
+    }
+
+    /// Errors that only the data can cause.
+    private static let verdicts: Set<APIError> = [
+        .keyNotFound, .compacted, .futureRevision, .leaseNotFound, .leaseExists, .corrupt, .userNotFound, .roleNotFound,
+        .roleExists, .roleNotGranted, .permissionNotGranted,
+    ]
+    /// Errors that a member may also return before it proposes anything.
+    private static let refusals: Set<APIError> = [.tooManyRequests, .noSpace, .permissionDenied, .duplicateKey]
+
+    private func checkRead(
+        _ operation: RequestOp.Request, _ result: Result<Reply, APIError>, of client: Client,
+        in possible: ArraySlice<Step>, since start: Start
+    ) {
+        func read(_ step: Step) -> Result<Reply, APIError> {
+            var keys = step.model.keys
+            return Result { () throws(APIError) in .keys(try keys.execute(operation, leases: [])) }
+        }
+        switch result {
+        case .success(.keys(let response)):
+            let states = possible.filter { $0.revision == response.revision }
+            guard let first = states.first else {
+                fail(.linearizableResponsesAreCurrent, "a read has revision \(response.revision): \(operation)")
+            }
+            if read(first) != result { fail(.readsAreCorrect, "\(operation) has \(response), not \(read(first))") }
+            if !possible.reversed().contains(where: { $0.allows(operation, for: client.user) }) {
+                fail(.deletedUsersCanDoNothing, "\(client.user) has read without a permission: \(operation)")
+            }
+            checkAge(of: operation, at: response.revision, of: client, since: start)
+        case .failure(.permissionDenied):
+            require(possible.contains { !$0.allows(operation, for: client.user) }, "\(operation) is denied")
+        case .failure(let error) where Self.verdicts.contains(error):
+            guard possible.reversed().contains(where: { read($0) == result }) else {
+                fail(.readsAreCorrect, "\(operation) has failed with \(error)")
+            }
+        default: break
+        }
+    }
+
+    /// The proxy may repeat an old reply, unless it has passed on a write of these keys since then.
+    private func checkAge(of operation: RequestOp.Request, at revision: Revision, of client: Client, since start: Start)
+    {
+        guard revision < start.floor else { return }
+        guard client.usesProxy, case .requestRange(let range) = operation else {
+            fail(.readsAreCorrect, "a read has revision \(revision), but all members were at \(start.floor)")
+        }
+        client.run.count("old replies of the proxy")
+        for write in proxyWrites[..<start.proxyWrites] where write.revision > revision && write.revision <= start.floor
+        {
+            if write.events.contains(where: { $0.kv!.key.isIn(range.key, range.rangeEnd) }) {
+                fail(.readsAreCorrect, "the proxy has confirmed revision \(write.revision), but returns \(revision)")
             }
         }
+    }
+
+    /// The keys of a lease are read in slices, so a key that changes meanwhile may or may not be in the list.
+    func check(_ response: LeaseTimeToLiveResponse, of lease: LeaseID, since start: Start) {
+        let models = steps[start.index...].map(\.model)
+        let ttl = response.ttl < 0 ? nil : response.grantedTTL
+        let (listed, attached) = (Set(response.keys), models.map { Set($0.keys.keys(of: lease)) })
+        guard models.contains(where: { $0.leases[lease] == ttl }), response.ttl <= response.grantedTTL + 1,
+            listed.count == response.keys.count, listed.isSubset(of: attached.joined()),
+            listed.isSuperset(of: attached.reduce(attached[0]) { $0.intersection($1) })
+        else { fail(.readsAreCorrect, "lease \(lease) has the keys \(attached), but the response is \(response)") }
+    }
+}
+
+extension History.Step {
+    var revision: Revision { model.keys.revision }
+
+    fileprivate func allows(_ operation: RequestOp.Request, for user: String) -> Bool {
+        let command = Command.txn(TxnRequest(success: [RequestOp(request: operation)]))
+        let caller = RequestHeader(username: user, authRevision: .max)
+        return !model.users.isEnabled || (try? model.users.check(command, from: caller, model.keys)) != nil
     }
 }
 
 extension ResponseHeader? {
     var revisionNumber: Int64 { self?.revision.rawValue ?? 0 }
-}
-
-extension ResponseOp {
-    fileprivate var changesKeys: Bool {
-        switch response {
-        case .responsePut: true
-        case .responseDeleteRange(let deletion): deletion.deleted > 0
-        default: false
-        }
-    }
-}
-
-extension KeyState {
-    /// Keeps a summary of the value. Values that begin with `#` are never written twice, which `Truth` checks. Others,
-    /// such as the empty value of a lock, are made unique here.
-    init(summarizing kv: KeyValue) {
-        let summary =
-            "\(kv.value.prefix(min(8, kv.value.count)).lossyText) \(CRC32C.checksum(kv.value.view)) \(kv.lease)"
-        let place = summary.hasPrefix("#") ? "" : " \(kv.key) \(kv.modRevision)"
-        self.init(
-            value: Array((summary + place).utf8), created: kv.createRevision.rawValue,
-            modified: kv.modRevision.rawValue, version: kv.version)
-    }
-}
-
-extension KeyChange {
-    init(_ kv: KeyValue) { self.init(key: kv.key.lossyText, state: KeyState(summarizing: kv)) }
-
-    init(_ event: Event) {
-        let kv = event.kv ?? KeyValue()
-        self.init(key: kv.key.lossyText, state: event.type == .put ? KeyState(summarizing: kv) : nil)
-    }
-}
-
-/// The parts of a response that the model predicts.
-private struct Outcome: Equatable {
-    var succeeded: Bool
-    /// For each operation: the keys that it returns, and how many it has found or deleted.
-    var keys: [[KeyChange]] = []
-    var counts: [Int64] = []
-
-    mutating func add(_ found: [KeyChange], count: Int) {
-        keys.append(found)
-        counts.append(Int64(count))
-    }
-}
-
-extension Outcome {
-    init(_ response: TxnResponse) {
-        self.init(succeeded: response.succeeded)
-        for operation in response.responses {
-            switch operation.response {
-            case .responseRange(let range): add(range.kvs.map { KeyChange($0) }, count: Int(range.count))
-            case .responsePut(let put): add(put.prevKV.map { [KeyChange($0)] } ?? [], count: 0)
-            case .responseDeleteRange(let deletion):
-                add(deletion.prevKVs.map { KeyChange($0) }, count: Int(deletion.deleted))
-            default: add([], count: -1)
-            }
-        }
-    }
-}
-
-/// A key-value store that executes one transaction.
-private struct Model {
-    let history: History
-    var keys: [String: KeyState]
-    let revision: Int64
-    var changes: [KeyChange] = []
-
-    mutating func execute(_ request: TxnRequest) -> Outcome {
-        var outcome = Outcome(succeeded: request.compare.allSatisfy { isTrue($0) })
-        for operation in outcome.succeeded ? request.success : request.failure {
-            switch operation.request {
-            case .requestRange(let range):
-                let state = range.revision == .zero ? keys : history.state(at: range.revision.rawValue)
-                var found = Self.find(range.key, range.rangeEnd, in: state)
-                if range.sortOrder == .descend { found.reverse() }
-                let limit = range.countOnly ? 0 : range.limit == 0 ? .max : Int(range.limit)
-                outcome.add(Array(found.prefix(limit)), count: found.count)
-            case .requestPut(let put):
-                outcome.add(put.prevKV ? Self.find(put.key, "", in: keys) : [], count: 0)
-                write(put)
-            case .requestDeleteRange(let deletion):
-                let found = Self.find(deletion.key, deletion.rangeEnd, in: keys)
-                outcome.add(deletion.prevKV ? found : [], count: found.count)
-                for old in found { apply(KeyChange(key: old.key, state: nil)) }
-            default: break
-            }
-        }
-        return outcome
-    }
-
-    /// The clients compare only revisions of the last change.
-    private func isTrue(_ comparison: Compare) -> Bool {
-        comparison.targetUnion == .modRevision(Revision(rawValue: keys[comparison.key.lossyText]?.modified ?? 0))
-    }
-
-    private mutating func write(_ put: PutRequest) {
-        let old = keys[put.key.lossyText]
-        let kv = KeyValue(
-            key: put.key, createRevision: Revision(rawValue: old?.created ?? revision),
-            modRevision: Revision(rawValue: revision), version: (old?.version ?? 0) + 1, value: put.value,
-            lease: put.lease)
-        apply(KeyChange(kv))
-    }
-
-    private mutating func apply(_ change: KeyChange) {
-        keys[change.key] = change.state
-        changes.append(change)
-    }
-
-    private static func find(_ start: ByteSlice, _ end: ByteSlice, in keys: [String: KeyState]) -> [KeyChange] {
-        let (start, end) = (start.lossyText, end.lossyText)
-        let found = keys.keys.filter { end.isEmpty ? $0 == start : $0 >= start && $0 < end }
-        return found.sorted().map { KeyChange(key: $0, state: keys[$0]) }
-    }
 }

@@ -14,10 +14,12 @@ import Simulation
 
 extension Operator {
     var faults: [(name: String, inject: (Server) -> Void)] {
-        let any: [(String, (Server) -> Void)] = [
+        var any: [(String, (Server) -> Void)] = [
             ("KillFailpoint", crash), ("SIGTERM", terminate), ("paused", pause), ("hanging disk", hangDisk),
             ("disk error", breakDisk), ("no descriptors", takeDescriptors), ("broken client connections", breakClients),
+            ("alarm", raiseAlarm), ("full database", fillDatabase),
         ]
+        if run.hasProxy { any.append(("restarted proxy", { [self] _ in startProxy() })) }
         guard servers.count > 1 else { return any }
         return any + [
             ("BlackholePeerNetwork", { [self] server in disconnect(server) { [self] in kernel.sleep(someTime) } }),
@@ -73,6 +75,35 @@ extension Operator {
         server.process.descriptorLimit = 1024
         // An error that a storage thread has just met still has to reach the event loop.
         kernel.sleep(100 * millisecond)
+    }
+
+    private func raiseAlarm(_ server: Server) {
+        let type: AlarmType = pick([.nospace, .corrupt])
+        run.history.expectedAlarms.insert(type)
+        client.insist(AlarmRequest(action: .activate, memberID: server.id, alarm: type))
+        if chance(300) { crash(server) }
+        kernel.sleep(someTime)
+        disarm()
+    }
+
+    /// The member runs with a quota into which nothing fits, and then with the usual one again.
+    private func fillDatabase(_ server: Server) {
+        run.history.expectedAlarms.insert(.nospace)
+        for quota in [1, 0] {
+            server.quota = quota
+            crash(server)
+            waitForCluster()
+            kernel.sleep(someTime / 2)
+        }
+        disarm()
+    }
+
+    func disarm() {
+        guard !run.history.expectedAlarms.isEmpty else { return }
+        waitForCluster()
+        for alarm in client.insist(AlarmRequest())?.alarms ?? [] {
+            client.insist(AlarmRequest(action: .deactivate, memberID: alarm.memberID, alarm: alarm.alarm))
+        }
     }
 
     private func damageLinks(

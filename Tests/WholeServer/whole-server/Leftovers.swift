@@ -1,6 +1,6 @@
 // Leftovers.swift: the checks at the end of a run, when all faults have ended and all clients have finished.
 //
-//     the history      agrees with all responses, and all members have the same hash
+//     the history      is the same on all members: they have the same hash
 //     giving up        A client that leaves the queue of an election is removed from it.
 //     leases           expire, now that no client renews them
 //     a server         holds no socket, call, object or file for clients that are gone, and its memory has returned
@@ -25,17 +25,19 @@ import StateMachine
 
 extension Operator {
     func checkLeftovers() {
-        if run.hasUsers { client.insist(AuthDisableRequest()) }
+        if let proxy { kernel.kill(proxy) }
+        if exchange(&run.hasUsers, with: false) {
+            client.insist(AuthDisableRequest())
+            reconnect()
+        }
         RawClient(run: run, server: pick(servers)).requestPages(isLarge: run.hasLargeValues)
         checkGivingUp()
         let hasNoLeases = kernel.poll(upTo: 15 * second) {
             servers.allSatisfy { $0.has { !$0.isAway && $0.state.leases.ids.isEmpty } }
         }
         require(hasNoLeases, "leases do not expire")
-        checkHistory()
-        kernel.kill(observer)
+        checkHashes()
         client.etcd.close()
-        run.hasUsers = false
         for server in servers {
             var held: String?
             // Connections of machines without power are reset after some seconds. Old files are deleted every 30 s.
@@ -50,17 +52,13 @@ extension Operator {
         for server in servers { server.checkExit() }
     }
 
-    private func checkHistory() {
-        let last = client.insist(PutRequest(key: Client.lastKey))?.header?.revision ?? .zero
-        guard kernel.poll(upTo: 10 * second, until: { run.history.truth.revision >= last.rawValue }) else {
-            fail(.watchersMissNothing, "the observer does not receive revision \(last)")
-        }
-        run.history.checkAll()
+    private func checkHashes() {
+        client.insist(PutRequest(key: Client.lastKey))
         client.compact(leaving: 0)
         let hashes = servers.map { server in
             let client = Client(run, of: [server])
             defer { client.etcd.close() }
-            client.read(RangeRequest(key: Client.lastKey))
+            client.insist(RangeRequest(key: Client.lastKey))
             return client.insist(HashKVRequest())?.hash
         }
         if Set(hashes).count > 1 { fail(.hashesAreEqual, "the members have the hashes \(hashes)") }
@@ -70,7 +68,7 @@ extension Operator {
     private func checkGivingUp() {
         let leases = [LeaseID(rawValue: 101), LeaseID(rawValue: 102)]
         for lease in leases { client.insist(LeaseGrantRequest(ttl: 60, id: lease), unless: .leaseExists) }
-        let candidates = { [self] in client.read(RangeRequest(key: "last/", rangeEnd: "last0"))?.count }
+        let candidates = { [self] in client.call(RangeRequest(key: "last/", rangeEnd: "last0"))?.count }
         client.insist(CampaignRequest(name: "last", lease: leases[0]))
         let connection = RawClient(run: run, server: pick(servers)).dial()
         let request = RawClient.request("/v3/election/campaign", #"{"name":"bGFzdA==","lease":\#(leases[1].rawValue)}"#)

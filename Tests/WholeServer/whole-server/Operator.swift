@@ -8,13 +8,14 @@
 import Bytes
 import EtcdAPI
 import EtcdCaller
+import GRPCProxy
 import SimulatedKernel
 import Simulation
 
 final class Operator {
     let run: Run
     private(set) var client: Client!
-    private(set) var observer: Process!
+    private(set) var proxy: Process?
     /// The objects of a server that has not seen a client yet.
     private(set) var idleObjects: [String: Int] = [:]
     private var clients: [(kind: String, main: () -> Void, process: Process)] = []
@@ -24,34 +25,64 @@ final class Operator {
 
     func startCluster() {
         run.servers = (1...run.memberCount).map { Server($0, of: run) }
+        run.history.compactsForV2 = run.hasV2
         for server in servers { server.start() }
         waitForCluster()
         idleObjects = servers[0].process.objects
+        let hasUsers = exchange(&run.hasUsers, with: false)
         client = Client(run)
-        if run.hasUsers {
+        if hasUsers {
             client.insist(AuthUserAddRequest(name: "root", password: "secret"))
             client.insist(AuthUserGrantRoleRequest(user: "root", role: "root"))
             client.insist(AuthEnableRequest())
-            client.etcd.close()
-            client = Client(run)
+            run.hasUsers = true
+            reconnect()
+        }
+        for first in stride(from: 0, to: run.keyCount, by: 100) {
+            let keys = (first..<min(first + 100, run.keyCount)).map { ByteSlice(utf8: "k/\($0)") }
+            client.insist(TxnRequest(success: keys.map { RequestOp(request: .requestPut(PutRequest(key: $0))) }))
         }
         // More than a response can hold without being sent in parts.
         for number in 0..<(run.hasLargeValues ? 8 : 0) {
             client.insist(PutRequest(key: ByteSlice(utf8: "big/\(number)"), value: .dots(250_000)))
         }
-        observer = run.startClient("observer") { [run] in Client(run).observe() }
+        if run.hasProxy { startProxy() }
         for _ in 0..<run.traffic.clients { add("writer") { client in client.work(client.useKeys) } }
         for _ in 0..<2 {
             add("holder") { client in client.work { chance(500) ? client.useLease() : client.maintain() } }
         }
         for _ in 0..<2 { add("watcher") { $0.watchAgainAndAgain() } }
         add("raw") { [run] client in client.work { RawClient(run: run, server: pick(run.servers)).visit() } }
+        if run.hasUsers {
+            add("administrator") { client in client.work(client.manageUsers) }
+            add("visitor") { client in client.work(client.visitAsUser) }
+        }
         if run.hasLargeValues { add("greedy") { client in client.work(client.requestTooMuch) } }
         if run.hasV2 { add("v2-") { [run] client in client.work(V2Client(run: run).useNode) } }
     }
 
+    func reconnect() {
+        client.etcd.close()
+        client = Client(run)
+    }
+
+    static let proxyAddress = "10.0.0.251:23790"
+
+    /// Replaces the proxy that runs.
+    func startProxy() {
+        if let proxy { kernel.kill(proxy) }
+        let words = [
+            "grpc-proxy", "start", "--listen-addr=\(Self.proxyAddress)",
+            "--endpoints=" + servers.map(\.clientURL).joined(separator: ","),
+            "--experimental-serializable-ordering=\(chance(200))",
+        ]
+        proxy = kernel.start("proxy", on: Machine(number: 251, random: &kernel.random)) {
+            fail("the proxy has ended with code \(ProxyCommand.run(words))")
+        }
+    }
+
     private func add(_ kind: String, _ work: @escaping (Client) -> Void) {
-        let main = { [run] in work(Client(run)) }
+        let main = { [run] in work(Client(run, usesProxy: run.hasProxy && chance(500))) }
         clients.append((kind, main, run.startClient(kind, main: main)))
     }
 
@@ -73,6 +104,7 @@ final class Operator {
 
     func endFaults() {
         waitForCluster()
+        disarm()
         kernel.log("all faults have ended")
         run.isEnding = true
         let isDone = kernel.poll(upTo: 45 * second) { clients.allSatisfy { $0.process.end != nil } }
@@ -87,13 +119,21 @@ final class Operator {
 
     // MARK: Faults
 
+    // A run has only some kinds of faults. If every run had all of them, each rare pair would be rarer still.
+    private lazy var allowedFaults = someOf(faults.map(\.name))
+    private lazy var points = someOf(
+        Point.all.filter {
+            servers.count > 1 || ![.leaderWrite, .followerWrite, .snapshot, .membershipChange].contains($0.cause)
+        })
+
+    private func someOf<Choice>(_ all: [Choice]) -> [Choice] {
+        Array(all.shuffled(using: &kernel.random).prefix(pick([2, 5, all.count / 2, all.count])))
+    }
+
     func injectFault() {
         kernel.sleep(roll(0...400) * millisecond)
         if chance(400) { disturbClient() }
-        let points = Point.all.filter {
-            servers.count > 1 || ![.leaderWrite, .followerWrite, .snapshot, .membershipChange].contains($0.cause)
-        }
-        let faults = self.faults
+        let faults = self.faults.filter { allowedFaults.contains($0.name) }
         let choice = roll(0...(points.count + faults.count - 1))
         if choice < points.count {
             stop(at: points[choice])

@@ -16,25 +16,45 @@ import TLS
 extension Client {
     /// Holds a lease for a while and uses it. Sometimes the client then leaves it to expire.
     func useLease() {
-        guard let lease = call(LeaseGrantRequest(ttl: Int64(roll(2...3))))?.id else { return }
-        var (renewals, isLost) = (0, false)
-        let keeper = etcd.keepAlive(lease) { [self] result in
-            if case .failure(let status) = result { check(status, of: "LeaseKeepAlive") } else { renewals += 1 }
-            isLost = (try? result.get()) == nil
-        }
-        if chance(600) {
-            pick([lock, campaign])(lease)
-        } else if case let key = ByteSlice(utf8: "lease/\(lease)"), put(key, lease: lease) {
-            pause(roll(0...3_000) * millisecond)
-            call(LeaseTimeToLiveRequest(id: lease, keys: true))
-            // The keeper knows when the lease may have expired, at the next tick of its timer.
-            if read(RangeRequest(key: key))?.count == 0, renewals > 0, !pause(200 * millisecond, until: { isLost }) {
-                fail(.leasesEndInTime, "\(key) was deleted while its lease was renewed")
+        let sent = kernel.now
+        guard let grant = call(LeaseGrantRequest(ttl: Int64(roll(2...3)))), case let lease = grant.id else { return }
+        history.promise(lease, until: sent + Int(grant.ttl) * second)
+        if chance(500) {
+            let keeper = etcd.keepAlive(lease) { [self] result in
+                if case .failure(let status) = result { check(status, of: "LeaseKeepAlive") }
             }
+            pick([lock, campaign])(lease)
+            keeper.cancel()
+        } else if put(ByteSlice(utf8: "lease/\(lease)"), lease: lease) {
+            for _ in 0..<roll(1...3) {
+                pause(roll(0...1_500) * millisecond)
+                if case let sent = kernel.now, let ttl = renew(lease), ttl > 0 {
+                    history.promise(lease, until: sent + Int(ttl) * second)
+                }
+            }
+            listKeys(of: lease)
         }
-        if renewals > 0 { run.count("/etcdserverpb.Lease/LeaseKeepAlive") }
-        keeper.cancel()
-        if chance(700) { call(LeaseRevokeRequest(id: lease)) }
+        if chance(600) { call(LeaseRevokeRequest(id: lease)) }
+    }
+
+    /// Returns the new TTL, which is 0 if the lease does not exist.
+    @discardableResult
+    func renew(_ lease: LeaseID) -> Int64? {
+        let start = start
+        var ttl: Int64?
+        _ = stream("/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest(id: lease)) {
+            (response: LeaseKeepAliveResponse) in ttl = response.ttl
+        }
+        if ttl == 0, history.steps[start.index...].allSatisfy({ $0.model.leases[lease] != nil }) {
+            fail(.leasesEndInTime, "lease \(lease) exists, but cannot be renewed")
+        }
+        return ttl
+    }
+
+    func listKeys(of lease: LeaseID) {
+        let start = start
+        guard let response = call(LeaseTimeToLiveRequest(id: lease, keys: true)) else { return }
+        history.check(response, of: lease, since: start)
     }
 
     private func lock(_ lease: LeaseID) {
@@ -59,15 +79,13 @@ extension Client {
     }
 
     private func checkIsFirst(_ key: ByteSlice, in queue: String) {
-        let revision = history.applied
-        history.later { [history] in
-            let keys = history.state(at: revision)
-            guard let own = keys[key.lossyText] else { return }
-            if let earlier = keys.first(where: { $0.key.hasPrefix(queue) && $0.value.created < own.created }) {
-                fail(
-                    .locksHaveOneOwner,
-                    "\(key) became the owner at revision \(revision), although \(earlier.key) was first")
-            }
+        let keys = history.model.keys.newest.pairs
+        guard let own = keys[key] else { return }
+        let isEarlier = { (pair: KeyValue) in
+            pair.key.lossyText.hasPrefix(queue) && pair.createRevision < own.createRevision
+        }
+        if let earlier = keys.values.first(where: isEarlier) {
+            fail(.locksHaveOneOwner, "\(key) has become the owner, although \(earlier.key) was first")
         }
     }
 
@@ -76,15 +94,50 @@ extension Client {
         case 0: call(StatusRequest())
         case 1: call(HashRequest())
         case 2: call(HashKVRequest())
-        case 3: require(call(AlarmRequest())?.alarms.isEmpty ?? true, "a member has raised an alarm")
+        case 3: call(AlarmRequest())
         case 4: call(MemberListRequest(linearizable: chance(500)))
-        case 5: call(LeaseLeasesRequest())
+        case 5: listLeases()
         case 6: call(HealthCheckRequest())
         case 7: call(DowngradeRequest(action: .validate, version: "3.4.0"))
         case 8: call(DefragmentRequest())
         case 9, 10: backUp()
         default: admitGuest()
         }
+    }
+
+    /// A member lists the leases that it knows, and it may lag.
+    private func listLeases() {
+        guard let listed = call(LeaseLeasesRequest())?.leases.map(\.id).sorted() else { return }
+        let isKnown = history.steps.reversed().contains { $0.model.leases.keys.sorted() == listed }
+        if !isKnown { fail(.readsAreCorrect, "the cluster never had exactly the leases \(listed)") }
+    }
+
+    /// Changes or reads one of a few users and roles. Many of these calls are rejected.
+    func manageUsers() {
+        let (user, role, permission) = ("user\(roll(0...2))", "role\(roll(0...2))", run.somePermission())
+        switch roll(0...13) {
+        case 0...4:
+            call(AuthUserAddRequest(name: user, password: "secret"))
+            call(AuthRoleAddRequest(name: role))
+            call(AuthRoleGrantPermissionRequest(name: role, perm: permission))
+            call(AuthUserGrantRoleRequest(user: user, role: role))
+        case 5: call(AuthUserDeleteRequest(name: user))
+        case 6: call(AuthRoleDeleteRequest(role: role))
+        case 7: call(AuthUserRevokeRoleRequest(name: user, role: role))
+        case 8, 9: call(AuthRoleRevokePermissionRequest(role: role, key: permission.key, rangeEnd: permission.rangeEnd))
+        case 10: call(AuthUserGetRequest(name: user))
+        case 11: call(AuthRoleGetRequest(role: role))
+        case 12: _ = (call(AuthUserListRequest()), call(AuthRoleListRequest()))
+        default: call(AuthStatusRequest())
+        }
+    }
+
+    /// What one of those users tries, whatever its permissions are.
+    func visitAsUser() {
+        let visitor = Client(run, as: "user\(roll(0...2))", usesProxy: usesProxy)
+        defer { visitor.etcd.close() }
+        for _ in 0..<4 { pick([visitor.useAnyField, visitor.useAnyField, visitor.useSharedLease])() }
+        if chance(200) { visitor.manageUsers() }
     }
 
     /// The last message of a backup is the hash of all others.
@@ -113,8 +166,6 @@ extension Client {
         let guest = Client(run, as: name)
         defer { guest.etcd.close() }
         guest.put(key)
-        _ = (call(AuthUserGetRequest(name: name)), call(AuthRoleGetRequest(role: name)), call(AuthStatusRequest()))
-        _ = (call(AuthUserListRequest()), call(AuthRoleListRequest()))
         call(AuthUserChangePasswordRequest(name: name, password: "secret"))
         let isExpelled =
             switch roll(0...3) {

@@ -61,7 +61,6 @@ extension Client {
             call(TxnRequest(success: puts), within: second)
             call(DeleteRangeRequest(key: "many/", rangeEnd: "many0"), within: second)
         }
-        pause(second) { history.truth.revision >= history.highest }
         if compacting { compact(leaving: 0) }
     }
 

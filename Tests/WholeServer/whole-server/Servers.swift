@@ -1,7 +1,7 @@
 // Servers.swift: starts a server as the program `etcd` does, and checks it after each turn of its event loop.
 //
 //     Raft's rules            for each member, and between all members (RaftInvariants.swift)
-//     equal states            members that have applied the same entries have the same revision, users and members
+//     equal states            a member has the data of the model (StateChecks.swift), and the same members as the others
 //     durable means durable   a restart finds every entry that the log thread has reported, and votes,
 //                             commits and acknowledgements wait for a sync (SyncedLogs.swift)
 //     a turn is short         it reads, writes, allocates and computes only so much
@@ -27,11 +27,12 @@ import ServerSettings
 import SimulatedKernel
 import Simulation
 import StateMachine
-import Work
 
 /// One member of the cluster, through all its restarts.
 final class Server {
     static let clientPort = 2379, peerPort = 2380
+    /// How many revisions an automatic compaction keeps.
+    static let retention: Int64 = 20
 
     let machine: Machine
     unowned let run: Run
@@ -51,6 +52,9 @@ final class Server {
     var durable = LogIndex.zero
     var log = SyncedLog()
     private var raftBeforeTurn: DurabilityRules.Before!
+    /// In bytes; 0 is the default.
+    var quota = 0
+    private var checkedIndex: LogIndex?
     private var loopThread = 0
     private var beforeTurn = (input: 0, output: 0, allocations: 0)
     private var emptyTurns = (count: 0, since: 0)
@@ -89,33 +93,27 @@ final class Server {
             "--snapshot-count=\(pick([20, 50]))", "--snapshot-catchup-entries=10", "--max-snapshots=2",
             "--backend-batch-limit=\(pick([20, 10_000]))", "--max-request-bytes=300000", "--bcrypt-cost=4",
             "--watch-progress-notify-interval=500ms", "--enable-v2=\(run.hasV2)",
-            "--max-client-memory-bytes=\(run.memoryBytes)",
-        ]
-    }
-
-    /// With the lowest limit, every put needs a job; with the next one, only what has several keys or watchers.
-    private var work: WorkLimits {
-        var work = WorkLimits()
-        work.expensive = pick([3, 24, work.expensive])
-        return work
+            "--max-client-memory-bytes=\(run.memoryBytes)", "--quota-backend-bytes=\(quota)",
+        ] + run.optionalFlags
     }
 
     func start() {
-        let (flags, work) = (flags, work)
-        (running, excusedExits, emptyTurns) = (nil, [], (0, 0))
+        let flags = flags
+        (running, excusedExits, emptyTurns, checkedIndex) = (nil, [], (0, 0), nil)
+        run.starts += 1
         run.history.raft.forget(id)
         log.rewind()
-        process = kernel.start(name, on: machine) { [self] in serve(flags, work) }
+        process = kernel.start(name, on: machine) { [self] in serve(flags) }
         process.observer = { [self] in observe($0) }
         run.count("starts")
     }
 
-    private func serve(_ flags: [String], _ work: WorkLimits) {
+    private func serve(_ flags: [String]) {
         var warnings: [String] = []
         guard case .start(let settings) = FlagReading.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
         do {
-            let server = try EtcdServer.start(settings, log: ServerLog(), work: work)
+            let server = try EtcdServer.start(settings, log: ServerLog())
             if server.member.lastEntry < durable {
                 fail(
                     .recoveryKeepsWhatWasSynced,
@@ -151,7 +149,7 @@ final class Server {
     private func observe(_ step: Step) {
         if case .after(.sync, let path) = step, path.hasSuffix(".wal") { log.read(path, on: machine.disk) }
         guard let running else { return }
-        run.history.applied = max(run.history.applied, running.member.revision.rawValue)
+        run.history.follow(running.member.raft)
         durable = running.member.raft.log.durable
         switch step {
         case .turn:
@@ -172,14 +170,16 @@ final class Server {
         } catch { fail("\(error)") }
         run.history.checkDurability(
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
-        let state = [Int(member.revision.rawValue), Int(member.authRevision), member.membership.peers.count]
-        let applied = member.raft.log.applied
-        if !member.isAway, member.state.backend.applied.index == applied,
-            exchange(&run.history.states[applied], with: state) ?? state != state
+        if !member.isAway, case let applied = member.state.backend.applied.index,
+            exchange(&checkedIndex, with: applied) != applied
         {
-            fail(.equalEntriesMakeEqualStates, "after entry \(applied), \(name) differs from another member: \(state)")
+            run.history.check(member.state, of: name)
         }
-        if member.lastTurnWork > member.options.work.longestTurn {
+        let (applied, members) = (member.applied, member.membership.peers.map(\.id))
+        if exchange(&run.history.members[applied], with: members) ?? members != members {
+            fail(.equalEntriesMakeEqualStates, "after entry \(applied), only \(name) has the members \(members)")
+        }
+        if member.lastTurnWork > run.longestTurn {
             fail(.turnsAreShort, "a turn of \(name) did \(member.lastTurnWork) units of work")
         }
     }

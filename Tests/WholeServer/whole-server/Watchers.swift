@@ -1,4 +1,4 @@
-// Watchers.swift: clients that watch, and the observer that records the history.
+// Watchers.swift: clients that watch, and the check of each response.
 //
 // Each response covers the revisions from the one after the previous response up to its last event, or up to the
 // revision that a progress notification names. It must contain exactly the events of these revisions that pass its
@@ -24,44 +24,37 @@ extension Client {
     /// Written when all faults have ended.
     static let lastKey: ByteSlice = "k/last"
 
-    func observe() {
-        etcd.watch(WatchCreateRequest(key: [0], rangeEnd: [0], startRevision: Revision(rawValue: 1))) { [self] result in
-            guard let events = try? result.get().events else {
-                fail(.watchersMissNothing, "the observer has failed: \(result)")
+    /// Keeps a few watchers for some seconds at a time. The last watch must receive the last key.
+    func watchAgainAndAgain() {
+        while !run.isEnding {
+            let checks = (0..<roll(1...3)).map { _ in watch(someWatch()) }
+            let end = kernel.now + roll(100...8_000) * millisecond
+            while !checks.allSatisfy(\.hasEnded), kernel.now < end, !run.isEnding {
+                pause(roll(0...1_000) * millisecond)
+                if chance(300) { pick(checks).watcher?.requestProgress() }
             }
-            var rest = events[...]
-            while let revision = rest.first?.kv?.modRevision {
-                let changes = rest.prefix { $0.kv?.modRevision == revision }.map { KeyChange($0) }
-                do { try history.truth.append(changes, at: revision.rawValue) } catch { fail("\(error)") }
-                history.saw(revision.rawValue)
-                rest = rest.dropFirst(changes.count)
-            }
+            for check in checks { check.watcher?.cancel() }
         }
-        while true { etcd.loop.run() }
+        let start = Revision(rawValue: history.revision)
+        let check = watch(WatchCreateRequest(key: "k/", rangeEnd: "k0", startRevision: start))
+        insist(PutRequest(key: Self.lastKey))
+        pause(600 * second) { check.hasEnded || check.sawLastKey }
+        check.watcher?.cancel()
     }
 
-    /// Watches for a few seconds at a time. The last watch must receive the last key.
-    func watchAgainAndAgain() {
-        var isLast = false
-        while !isLast {
-            var request = WatchCreateRequest(
-                key: "k/", rangeEnd: "k0", progressNotify: chance(500), prevKV: chance(500), fragment: chance(500))
-            if chance(500) {
-                request.startRevision = Revision(rawValue: max(1, history.highest + Int64(roll(-40...3))))
-            }
-            if chance(300) { request.filters = [pick([.noput, .nodelete])] }
-            isLast = run.isEnding
-            if isLast { (request.startRevision, request.filters) = (Revision(rawValue: history.highest), []) }
-            let (check, end) = (WatchCheck(request, in: run), kernel.now + roll(100...8_000) * millisecond)
-            let watcher = etcd.watch(request) { check.take($0) }
-            check.watcher = watcher
-            if isLast { insist(PutRequest(key: Self.lastKey)) }
-            while !check.hasEnded, isLast ? !check.sawLastKey : kernel.now < end && !run.isEnding {
-                pause(roll(0...1_000) * millisecond)
-                if chance(300) { watcher.requestProgress() }
-            }
-            watcher.cancel()
-        }
+    private func someWatch() -> WatchCreateRequest {
+        let (key, end) = chance(200) ? ([0], [0]) : run.someKeys()
+        var request = WatchCreateRequest(
+            key: key, rangeEnd: end, progressNotify: chance(500), prevKV: chance(500), fragment: chance(500))
+        if chance(500) { request.startRevision = run.someRevision() }
+        if chance(300) { request.filters = [pick([.noput, .nodelete])] }
+        return request
+    }
+
+    private func watch(_ request: WatchCreateRequest) -> WatchCheck {
+        let check = WatchCheck(request, in: run)
+        check.watcher = etcd.watch(request) { check.take($0) }
+        return check
     }
 }
 
@@ -81,8 +74,13 @@ private final class WatchCheck {
     func take(_ result: Result<WatchResponse, GRPCStatus>) {
         require(!hasEnded, "a watch continues after its end")
         guard let response = try? result.get() else {
+            // A member may refuse to create a watcher. After a restart, it may not even know a new token.
+            let refusals: [APIError] = [.tooManyRequests, .invalidAuthToken]
+            if case .failure(let status) = result, refusals.contains(where: { status.message.hasSuffix($0.text) }) {
+                return hasEnded = true
+            }
             guard case .failure(let status) = result, status.apiError == .compacted,
-                watcher?.next.rawValue ?? 0 < run.history.compacted
+                watcher?.next ?? .zero < run.history.model.keys.compacted
             else {
                 fail(.watchersMissNothing, "a watch at revision \(next) has ended: \(result)")
             }
@@ -92,49 +90,26 @@ private final class WatchCheck {
             if next == 0 { next = response.header.revisionNumber + 1 }
             return run.count("/etcdserverpb.Watch/Watch")
         }
-        let (first, last) = (next, response.events.last?.kv?.modRevision.rawValue ?? response.header.revisionNumber)
+        let last = response.events.last?.kv?.modRevision.rawValue ?? response.header.revisionNumber
+        run.count(response.events.isEmpty ? "progress notifications" : "responses with events")
+        require(last <= run.history.revision, "a watcher has received revision \(last), which does not exist")
+        let expected = events(from: next, through: last)
+        // A compaction may have removed a previous value.
+        let compacted = run.history.model.keys.compacted
+        let isEqual = response.events.elementsEqual(expected) {
+            $0 == $1 || $1.kv!.modRevision <= compacted && $0 == Event(type: $1.type, kv: $1.kv)
+        }
+        if !isEqual { fail(.watchersMissNothing, "for \(next) to \(last): \(response.events) instead of \(expected)") }
         next = max(next, last + 1)
         sawLastKey = sawLastKey || response.events.contains { $0.kv?.key == Client.lastKey }
-        run.count(response.events.isEmpty ? "progress notifications" : "responses with events")
-        run.history.saw(last)
-        let received = response.events.map { Received($0) }
-        let (name, compacted) = (kernel.process.name, run.history.compacted)
-        run.history.later { [self] in
-            let expected = stride(from: first, through: last, by: 1).flatMap(events)
-            // A compaction may have removed a previous value.
-            let isEqual = received.elementsEqual(expected) {
-                $0 == $1 || $0.revision <= compacted && $0 == $1.withoutPrevious
-            }
-            if !isEqual {
-                fail(.watchersMissNothing, "for \(first) to \(last), \(name) got \(received) instead of \(expected)")
-            }
-        }
     }
 
-    private func events(at revision: Int64) -> [Received] {
-        (run.history.truth.changes(at: revision) ?? []).compactMap { change in
-            guard change.key.hasPrefix("k/"), !request.filters.contains(change.state == nil ? .nodelete : .noput) else {
-                return nil
-            }
-            let previous = request.prevKV ? run.history.state(at: revision - 1)[change.key] : nil
-            return Received(revision: revision, change: change, previous: previous)
+    private func events(from first: Int64, through last: Int64) -> [Event] {
+        let versions = run.history.model.keys.versions(from: Revision(rawValue: first)).reversed()
+        return versions.prefix { $0.revision.rawValue <= last }.flatMap(\.events).compactMap { event in
+            let isFiltered = request.filters.contains(event.type == .put ? .noput : .nodelete)
+            guard event.kv!.key.isIn(request.key, request.rangeEnd), !isFiltered else { return nil }
+            return request.prevKV ? event : Event(type: event.type, kv: event.kv)
         }
-    }
-}
-
-/// An event. Its key has the revision of its creation, from which clients learn whether the event has created it.
-private struct Received: Equatable {
-    var revision: Int64
-    var change: KeyChange
-    var previous: KeyState?
-
-    var withoutPrevious: Received { Received(revision: revision, change: change) }
-}
-
-extension Received {
-    init(_ event: Event) {
-        self.init(
-            revision: event.kv?.modRevision.rawValue ?? 0, change: KeyChange(event),
-            previous: event.prevKV.map { KeyState(summarizing: $0) })
     }
 }

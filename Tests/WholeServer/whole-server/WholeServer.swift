@@ -12,7 +12,7 @@
 // Standard error has the faults of the run, and the logs of all members. Standard output has the violation, or else
 // how often each kind of event happened. Tests/Interop/cases/whole_server.py runs many seeds.
 //
-// READ NEXT  ../SimulatedKernel/Kernel.swift for the machinery, or Servers.swift for the run.
+// READ NEXT  ../SimulatedKernel/Kernel.swift for the machinery, or SmallThresholds.swift for the run.
 
 import Bytes
 import Files
@@ -20,7 +20,9 @@ import OptionReader
 import RandomGenerator
 import SimulatedKernel
 import Simulation
+import Synchronization
 import TLS
+import Work
 
 let millisecond = 1_000
 let second = 1_000_000
@@ -38,12 +40,26 @@ enum Traffic: String, CaseIterable {
 /// What all threads of a run share. Only one of them runs at a time.
 final class Run {
     var traffic = kernel.random.pick(Traffic.allCases)
-    var memberCount = kernel.random.pick([1, 3, 3, 3, 3, 3, 3])
+    var memberCount = kernel.random.pick([1, 1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5])
     /// How many of a thousand crashes also lose unsynced writes.
     var powerFailuresPerMille = 500
-    var hasUsers = chance(150)
+    var hasUsers = chance(250)
     /// With v3 users, a call of the v2 API needs a token, which `V2Client` does not have.
     lazy var hasV2 = !hasUsers && chance(400)
+    let hasProxy = chance(300)
+    let sharesLeases = chance(500)
+    let keyCount = pick([4, 4, 10, 10, 10, 10, 10, 150])
+    /// Features that a server has only on request.
+    let optionalFlags = [
+        ["--auto-compaction-mode=revision", "--auto-compaction-retention=\(Server.retention)"],
+        ["--experimental-enable-lease-checkpoint"],
+        ["--experimental-enable-lease-checkpoint", "--experimental-enable-lease-checkpoint-persist"],
+        ["--experimental-corrupt-check-time=1s"], ["--experimental-initial-corrupt-check"],
+        ["--experimental-compact-hash-check-enabled", "--experimental-compact-hash-check-time=1s"],
+        ["--experimental-quota-counts-pages-in-use"], ["--pre-vote=false"], ["--experimental-early-election=false"],
+    ].filter { _ in chance(150) }.flatMap(\.self)
+    /// The limit with the usual thresholds. Small ones are far below the work of one large request.
+    let longestTurn = WorkLimits().longestTurn
     /// Large values fill windows and buffers, but they take most of the time of a run.
     let hasLargeValues = chance(50)
     /// The budget for clients. With the smaller one, two lists of the large values do not fit.
@@ -51,6 +67,8 @@ final class Run {
     /// Syncs of the log have no effect. The checks must notice that.
     var hasLyingDisks = false
     var servers: [Server] = []
+    /// How often members were started.
+    var starts = 0
     let history = History()
     /// Set when all faults have ended. Each client then finishes its work, and exits.
     var isEnding = false
@@ -73,6 +91,8 @@ final class Run {
     }
 
     func report() -> Never {
+        let thresholds: [String: Bool] = SmallThresholds.current.withLock { $0?.isSmall ?? [:] }
+        for (name, isSmall) in thresholds where isSmall { count(name) }
         let lines = counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
         kernel.shutDown(printing: (lines + ["digest \(kernel.digest)"]).joined(separator: "\n"), code: 0)
     }
@@ -117,6 +137,7 @@ struct WholeServer {
         _ = Digest.sha1.of("")
         Kernel.boot(seed: seed)
         let run = Run()
+        SmallThresholds.current.withLock { $0 = SmallThresholds() }
         if let scenario {
             (run.traffic, run.memberCount) = (scenario, 1)
             run.hasLyingDisks = hasLyingDisks
@@ -124,7 +145,7 @@ struct WholeServer {
         }
         kernel.log(
             "\(run.traffic.rawValue), members: \(run.memberCount), users: \(run.hasUsers), v2: \(run.hasV2), "
-                + "large values: \(run.hasLargeValues)"
+                + "large values: \(run.hasLargeValues), proxy: \(run.hasProxy), flags: \(run.optionalFlags)"
         )
         let person = Operator(run)
         person.startCluster()
@@ -143,7 +164,8 @@ struct WholeServer {
     private static func quit(_ reason: String) -> Never {
         let names = Traffic.allCases.map(\.rawValue).joined(separator: "|")
         StandardStream.error.write(
-            "\(reason)\nusage: whole-server SEED [--only-members | --scenario \(names) [--power-failures | --lying-disks]]\n")
+            "\(reason)\nusage: whole-server SEED [--only-members | --scenario \(names) [--power-failures | --lying-disks]]\n"
+        )
         ThisProcess.exit(2)
     }
 }

@@ -28,6 +28,7 @@ internal import Membership
 internal import Peers
 internal import RaftMessages
 internal import StorageThreads
+internal import Work
 
 final class PeerSnapshots {
     private unowned let server: EtcdServer
@@ -66,7 +67,7 @@ final class PeerSnapshots {
 
 /// Reads a pinned state of the database, and unpins it when it is released.
 private final class OutgoingDatabase: SnapshotSource {
-    private static let partBytes = 256 * 1024
+    private static let partBytes = threshold(256 * 1024, atLeast: 4096)
 
     private unowned let server: EtcdServer
     private let version: FrozenVersion

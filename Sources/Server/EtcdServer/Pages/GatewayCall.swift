@@ -24,6 +24,7 @@ internal import HTTP2Session
 internal import MVCC
 internal import Protobuf
 internal import ServerSettings
+internal import Work
 
 final class GatewayCall: HTTPReceiver {
     private static let calls = Dictionary(
@@ -42,7 +43,7 @@ final class GatewayCall: HTTPReceiver {
 
     /// A larger request or response is converted on another thread. On the event loop, 20 MB would take a second: all
     /// clients would wait, and the other members could elect a new leader.
-    static let longBytes = 64 * 1024
+    static let longBytes = threshold(64 * 1024, atLeast: 64)
 
     private let schema: CallSchema
     unowned let exchange: HTTPExchange

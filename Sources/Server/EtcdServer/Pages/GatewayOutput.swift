@@ -14,13 +14,14 @@ import Containers
 internal import EventLoop
 internal import HTTP
 internal import HTTP2Session
+internal import Work
 
 final class GatewayOutput {
     /// Returns the text of a message.
     typealias Conversion = @Sendable () -> ByteSlice
 
     /// No more text is added while this much is waiting to be sent.
-    private static let waitingBytes = 1 << 20
+    private static let waitingBytes = threshold(1 << 20, atLeast: 100)
 
     private unowned let exchange: HTTPExchange
     private let loop: EventLoop

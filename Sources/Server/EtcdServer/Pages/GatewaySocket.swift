@@ -29,14 +29,15 @@ internal import HTTP
 internal import HTTP2Session
 internal import Protobuf
 internal import TLS
+internal import Work
 
 final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     /// The maximum size of a message from a client. Larger ones would have to be converted on another thread.
     private static let messageBytes = 64 * 1024
     /// While more than this is waiting to be sent, no further requests are read.
-    private static let holdAboveBytes = 1 << 20
+    private static let holdAboveBytes = threshold(1 << 20, atLeast: 100)
     /// How many frames are processed in one turn of the event loop. The others wait until the next one.
-    private static let framesPerTurn = 100
+    private static let framesPerTurn = threshold(100, atLeast: 1)
 
     /// The request that opened the WebSocket. It carries the frames in both directions.
     private let connection: HTTPExchange

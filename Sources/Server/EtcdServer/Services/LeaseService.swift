@@ -15,11 +15,12 @@ internal import EtcdAPI
 internal import GRPC
 internal import Identifiers
 internal import Member
+internal import Work
 
 /// One call of Lease/LeaseKeepAlive.
 final class KeepAliveCall: GRPCCallHandler {
     /// While more than this is waiting to be sent, no further messages are read.
-    private static let holdAboveBytes = 1 << 20
+    private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
 
     private unowned let call: GRPCServerCall
     private unowned let server: EtcdServer

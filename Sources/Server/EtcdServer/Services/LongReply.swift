@@ -19,6 +19,7 @@ import Containers
 internal import GRPC
 internal import HTTP
 internal import MVCC
+internal import Work
 
 /// A large reply that is being sent.
 final class LongReply {
@@ -60,7 +61,7 @@ final class LongReply {
 /// One long message.
 struct LongMessage {
     /// No more parts are added while this much is waiting to be sent.
-    static let waitingBytes = 1 << 20
+    static let waitingBytes = threshold(1 << 20, atLeast: 100)
 
     let parts: ReplyParts
 

@@ -27,11 +27,12 @@ internal import Identifiers
 internal import MVCC
 internal import Member
 internal import Watch
+internal import Work
 
 /// One call of Watch/Watch.
 final class WatchCall: GRPCCallHandler {
     /// While more than this is waiting to be sent, no further requests are read.
-    private static let holdAboveBytes = 1 << 20
+    private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
 
     /// A message that waits for the end of a long one, or is a long one.
     private enum Waiting {

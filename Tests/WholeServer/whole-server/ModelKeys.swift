@@ -1,0 +1,203 @@
+// ModelKeys.swift: the keys of the model, with a whole copy of them for each revision.
+//
+// READ NEXT  ModelUsers.swift
+
+import Bytes
+import EtcdAPI
+import Identifiers
+
+struct ModelKeys {
+    typealias Pairs = [ByteSlice: KeyValue]
+
+    /// Each revision refers to the one before it, so all copies of the model share the history.
+    final class Version {
+        let revision: Revision
+        let pairs: Pairs
+        let events: [Event]
+        let before: Version?
+
+        init(_ revision: Revision, _ pairs: Pairs, _ events: [Event], after before: Version?) {
+            (self.revision, self.pairs, self.events, self.before) = (revision, pairs, events, before)
+        }
+    }
+
+    private(set) var newest = Version(Revision(rawValue: 1), [:], [], after: nil)
+    private(set) var compacted = Revision.zero
+    /// The keys and the events of the write in progress.
+    private var pairs = Pairs()
+    private var events: [Event] = []
+
+    var revision: Revision { newest.revision }
+    private var header: ResponseHeader { ResponseHeader(revision: events.isEmpty ? revision : revision.next) }
+
+    /// The revisions from `first` on, the newest first.
+    func versions(from first: Revision) -> [Version] {
+        Array(sequence(first: newest, next: \.before).prefix { $0.revision >= first })
+    }
+
+    func keys(of lease: LeaseID) -> [ByteSlice] { newest.pairs.values.filter { $0.lease == lease }.map(\.key).sorted() }
+
+    // MARK: Commands
+
+    mutating func execute(_ operation: RequestOp.Request, leases: Set<LeaseID>) throws(APIError) -> ResponseOp.Response
+    {
+        let chosen = chosenOperations(of: operation)
+        for case .requestPut(let put) in chosen {
+            let lacksLease = put.lease != .none && !leases.contains(put.lease)
+            if lacksLease, case .requestPut = operation { throw .leaseNotFound }
+            if put.ignoreValue || put.ignoreLease, pairs[put.key] == nil { throw .keyNotFound }
+            if lacksLease { throw .leaseNotFound }
+        }
+        for case .requestRange(let range) in chosen where range.revision != .zero {
+            if range.revision > revision { throw .futureRevision }
+            if range.revision < compacted { throw .compacted }
+        }
+        defer { endWrite() }
+        return execute(operation, isNested: false)
+    }
+
+    mutating func deleteKeys(of lease: LeaseID) {
+        for key in keys(of: lease) { delete(key) }
+        endWrite()
+    }
+
+    mutating func compact(at target: Revision) throws(APIError) {
+        if target <= compacted { throw .compacted }
+        if target > revision { throw .futureRevision }
+        compacted = target
+    }
+
+    private mutating func endWrite() {
+        if !events.isEmpty { newest = Version(revision.next, pairs, events, after: newest) }
+        events = []
+    }
+
+    // MARK: Operations
+
+    private mutating func execute(_ operation: RequestOp.Request, isNested: Bool) -> ResponseOp.Response {
+        switch operation {
+        case .requestRange(let range): return .responseRange(read(range))
+        case .requestPut(let put):
+            let old = write(put)
+            return .responsePut(PutResponse(header: header, prevKV: put.prevKV ? old : nil))
+        case .requestDeleteRange(let deletion):
+            let found = pairs.find(deletion.key, deletion.rangeEnd)
+            for pair in found { delete(pair.key) }
+            return .responseDeleteRange(
+                DeleteRangeResponse(header: header, deleted: Int64(found.count), prevKVs: deletion.prevKV ? found : []))
+        case .requestTxn(let txn):
+            let succeeded = txn.compare.allSatisfy(holds)
+            let responses = (succeeded ? txn.success : txn.failure).map {
+                ResponseOp(response: execute($0.request!, isNested: true))
+            }
+            return .responseTxn(
+                TxnResponse(header: isNested ? ResponseHeader() : header, succeeded: succeeded, responses: responses))
+        }
+    }
+
+    private mutating func write(_ put: PutRequest) -> KeyValue? {
+        let old = pairs[put.key]
+        pairs[put.key] = KeyValue(
+            key: put.key, createRevision: old?.createRevision ?? revision.next, modRevision: revision.next,
+            version: (old?.version ?? 0) + 1, value: put.ignoreValue ? old!.value : put.value,
+            lease: put.ignoreLease ? old!.lease : put.lease)
+        events.append(Event(type: .put, kv: pairs[put.key], prevKV: newest.pairs[put.key]))
+        return old
+    }
+
+    private mutating func delete(_ key: ByteSlice) {
+        pairs[key] = nil
+        events.append(
+            Event(type: .delete, kv: KeyValue(key: key, modRevision: revision.next), prevKV: newest.pairs[key]))
+    }
+
+    private func read(_ range: RangeRequest) -> RangeResponse {
+        let all = (range.revision == .zero ? pairs : versions(from: range.revision).last!.pairs)
+            .find(range.key, range.rangeEnd)
+        var found = range.countOnly ? [] : all.filter(range.passes)
+        // Swift's sort is stable, so equal pairs stay in the order of their keys.
+        found.sort { range.sortOrder == .descend ? range.isBefore($1, $0) : range.isBefore($0, $1) }
+        var pairs = Array(found.prefix(range.limit > 0 ? Int(range.limit) : .max))
+        if range.keysOnly { for place in pairs.indices { pairs[place].value = ByteSlice() } }
+        return RangeResponse(header: header, kvs: pairs, more: pairs.count < found.count, count: Int64(all.count))
+    }
+
+    // MARK: Comparisons
+
+    private func chosenOperations(of operation: RequestOp.Request) -> [RequestOp.Request] {
+        guard case .requestTxn(let txn) = operation else { return [operation] }
+        return (txn.compare.allSatisfy(holds) ? txn.success : txn.failure).flatMap { chosenOperations(of: $0.request!) }
+    }
+
+    /// Comparisons never see the writes of their own transaction.
+    private func holds(_ compare: Compare) -> Bool {
+        func holds<Value: Comparable>(_ actual: Value, _ wanted: Value) -> Bool {
+            switch compare.result {
+            case .equal: actual == wanted
+            case .notEqual: actual != wanted
+            case .greater: actual > wanted
+            default: actual < wanted
+            }
+        }
+        let found = newest.pairs.find(compare.key, compare.rangeEnd)
+        return (found.isEmpty ? [KeyValue()] : found).allSatisfy { pair in
+            switch compare.targetUnion {
+            case .value(let value): !found.isEmpty && holds(pair.value, value)
+            case .version(let version): holds(pair.version, version)
+            case .createRevision(let revision): holds(pair.createRevision, revision)
+            case .modRevision(let revision): holds(pair.modRevision, revision)
+            case .lease(let lease): holds(pair.lease.rawValue, lease.rawValue)
+            case nil: true
+            }
+        }
+    }
+}
+
+extension ModelKeys.Pairs {
+    func find(_ start: ByteSlice, _ end: ByteSlice) -> [KeyValue] {
+        if end.isEmpty { return self[start].map { [$0] } ?? [] }
+        return values.filter { $0.key.isIn(start, end) }.sorted { $0.key < $1.key }
+    }
+}
+
+extension ByteSlice {
+    /// The range is given as in a request.
+    func isIn(_ start: ByteSlice, _ end: ByteSlice) -> Bool {
+        end.isEmpty ? self == start : self >= start && (end == [0] || self < end)
+    }
+}
+
+extension RangeRequest {
+    fileprivate func passes(_ pair: KeyValue) -> Bool {
+        pair.modRevision >= minModRevision && (maxModRevision == .zero || pair.modRevision <= maxModRevision)
+            && pair.createRevision >= minCreateRevision
+            && (maxCreateRevision == .zero || pair.createRevision <= maxCreateRevision)
+    }
+
+    fileprivate func isBefore(_ left: KeyValue, _ right: KeyValue) -> Bool {
+        switch sortTarget {
+        case .version: left.version < right.version
+        case .create: left.createRevision < right.createRevision
+        case .mod: left.modRevision < right.modRevision
+        case .value: left.value < right.value
+        default: left.key < right.key
+        }
+    }
+}
+
+extension RequestOp.Request {
+    /// This operation and all that it contains, in both branches.
+    var all: [Self] {
+        guard case .requestTxn(let txn) = self else { return [self] }
+        return [self] + (txn.success + txn.failure).flatMap { $0.request?.all ?? [] }
+    }
+
+    var puts: [PutRequest] { all.compactMap { if case .requestPut(let put) = $0 { put } else { nil } } }
+
+    /// Its ranges, if it only reads and therefore gets no entry.
+    var reads: [RangeRequest]? {
+        let ranges = all.compactMap { if case .requestRange(let range) = $0 { range } else { nil } }
+        if case .requestTxn = self { return ranges.count == all.count - 1 ? ranges : nil }
+        return ranges.isEmpty ? nil : ranges
+    }
+}

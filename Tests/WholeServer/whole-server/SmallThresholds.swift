@@ -1,0 +1,36 @@
+// SmallThresholds.swift: lets the seed choose the numbers above which the server takes another path.
+//
+// The linker sends each call of `threshold` here (Work/Thresholds.swift, Package.swift). A run keeps all of them as they
+// are, or makes some or all of them small. Ten keys then take the paths that were written for a million.
+//
+// READ NEXT  Servers.swift
+
+import RandomGenerator
+import SimulatedKernel
+import Synchronization
+
+struct SmallThresholds {
+    /// Nil until a run begins.
+    static let current = Mutex<SmallThresholds?>(nil)
+
+    private var random = kernel.random.fork("thresholds")
+    private let perMille = pick([0, 100, 300, 300, 1000])
+    /// For each threshold that the server has used: whether it is small in this run.
+    private(set) var isSmall: [String: Bool] = [:]
+
+    /// A small threshold gets a new value each time, so the members of a cluster differ.
+    fileprivate mutating func choose(from least: Int, to usual: Int, in file: String) -> Int {
+        let name = "threshold \(file) \(least)...\(usual)"
+        if isSmall[name] == nil {
+            isSmall[name] = random.happens(perMille: perMille)
+            if isSmall[name] == true { kernel.log("small \(name)") }
+        }
+        guard isSmall[name] == true else { return usual }
+        return random.roll(least...min(usual, random.pick([least, 2 * least + 1, 20 * least + 20])))
+    }
+}
+
+@_silgen_name("__wrap_etcd_threshold")
+public func smallThreshold(_ usual: Int, atLeast least: Int, in file: StaticString) -> Int {
+    SmallThresholds.current.withLock { $0?.choose(from: least, to: usual, in: "\(file)") } ?? usual
+}
