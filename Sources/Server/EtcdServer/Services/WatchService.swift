@@ -87,6 +87,8 @@ final class WatchCall: GRPCCallHandler {
 
     func send(_ parts: ReplyParts) {
         if let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)] { return gateway.receive(parts) }
+        // The watch of a lock or an election reports `callDrained` while a part is still being sent.
+        guard !call.exchange.isLocal else { return call.send { parts.takeAll(into: &$0) } }
         let message = LongMessage(parts)
         waiting.append(.long(message))
         waitingBytes += parts.byteCount
