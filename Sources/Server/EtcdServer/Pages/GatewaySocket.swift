@@ -115,7 +115,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
                 case .close(let payload): end(with: payload.view)
                 }
             }
-            loop.deadlines.arm(nextTurn, after: 0)
+            if !hasEnded { loop.deadlines.arm(nextTurn, after: 0) }
         } catch {
             end(because: error)
         }
