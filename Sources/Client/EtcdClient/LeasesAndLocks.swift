@@ -105,7 +105,7 @@ extension EtcdClient {
         try await leader(in: Keys.prefix(election.etcdBytes + "/".utf8)).entry
     }
 
-    /// The current leader of an election, and then each new one, or nil while there is none. It can skip a leader
+    /// The current leader of an election, and then each new one, or nil while no one leads. It can skip a leader
     /// that has already gone.
     public func leaders(of election: some EtcdBytes) -> Leaders {
         Leaders(client: self, queue: .prefix(election.etcdBytes + "/".utf8))

@@ -11,7 +11,7 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
 
     package static func < (left: Stage, right: Stage) -> Bool { left.rawValue < right.rawValue }
 
-    /// The moments from which all orders of the next steps are tried. Each has messages of the stage's feature under way.
+    /// The moments from which all orders of the next steps are tried. Each has messages of the feature in flight.
     var crossroads: [[Step]] {
         let (led, put): ([Step], Step) = ([.timeout(1), .settle], .request(.put("a"), at: 1))
         return switch self {

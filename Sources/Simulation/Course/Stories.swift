@@ -1,7 +1,7 @@
 // Stories.swift: runs that bring about a rare order of events on purpose.
 //
 // Chance needs thousands of runs until a leader is deposed, is elected again, and then receives the one old reply that
-// fits. A story goes there directly. It knows nothing about the program: it says who can reach whom, and delivers
+// fits. A story goes there directly. It knows nothing about the program: it cuts and heals links, and delivers
 // whatever was sent. The judges are the same as in any other run, so a story cannot reject a correct program.
 //
 // Each story belongs to the stage that introduces its danger, and is repeated in all later ones. Random runs also
@@ -180,7 +180,7 @@ struct Story {
                 run.steps(.request(.addOrRemove(4), at: 2), .request(.addOrRemove(1), at: 2), .settle)
                 run.steps(.request(.addOrRemove(3), at: 2), .request(.addOrRemove(4), at: 2))
             },
-            // A leader removes itself, and only one of the others hears of it.
+            // A leader removes itself, and only one of the others receives that entry.
             { run in
                 run.steps(
                     .split([1, 2]), .request(.addOrRemove(1), at: 1), .settle, .split([]), .heartbeat(1), .settle)
@@ -256,7 +256,7 @@ struct Story {
     }
 }
 
-/// The words in which stories are told. Each becomes ordinary steps, which the shrinker can delete one by one.
+/// The actions of which stories consist. Each becomes ordinary steps, which the shrinker can delete one by one.
 extension StudentCluster {
     fileprivate func steps(_ steps: Step...) { steps.forEach(perform) }
 

@@ -3,7 +3,7 @@
 //     caller ==lifeline==> keeper --> program --> its children, in any session or process group
 //
 // The keeper adopts each descendant whose parent ends. It waits until the lifeline is closed, which also happens if the
-// caller is killed, and then kills its children until it has none. The caller must have only one thread.
+// caller is killed, and then kills its children until all are gone. The caller must have only one thread.
 
 #define _GNU_SOURCE
 #include "CFiles.h"
