@@ -8,8 +8,8 @@ A simulator finds no bug in code that it never runs. This script builds `whole-s
 simulators and nothing else, and prints a table. It counts REGIONS, the pieces of code between two branches, because a
 line such as `guard isLeader else { return }` can run a million times without ever returning.
 
-The regions that no seed has reached are listed in .build/coverage/unreached.txt. Tests/robustness.md explains why each
-group of them remains.
+The regions that no seed has reached are listed in .build/coverage/unreached.txt. Tests/robustness.md explains the largest
+groups of them.
 """
 import collections
 import json
