@@ -114,7 +114,9 @@ def mixed():
     expect(reason in texts["timeline"], f"the timeline does not say: {reason}")
     expect(f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd")
     result = visualizer("export", "--from", trace, "--format", "tla")
-    expect(result.returncode == 0 or "do not explain" in result.stderr, f"the export failed: {result.stderr}")
+    # As above, a member that starts late can learn the term from a rejected pre-vote.
+    is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr
+    expect(result.returncode == 0 or is_explained, f"the export failed: {result.stderr}")
     return f"{len(texts)} pictures with {real.name} as the leader"
 
 
