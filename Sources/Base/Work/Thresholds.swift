@@ -12,6 +12,7 @@
 //
 // A number that decides what an entry does must not be a threshold, because all members have to agree on it.
 
-/// Returns `usual`. Store the result: a simulation returns another value for each call.
+/// Returns `usual`. Store the result: a simulation returns another value for each call. Call it only from other
+/// modules, because the linker cannot replace a call within this one.
 @inline(never) @_semantics("optimize.no.crossmodule") @_silgen_name("etcd_threshold")
 public func threshold(_ usual: Int, atLeast least: Int, in file: StaticString = #fileID) -> Int { usual }

@@ -24,15 +24,15 @@
 /// All limits for work, in the units of `Budget`. Simulations choose tiny ones, so that small runs take every path.
 package struct WorkLimits: Hashable, Sendable {
     /// A turn of a member begins no further entry or slice after this much.
-    package var turn = threshold(5_000, atLeast: 20)
+    package var turn = 5_000
     /// One slice of a read or of a cleanup.
-    package var slice = threshold(1_000, atLeast: 2)
+    package var slice = 1_000
     /// One slice of the history for lagging watchers. It is larger, so that a response can have 1,000 revisions.
-    package var history = threshold(4_096, atLeast: 10)
+    package var history = 4_096
     /// How many reads a turn answers that have waited for a ReadIndex.
-    package var reads = threshold(500, atLeast: 1)
+    package var reads = 500
     /// Work that cannot be split and costs more than this moves to another thread (Member/Job.swift).
-    package var expensive = threshold(10_000, atLeast: 3)
+    package var expensive = 10_000
 
     package init() {}
 
