@@ -26,9 +26,9 @@ def failures(program, seeds, **environment):
     def run(words):
         try:
             done = subprocess.run([program, *words], env=os.environ | environment, stdout=subprocess.PIPE,
-                                  stderr=subprocess.DEVNULL, text=True, errors="replace", timeout=120)
+                                  stderr=subprocess.DEVNULL, text=True, errors="replace", timeout=30)
         except subprocess.TimeoutExpired:
-            return f"`whole-server {' '.join(words)}` does not end within two minutes"
+            return f"`whole-server {' '.join(words)}` does not end within 30 s"
         if done.returncode != 0:
             return f"`whole-server {' '.join(words)}`: {done.stdout[:200].strip() or f'signal {-done.returncode}'}"
 

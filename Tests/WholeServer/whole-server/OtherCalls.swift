@@ -107,9 +107,10 @@ extension Client {
 
     /// A member lists the leases that it knows, and it may lag.
     private func listLeases() {
-        guard let listed = call(LeaseLeasesRequest())?.leases.map(\.id).sorted() else { return }
-        let isKnown = history.steps.reversed().contains { $0.model.leases.keys.sorted() == listed }
-        if !isKnown { fail(.readsAreCorrect, "the cluster never had exactly the leases \(listed)") }
+        guard let response = call(LeaseLeasesRequest()) else { return }
+        let (listed, revision) = (response.leases.map(\.id).sorted(), response.header?.revision)
+        let isKnown = history.steps.contains { $0.revision == revision && $0.model.leases.keys.sorted() == listed }
+        if !isKnown { fail(.readsAreCorrect, "at the revision of the response, the leases were not \(listed)") }
     }
 
     /// Changes or reads one of a few users and roles. Many of these calls are rejected.
