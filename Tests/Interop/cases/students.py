@@ -99,7 +99,7 @@ def designs():
 
 
 def libraries():
-    """etcd's Raft and ours pass, each behind an adapter."""
+    """etcd's Raft and ours pass, each with an adapter."""
     go("build", "-o", str(SCRATCH / "etcd-raft"), ".", folder=CHECKOUT / "Tests/Simulation/EtcdStudent")
     for name, program in ("etcd", SCRATCH / "etcd-raft"), ("ours", PROGRAMS / "own-student"):
         passes(student(name, **{"run-raft": f"#!/bin/sh\nexec {program}\n"}), 7, 9)
