@@ -37,7 +37,7 @@ class Attempt:
         self.group, self.limit, self.begin = group, limit, time.monotonic()
         self.log, self.events, self.errors = (LOGS / f"{group.name}.{ending}" for ending in ("log", "events", "errors"))
         self.events.unlink(missing_ok=True)
-        environment = {**os.environ, **group.folders}
+        environment = {**os.environ, **group.folders, "PYTHONUNBUFFERED": "1"}  # A script that is killed has then shown its progress.
         with open(self.log, "wb") as log:
             if group.command:
                 self.session = Session(["bash", "-c", group.command], limit, env=environment, stdout=log, stderr=log)
@@ -49,12 +49,13 @@ class Attempt:
 
     def finish(self):
         """Call it when the session has ended."""
+        waiting = self.session.command_lines() if self.session.is_late else []
         left = self.session.close()
         result = Result(self.group.name, seconds=time.monotonic() - self.begin, output=lines_of(self.log))
         is_complete, last_words = count_command(result) if self.group.command else count_swift(result, self.events, self.errors)
         status = self.session.process.returncode
         if self.session.is_late:
-            result.fail(f"killed, because it took longer than {self.limit:.0f} s", *last_words)
+            result.fail(f"killed, because it took longer than {self.limit:.0f} s", *(f"still running: {line}" for line in waiting[:8]), *last_words)
         elif not is_complete or (status != 0 and not result.failed):
             ending = f"signal {-status}" if status < 0 else f"status {status}"
             result.fail(f"ended with {ending}{'' if is_complete else ', and without a result'}", *last_words)

@@ -17,7 +17,7 @@ CASES = [
     ("skip", "", "echo '1 passed, 0 failed, 1 skipped'", 1, 1, 1, "were skipped"),
     ("allowed-skip", "skips-without=no-such-folder", "echo '1 passed, 0 failed, 1 skipped'", 1, 0, 1, ""),
     ("leftover", "", f"(sleep 600 &); {GOOD}", 2, 1, 0, "have been killed: sleep"),
-    ("hang", "", f"{GOOD}; sleep 600", 2, 1, 0, "took longer"),
+    ("hang", "", f"{GOOD}; sleep 600", 2, 1, 0, "still running: sleep 600"),
 ]
 
 failed = 0

@@ -36,6 +36,10 @@ class Session:
                         found[int(path.name)] = name
         return found
 
+    def command_lines(self):
+        listed = subprocess.run(["ps", "-o", "args=", "--sid", str(self.process.pid)], capture_output=True, text=True, errors="replace")
+        return listed.stdout.splitlines()
+
     def send(self, number):
         for process in self.processes():
             with contextlib.suppress(OSError):

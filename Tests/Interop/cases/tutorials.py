@@ -60,12 +60,14 @@ PAGES = {
     "an old picture": ("```sh run\nmkdir Pictures; echo a >Pictures/no-such.svg\n```", "out of date"),
     "a paused process": ("```sh run\nsleep 9 &\nkill -STOP %1; sleep 0.1; echo a\necho b\nkill -CONT %1\n```\n```output\na\nb\n```", None),
     "a process that does not end": ("```sh run\nsetsid sleep 98765 &\n```", None),
+    # A bash that is just starting looks like this, and a page without commands ends at that moment.
+    "a shell without variables": ("```sh run\nexec env -i bash -c 'printf \"\\0\"; exec sleep 98765'\n```", None),
     "a picture that is not drawn": ("![a](Pictures/none.svg)", "no command of it draws"),
 }
 
 
-def run(*arguments, **variables):
-    result = subprocess.run([RUN, *arguments], capture_output=True, text=True, env={**ENVIRONMENT, **variables})
+def run(*arguments, limit=None, **variables):
+    result = subprocess.run([RUN, *arguments], capture_output=True, text=True, env={**ENVIRONMENT, **variables}, timeout=limit)
     return result.returncode, result.stdout + result.stderr
 
 
@@ -77,7 +79,7 @@ def test_runner():
         ready.write_text("a: 1\n")
         for name, (text, reason) in PAGES.items():
             page.write_text(BEGINNING + text + "\n")
-            status, output = run(page)
+            status, output = run(page, limit=300)
             is_right = (status == 0) == (reason is None) and (reason or "") in output
             results.check(is_right, f"{name}: the page should {f'fail with {reason!r}' if reason else 'pass'}, but:", output, quiet=True)
             if subprocess.run(["pgrep", "-f", "^sleep 98765"], capture_output=True).returncode == 0:
