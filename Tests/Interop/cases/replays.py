@@ -11,13 +11,17 @@ import http.server
 import json
 import os
 import re
+import tempfile
 import threading
 
 from lib import recorded_clusters, replay_moments, results
+from lib.api import pb
 from lib.browser import Browser
+from lib.members import wait_for
 from lib.replay_moments import Trace, plain, same, visualizer
 from lib.results import expect
-from lib.servers import CHECKOUT, work_directory
+from lib.servers import CHECKOUT, Server, work_directory
+from expensive_requests import call
 
 FOLDER = os.environ.get("ETCD_PICTURES") or work_directory()
 DATA = re.compile(r'<script type="application/json">(.*?)</script>\n')
@@ -278,6 +282,37 @@ def futures():
     expect(len(set(browser.texts(".said"))) == 1, "the futures differ before their first difference")
 
 
+def restarts():
+    """A server loses its newest revisions in a crash, and later runs without a trace. No step may show an old value as current."""
+    traces, values = tempfile.mkdtemp(dir=FOLDER), {}
+    server = Server("ours")
+
+    def run(*flags):
+        server.flags = ["--backend-batch-interval=1h", *flags]
+        server.start()
+        for _ in range(2):
+            value = f"v{len(values)}"
+            values[call(server, "Put", pb.PutRequest(key=b"k", value=value.encode())).header.revision] = value
+
+    run(f"--trace-dir={traces}")
+    wait_for(lambda: visualizer("export", "--from", traces, "--format", "ndjson").count("revision-written") == 2, "the trace of both writes")
+    server.kill()
+    for flags in [f"--trace-dir={traces}"], [], [f"--trace-dir={traces}"]:
+        run(*flags)
+        server.stop()
+    show("restarts", "replay", "--from", traces)
+    views = browser.evaluate("""Array.from({ length: viewer.stage.last + 1 }, (_, step) => (viewer.go(step),
+        [".keys", ".keys .key td:nth-child(2)"].map((part) => document.querySelector(part)?.innerText)))""")
+    seen = set()
+    for step, (text, shown) in enumerate(views):
+        if found := re.search(r"at revision (\d+)", text):
+            revision, gap = int(found[1]), re.search(r"Revisions (\d+) to (\d+) were not recorded", text)
+            known = int(gap[1]) - 1 if gap and revision <= int(gap[2]) else revision
+            same(shown, values.get(known), f"step {step}, at revision {revision}")
+            seen.add(revision)
+    same(sorted(seen), [1, 2, 3, 4, 5, 7, 8, 9], "the revisions")
+
+
 def missing():
     """The trace of n2 begins in the middle, and that of n3 ends before a message arrives."""
     path = os.path.join(FOLDER, "missing.ndjson")
@@ -416,7 +451,7 @@ def published():
 
 def main():
     global browser
-    tests = [views, moving, causes, playing, filters, zooming, address, looks, predict, futures, missing, live, three, five, published]
+    tests = [views, moving, causes, playing, filters, zooming, address, looks, predict, futures, restarts, missing, live, three, five, published]
     tests = results.chosen(tests)
     with concurrent.futures.ThreadPoolExecutor() as pool, Browser() as browser:
         for name in CLUSTERS.keys() & {test.__name__ for test in tests}:
