@@ -1,7 +1,7 @@
 """longest_turn.py: a search for what keeps Raft waiting for the longest time.
 
-    python3 longest_turn.py                 for ten seconds, with 20,000 keys
-    python3 longest_turn.py 600 1000000     for ten minutes, with a million keys
+    python3 longest_turn.py                 ten rounds with 20,000 keys, the same ones on every machine
+    python3 longest_turn.py 600 1000000     new rounds for ten minutes, with a million keys
 
 The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long: what
 cannot be split has to move to another thread (Member/Job.swift). This search sends expensive things over sockets, several at a time, and with random sizes:
@@ -428,8 +428,10 @@ def long_turns(log):
 
 
 def main():
-    seconds, keys = (float(sys.argv[1]), int(sys.argv[2])) if len(sys.argv) > 2 else (10, 20_000)
-    choices, found = random.Random(time.time()), []
+    seconds, keys = (float(sys.argv[1]), int(sys.argv[2])) if len(sys.argv) > 2 else (0, 20_000)
+    seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if seconds else 1))
+    print(f"      ETCD_TEST_FIRST_SEED={seed}")
+    choices, found = random.Random(seed), []
     server = Server("ours", flags=[*FLAGS, REPORTED]).start()
     try:
         check_half_closed(server)
@@ -438,7 +440,7 @@ def main():
         add_bystanders(server)
         with open(server.log, errors="replace") as log:
             rounds, end = 0, time.monotonic() + seconds
-            while time.monotonic() < end:
+            while rounds < 10 or time.monotonic() < end:
                 names = play_round(server, keys, choices)
                 rounds += 1
                 found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
@@ -449,7 +451,7 @@ def main():
     for time_used, names, commands in found[:10]:
         print(f"      {time_used:.0f} ms: {names}: {', '.join(commands)}")
     longest = found[0][0] if found else 0
-    results.check((longest <= LIMIT or not IS_JUDGED) and rounds > 0,
+    results.check(longest <= LIMIT or not IS_JUDGED,
                  f"{rounds} rounds of expensive requests: {sum(turn[0] > LIMIT for turn in found)} turns above {LIMIT} ms, the longest reported with {longest:.0f} ms of processor time")
     results.finish()
 

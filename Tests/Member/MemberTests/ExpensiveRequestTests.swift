@@ -10,7 +10,7 @@
 //
 // A request is built from a list of random numbers, so every request can be changed in the same way.
 //
-// By default, the test uses a small store for a few seconds, and judges the counted work, which is the same on every
+// By default, the test sends 20 random requests to a small store, and judges the counted work, which is the same on every
 // machine. To search for ten minutes with a million keys, and to judge the CPU time:
 //
 //     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
@@ -431,9 +431,9 @@ struct ExpensiveRequestTests {
     func search(withUsers: Bool) throws {
         let searched = try Searched(keys: Self.keys, withUsers: withUsers)
         var worst: [Found] = []
-        let end = Date().addingTimeInterval(Self.seconds.map { $0 / 2 } ?? 3)
+        let end = Date().addingTimeInterval((Self.seconds ?? 0) / 2)
         var seed = Self.firstSeed
-        while Date() < end {
+        while seed < Self.firstSeed + 20 || Date() < end {
             seed += 1
             var choices =
                 seed % 3 == 0 || worst.isEmpty
