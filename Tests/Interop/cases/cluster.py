@@ -1,8 +1,8 @@
 """cluster.py: clusters of real processes whose members crash, are separated, and are replaced while clients use them.
 
     python3 cluster.py                                    all scenarios, for our server
-    python3 cluster.py crashes quorum                     only these
-    python3 cluster.py --members real,old,real crashes    the programs of the members (see servers.py)
+    python3 cluster.py pauses quorum                      only these
+    python3 cluster.py --members real,old,real pauses     the programs of the members (see servers.py)
     python3 cluster.py --guest old one_guest              the program that joins members of etcd 3.5 (mixed_members.py)
     python3 cluster.py --list                             the names and what they do
     ETCD_TEST_LONG=1                                      runs each scenario ten times
@@ -10,7 +10,8 @@
 
 Each scenario starts its own cluster. After it, consistency.py checks that no acknowledged write was lost, that all
 members have the same data, that each watcher received all events, and that the clients cannot tell the cluster from a
-single server.
+single server. Faults among members of this server alone are mostly left to the simulator (Tests/WholeServer), which tries
+thousands of them in the same time.
 
 The scenarios are in scenarios/. They use the processes of lib/members.py, the network of lib/network.py, and the
 clients of lib/load.py.
@@ -56,11 +57,10 @@ SCENARIOS = {function.__name__: function for function in (
     robustness.kubernetes_high_traffic, robustness.etcd_high_traffic, robustness.etcd_delete_leases,
     robustness.kubernetes_low_traffic, robustness.downgrade_upgrade, robustness.downgrade,
     mixed_members.joining_older, mixed_members.mixed_leases, mixed_members.mixed_locks, mixed_members.mixed_users,
-    mixed_members.mixed_workload, planted_errors.damaged_value, reconfiguration.restore, reconfiguration.replace,
+    mixed_members.mixed_workload, planted_errors.damaged_value, reconfiguration.restore,
     reconfiguration.empty_disk, reconfiguration.late_member, reconfiguration.newer_database, reconfiguration.forgotten_flag,
     crashes_and_partitions.quorum, crashes_and_partitions.partitions, crashes_and_partitions.distant, reconfiguration.learner,
-    reconfiguration.snapshot, failover, crashes_and_partitions.crashes, crashes_and_partitions.five,
-    crashes_and_partitions.pauses, crashes_and_partitions.early_clients, crashes_and_partitions.clocks,
+    failover, crashes_and_partitions.pauses, crashes_and_partitions.early_clients, crashes_and_partitions.clocks,
     crashes_and_partitions.lonely_stop, leases_and_locks.leases, leases_and_locks.locks, leases_and_locks.abandoned_locks,
     leases_and_locks.elections, peer_tls.tls, peer_tls.own_certificates, peer_tls.addresses, peer_tls.nameless,
     damaged_database.damaged_member, damaged_database.damaged_guest, damaged_database.damaged_host, planted_errors.stale_reads,

@@ -29,26 +29,6 @@ def crash_and_recover(cluster, load, members):
     load.wait_for_replies(SOME)
 
 
-def crashes(options):
-    """Leaders and followers of three members crash, and then each member is stopped and started again."""
-    with cluster_under_load(options.kinds(3)) as (cluster, load):
-        crash_and_recover(cluster, load, [cluster.leader()])
-        crash_and_recover(cluster, load, cluster.followers()[:1])
-        for member in cluster.members:
-            member.stop()
-            load.wait_for_replies(SOME)
-            member.spawn().wait_until_ready()
-        return load.finish()
-
-
-def five(options):
-    """Five members continue without two of them, one of which is the leader."""
-    with cluster_under_load(options.kinds(5)) as (cluster, load):
-        leader = cluster.leader()
-        crash_and_recover(cluster, load, [leader, next(member for member in cluster.members if member is not leader)])
-        return load.finish()
-
-
 def pauses(options):
     """A leader and a follower stop for a while (SIGSTOP), and then continue as if nothing had happened."""
     with cluster_under_load(options.kinds(3)) as (cluster, load):

@@ -10,7 +10,6 @@ import grpc
 from lib.api import METHODS, pb
 from lib.load import SOME, Load, cluster_under_load
 from lib.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from lib.network import Network
 from lib.results import Wrong
 from lib.servers import ETCDCTL, ETCDUTL, work_directory
 from data_directories import tool
@@ -18,18 +17,6 @@ from data_directories import tool
 #: A leader keeps 5,000 entries of its log before the last snapshot. A member that needs older ones receives a snapshot.
 SMALL_LOG = ["--snapshot-count=500"]
 MORE_THAN_THE_LOG = 5700
-
-
-def replace(options):
-    """A follower and then the leader are removed, and new members join."""
-    with cluster_under_load(options.kinds(3)) as (cluster, load):
-        for choose in (lambda: cluster.followers()[0], cluster.leader):
-            old = choose()
-            cluster.remove(old)
-            load.wait_for_replies(SOME)
-            cluster.add(old.kind)
-            load.wait_for_replies(SOME)
-        return load.finish()
 
 
 def learner(options):
@@ -91,13 +78,6 @@ def fall_behind(cluster, load, member):
         return cluster.network.snapshots[member.advertised_port] > before
     # etcd deletes old entries in the background, so a busy leader can still have them.
     wait_for(needed_snapshot, f"a snapshot for {member.name}", 2 * PATIENCE)
-
-
-def snapshot(options):
-    """A follower is away for so long that the leader's log no longer contains the entries it needs."""
-    with cluster_under_load(options.kinds(3), flags=SMALL_LOG, network=Network()) as (cluster, load):
-        fall_behind(cluster, load, cluster.followers()[0])
-        return load.finish()
 
 
 def restore(options):
