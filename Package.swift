@@ -41,8 +41,8 @@ let excluded: KeyValuePairs = [
 let pure = [
     c("Sources/Base/CChecksum"),
     module("Base/Bytes", "CChecksum", tests: ""),
-    module("Base/Containers", "Bytes", tests: ""),
     module("Base/Work"),
+    module("Base/Containers", "Bytes Work", tests: ""),
     module("Base/Identifiers", tests: ""),
     module("Base/JSON", "Bytes", tests: ""),
     module("Base/GoText", "JSON", tests: ""),

@@ -10,6 +10,8 @@
 //
 // READ NEXT  Queue.swift.
 
+public import Work
+
 /// A key that is a number, from which its part is computed.
 public protocol NumericKey: Hashable {
     var number: UInt64 { get }
@@ -35,7 +37,7 @@ public struct GradualDictionary<Key: NumericKey, Value> {
     @usableFromInline let seed: UInt64
 
     /// The average, beyond which a part is split.
-    @inlinable static var elementsPerPart: Int { 512 }
+    @usableFromInline let elementsPerPart = threshold(512, atLeast: 1)
 
     /// If clients choose the keys, pass a seed that they do not know. Otherwise they could put all keys into one part.
     @inlinable public init(seed: UInt64 = 0) { self.seed = seed }
@@ -66,7 +68,7 @@ public struct GradualDictionary<Key: NumericKey, Value> {
             let before = parts[part].count
             parts[part][key] = newValue
             size += parts[part].count - before
-            if size > parts.count * Self.elementsPerPart { split() }
+            if size > parts.count * elementsPerPart { split() }
         }
     }
 

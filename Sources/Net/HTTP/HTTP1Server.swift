@@ -25,12 +25,13 @@
 internal import Bytes
 internal import EventLoop
 internal import HTTP2Session
+internal import Work
 
 final class HTTP1ServerConnection: ExchangeCarrier {
     /// The connection stops reading when this many bytes of pipelined requests wait.
     private static let pipelineBytes = 128 * 1024
     /// An endless response keeps this much memory, so that the next message needs no allocation.
-    private static let keptBytes = 16 * 1024
+    private static let keptBytes = threshold(16 << 10, atLeast: 0)
 
     private unowned let owner: ServerConnection
     private let limits: HTTPLimits

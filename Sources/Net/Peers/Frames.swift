@@ -27,6 +27,7 @@ package import Bytes
 package import Identifiers
 internal import Protobuf
 package import RaftMessages
+internal import Work
 
 /// The two streams on which a member sends messages to another one.
 package enum StreamKind: CaseIterable, Sendable {
@@ -171,7 +172,7 @@ package struct FrameReader: ~Copyable {
     /// As in etcd. An entry can be as large as the largest request that the operator allows.
     package static let byteLimit = 512 * 1024 * 1024
     /// The capacity that is kept after a large frame.
-    private static let keptBytes = 64 * 1024
+    private static let keptBytes = threshold(64 << 10, atLeast: 0)
 
     private let kind: StreamKind
     private let sender: MemberID

@@ -40,6 +40,7 @@ package import Identifiers
 package import RaftMessages
 package import TLS
 package import Trace
+internal import Work
 
 /// Receives what the peers send, and decides about everything that this module does not know.
 package protocol PeersDelegate: AnyObject {
@@ -98,9 +99,9 @@ package final class Peers {
         /// database.
         package var snapshotTimeout: UInt64 = 300_000_000_000
         /// A stream accepts no further message while more than this number of bytes waits.
-        package var queuedBytes = 32 * 1024 * 1024
+        package var queuedBytes = threshold(32 << 20, atLeast: 1000)
         /// How many messages wait for a POST request.
-        package var queuedPosts = 64
+        package var queuedPosts = threshold(64, atLeast: 2)
         /// How many POST requests are in progress at the same time.
         package var parallelPosts = 4
 

@@ -332,7 +332,7 @@ extension Settings {
         return DataDirectory(
             directory, logDirectory: logs.isEmpty ? nil : logs, on: FileSystem(syncs: !skipsSyncs),
             reserving: quotaBytes < 0 ? 1 << 40 : max(10 << 30, 2 * min(quotaBytes, 1 << 39)),
-            segmentBytes: Int(logFileBytes))
+            segmentBytes: 4096 * threshold(Int(logFileBytes) / 4096, atLeast: 1))
     }
 
     fileprivate var memberOptions: Member.Options {

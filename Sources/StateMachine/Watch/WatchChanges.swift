@@ -20,6 +20,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
+import Work
 
 /// One change of one key. It contains views of the tree's pages, so it is valid only until the backend changes.
 struct WatchChange {
@@ -97,9 +98,11 @@ struct EventBatch {
         hits.removeAll(keepingCapacity: true)
     }
 
+    private static let keptCapacity = threshold(100_000, atLeast: 0)
+
     /// Removes the changes, because they are views. Keeps the capacity, unless it is unusually large.
     mutating func emptied() -> EventBatch {
-        guard max(hits.capacity, found.capacity) < 100_000 else { return EventBatch() }
+        guard max(hits.capacity, found.capacity) < Self.keptCapacity else { return EventBatch() }
         removeChanges()
         return self
     }

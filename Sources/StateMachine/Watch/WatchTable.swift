@@ -22,6 +22,8 @@
 // COST     Four bytes per slot, which is 5 to 11 bytes per row in a growing table.
 // READ NEXT  WatchRanges.swift: finding the watchers of a key.
 
+import Work
+
 struct WatchTable {
     private var slots = Slots(size: 16)
     private var old = Slots(size: 1)
@@ -31,6 +33,7 @@ struct WatchTable {
 
     /// Enough to empty `old` before the next resizing is due.
     private static let slotsPerStep = 32
+    private static let shrinksAbove = threshold(1024, atLeast: 16)
 
     var count: Int { slots.count + old.count }
     var memoryBytes: Int { (slots.places.capacity + old.places.capacity) * 4 }
@@ -53,7 +56,7 @@ struct WatchTable {
     mutating func remove(_ row: UInt32, hash: (UInt32) -> UInt32) {
         let wasFound = slots.remove(row, hash) || old.remove(row, hash)
         precondition(wasFound, "Watch-H1: row \(row) is not in the table")
-        if slots.size > 1024, count * 8 < slots.size { resize(to: slots.size / 2) }
+        if slots.size > Self.shrinksAbove, count * 8 < slots.size { resize(to: slots.size / 2) }
         moveOldRows(hash)
     }
 

@@ -27,6 +27,7 @@
 
 package import Bytes
 import Containers
+import Work
 
 /// The writer of a B+tree file. It also creates the versions of the file that other threads read (Versions.swift).
 ///
@@ -145,8 +146,10 @@ package struct BoltFile: ~Copyable {
     /// Whether more than a sixteenth of the file, and more than 1024 pages, can be used again only after a commit.
     /// False while there is a reader, because the pages may have to wait for it much longer than for a commit.
     package var replacedTooMuch: Bool {
-        pins.isEmpty && freePages.pendingCount > max(1024, Int(highWater) / 16)
+        pins.isEmpty && freePages.pendingCount > max(Self.fewPages, Int(highWater) / 16)
     }
+
+    private static let fewPages = threshold(1024, atLeast: 4)
 
     /// The size of all pages, used or free. This is what etcd reports as the size of the database.
     package var byteCount: Int { Int(highWater) * pageSize }

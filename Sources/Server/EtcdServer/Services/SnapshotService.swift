@@ -28,6 +28,7 @@ internal import MemberStorage
 internal import Protobuf
 internal import StorageThreads
 internal import TLS
+internal import Work
 
 /// Reads the backup in pieces, on any thread. The version must stay pinned until the last piece has been read.
 package struct DatabaseCopy: Sendable {
@@ -54,7 +55,7 @@ package struct DatabaseCopy: Sendable {
 
 final class SnapshotCall: GRPCCallHandler {
     /// The data in one message, as in etcd.
-    private static let pieceBytes = 32 * 1024
+    private static let pieceBytes = threshold(32 << 10, atLeast: 1000)
     /// The data that a pool thread copies at a time.
     private static let loadBytes = 8 * pieceBytes
 
