@@ -60,6 +60,9 @@ extension Kernel {
     /// The time of day at which each run begins, in seconds since 1970.
     private static let beginning = 1_800_000_000
 
+    /// `F_OFD_SETLK`. These locks keep a server from deleting the log files that it still needs.
+    private static let lockCommand: Int32 = 37
+
     func execute(_ call: SystemCall, _ with: Arguments) -> Int {
         // These calls never let another thread run, because libraries make them with locks held.
         if let result = executeAtOnce(call, with) { return result }
@@ -86,7 +89,8 @@ extension Kernel {
         case .closedir: process.listings[with[0]] = nil
         case .sem_destroy: semaphores[with[0]] = nil
         case .getaddrinfo: return Int(UInt32(bitPattern: EAI_NONAME))
-        // Locks on files always succeed, because a machine has one server at a time.
+        case .fcntl where with.int(1) == Self.lockCommand, .fcntl64 where with.int(1) == Self.lockCommand: return nil
+        // The lock of the database always succeeds, because a machine has one server at a time.
         case .setrlimit, .setsockopt, .ioctl, .fcntl, .fcntl64, .flock, .pthread_detach, .pthread_setname_np: break
         default: return nil
         }
@@ -98,7 +102,7 @@ extension Kernel {
         switch call {
         case .open, .open64, .__open64_2, .stat, .mkdir, .rename, .unlink, .rmdir, .opendir:
             return try executeOnPath(call, with)
-        case .pread, .pwrite, .pwritev, .fstat, .fsync, .fdatasync, .ftruncate, .fallocate, .mmap:
+        case .pread, .pwrite, .pwritev, .fstat, .fsync, .fdatasync, .ftruncate, .fallocate, .mmap, .fcntl, .fcntl64:
             return try executeOnFile(call, with)
         case .pthread_create, .pthread_join, .sem_post, .sem_wait, .sem_clockwait, .sched_yield, .kill, ._exit:
             return try executeOnThreads(call, with)

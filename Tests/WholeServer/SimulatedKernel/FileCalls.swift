@@ -13,7 +13,8 @@ internal import Simulation
 internal import SystemCalls
 
 private final class OpenPath: Descriptor {
-    let path: String
+    /// Follows the file when it is renamed, or its directory.
+    var path: String
     /// Nil for a directory.
     private var opened: SimulatedFile?
 
@@ -46,7 +47,7 @@ extension Kernel {
         let path = with.text(0)
         switch call {
         case .mkdir: try disk.createDirectory(path, permissions: FilePermissions(rawValue: UInt32(with.int(1))))
-        case .rename: try observed(.rename(to: with.text(1)), path) { try disk.rename(path, to: with.text(1)) }
+        case .rename: try observed(.rename(to: with.text(1)), path) { try rename(path, to: with.text(1)) }
         case .unlink: try observed(.remove, path) { try disk.remove(path) }
         case .rmdir: try disk.removeDirectory(path)
         case .stat:
@@ -59,6 +60,13 @@ extension Kernel {
         default: return try open(path, flags: with.int(1))
         }
         return 0
+    }
+
+    private func rename(_ old: String, to new: String) throws {
+        try disk.rename(old, to: new)
+        for case let open as OpenPath in descriptors.all(of: process) where (open.path + "/").hasPrefix(old + "/") {
+            open.path = new + open.path.dropFirst(old.count)
+        }
     }
 
     private func open(_ path: String, flags: Int32) throws -> Int {
@@ -95,6 +103,12 @@ extension Kernel {
         case .ftruncate:
             try observed(.truncate(shortens: with[1] < open.file.size()), open.path) {
                 try open.file.truncate(to: with[1])
+            }
+        case .fcntl, .fcntl64:
+            if (with.load(2) as flock).l_type == F_UNLCK {
+                try open.file.unlock(.openFileDescription)
+            } else if try !open.file.tryLock(.openFileDescription) {
+                throw SystemFailure(EAGAIN)
             }
         case .fallocate: try open.file.preallocate(with[2] + with[3])
         case .mmap:

@@ -49,6 +49,7 @@ final class Client {
     func call<Request: UnaryRequest>(_ request: Request, within limit: Int? = nil) -> Request.Response? {
         let limit = limit ?? (isImpatient && chance(50) ? roll(1...20) * millisecond : nil)
         let checkResult = checker(of: request)
+        let sent = kernel.now
         var ends = 0
         let result = etcd.wait { done in
             etcd.call(request, timeout: limit.map { UInt64($0) * 1_000 }) { result in
@@ -66,6 +67,7 @@ final class Client {
         case .failure(let status):
             error = status.apiError
             if limit == nil || status.code != .deadlineExceeded { check(status, of: Request.path) }
+            checkTimeout(status, of: Request.path, since: sent)
             return nil
         }
     }
@@ -110,6 +112,14 @@ final class Client {
         let isKnown =
             status.code == .unavailable || status.apiError != nil || status.code == .unknown && path.hasPrefix("/v3")
         require(isKnown, "\(path) has failed with \(status.code): \(status.message)")
+    }
+
+    /// A member repeats a read or a renewal that it has lost, so that such a call ends soon after the last fault. A write
+    /// cannot be repeated, but none gets lost after that fault.
+    func checkTimeout(_ status: GRPCStatus, of path: String, since sent: Int) {
+        guard status.apiError == .timeout, let ended = run.faultsEndedAt else { return }
+        let isRepeated = ["/Range", "/LeaseKeepAlive", "/LeaseTimeToLive"].contains(where: path.hasSuffix)
+        if sent > ended + (isRepeated ? -3 * second : second) { fail(.clusterRecovers, "\(path) times out") }
     }
 
     /// Runs the event loop for this time, or until the condition is true.

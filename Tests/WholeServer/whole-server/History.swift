@@ -26,6 +26,7 @@ final class History {
     struct Step {
         var command: Command?
         var user = ""
+        let time = kernel.now
         var result: Result<Reply, APIError> = .success(.done)
         var model = Model()
         /// The revision that it has created.
@@ -37,12 +38,15 @@ final class History {
     var raft = Raft.ClusterChecker()
     /// The members that the first member to apply an entry had afterwards.
     var members: [LogIndex: [MemberID]] = [:]
+    /// The hashes that members have reported, by their compacted and their last revision.
+    var hashes: [[Revision]: UInt32] = [:]
     /// The logs of all members, also of those that were replaced.
     var logs: [MemberID: SyncedLog] = [:]
     /// The alarms for which the operator has given a reason.
     var expectedAlarms: Set<AlarmType> = []
     /// The old API compacts the history by rules of its own (V2Space.swift).
     var compactsForV2 = false
+    var compactsByTime = false
     /// The revisions whose clients have received their response from the proxy.
     var proxyWrites: [ModelKeys.Version] = []
     /// What clients have requested, although they may never learn the result.
@@ -85,7 +89,10 @@ final class History {
             expiries[request.id] = kernel.now
             promise(request.id, until: 0)
         case .compaction(let request) where !requested.contains(command) && !compactsForV2:
-            require(request.revision.rawValue <= revision - Server.retention, "entry \(index) compacts too much")
+            // The period is checked ten times within itself.
+            let old = steps.last { $0.time <= kernel.now - Server.retentionTime * 9 / 10 }?.revision.rawValue
+            let newest = compactsByTime ? old ?? 0 : revision - Server.retention
+            require(request.revision.rawValue <= newest, "entry \(index) compacts too much")
         default: break
         }
     }
@@ -208,7 +215,7 @@ final class History {
 extension History.Step {
     var revision: Revision { model.keys.revision }
 
-    fileprivate func allows(_ operation: RequestOp.Request, for user: String) -> Bool {
+    func allows(_ operation: RequestOp.Request, for user: String) -> Bool {
         let command = Command.txn(TxnRequest(success: [RequestOp(request: operation)]))
         let caller = RequestHeader(username: user, authRevision: .max)
         return !model.users.isEnabled || (try? model.users.check(command, from: caller, model.keys)) != nil

@@ -78,9 +78,11 @@ extension Operator {
     }
 
     private func raiseAlarm(_ server: Server) {
-        let type: AlarmType = pick([.nospace, .corrupt])
-        run.history.expectedAlarms.insert(type)
-        client.insist(AlarmRequest(action: .activate, memberID: server.id, alarm: type))
+        for id in [server.id, pick(servers).id].prefix(roll(1...2)) {
+            let type: AlarmType = pick([.nospace, .corrupt])
+            run.history.expectedAlarms.insert(type)
+            client.insist(AlarmRequest(action: .activate, memberID: id, alarm: type))
+        }
         if chance(300) { crash(server) }
         kernel.sleep(someTime)
         disarm()

@@ -99,7 +99,7 @@ extension Client {
         }
     }
 
-    func compact(leaving count: Int = roll(0...10)) {
+    func compact(leaving count: Int = roll(-1...10)) {
         let revision = Revision(rawValue: max(1, history.revision - Int64(count)))
         call(CompactionRequest(revision: revision, physical: chance(300)))
     }
@@ -121,6 +121,7 @@ extension Client {
     func stream<Reply: WireMessage>(_ path: String, _ request: some WireMessage, _ receive: @escaping (Reply) -> Void)
         -> Bool
     {
+        let sent = kernel.now
         var hasEnded = false
         let status: GRPCStatus = etcd.wait { done in
             etcd.stream(path, request) { message in
@@ -134,6 +135,7 @@ extension Client {
             }
         }
         if status.code == .ok { run.count(path) } else { check(status, of: path) }
+        checkTimeout(status, of: path, since: sent)
         return status.code == .ok
     }
 }

@@ -126,18 +126,19 @@ extension Server {
             return "the file \(file)"
         }
         for (type, count) in process.objects.sorted(by: { $0.key < $1.key }) {
-            guard let more = Self.additionalObjects(type, sockets: sockets.count) else { continue }
+            guard let more = additionalObjects(type, sockets: sockets.count) else { continue }
             if count > idle[type, default: 0] + more { return "\(count) objects of type \(type)" }
         }
         // Buffers keep their size, and the member keeps the end of its log.
-        return process.bytesInUse > (run.hasLargeValues ? 24 : 6) << 20 ? "\(process.bytesInUse) bytes of memory" : nil
+        let megabytes = (run.hasLargeValues ? 24 : 6) + (run.optionalFlags.contains("--trace-dir=/traces") ? 6 : 0)
+        return process.bytesInUse > megabytes << 20 ? "\(process.bytesInUse) bytes of memory" : nil
     }
 
     /// How many more objects of a type a server may have than at its start. Nil for those that contain its data.
-    private static func additionalObjects(_ type: String, sockets: Int) -> Int? {
+    private func additionalObjects(_ type: String, sockets: Int) -> Int? {
         switch type.prefix(while: { $0 != "." }) {
         case "EtcdServer", "GRPC", "Peers": 0
-        case "Files": type == "Files.OpenFile" ? 1 : 0
+        case "Files": type == "Files.OpenFile" ? ((try? machine.disk.list("/data/member/wal")) ?? []).count : 0
         // The connections to other members come and go.
         case "EventLoop", "HTTP", "HTTP2Session": sockets + 4
         default: nil

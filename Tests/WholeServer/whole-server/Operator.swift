@@ -26,6 +26,7 @@ final class Operator {
     func startCluster() {
         run.servers = (1...run.memberCount).map { Server($0, of: run) }
         run.history.compactsForV2 = run.hasV2
+        run.history.compactsByTime = run.optionalFlags.contains("--auto-compaction-mode=periodic")
         for server in servers { server.start() }
         waitForCluster()
         idleObjects = servers[0].process.objects
@@ -51,7 +52,8 @@ final class Operator {
         for _ in 0..<2 {
             add("holder") { client in client.work { chance(500) ? client.useLease() : client.maintain() } }
         }
-        for _ in 0..<2 { add("watcher") { $0.watchAgainAndAgain() } }
+        add("watcher") { $0.watchAgainAndAgain() }
+        add("sharer") { client in while !client.run.isEnding { client.shareStream() } }
         add("raw") { [run] client in client.work { RawClient(run: run, server: pick(run.servers)).visit() } }
         if run.hasUsers {
             add("administrator") { client in client.work(client.manageUsers) }
@@ -106,7 +108,7 @@ final class Operator {
         waitForCluster()
         disarm()
         kernel.log("all faults have ended")
-        run.isEnding = true
+        run.faultsEndedAt = kernel.now
         let isDone = kernel.poll(upTo: 45 * second) { clients.allSatisfy { $0.process.end != nil } }
         require(isDone, "calls never end: \(clients.filter { $0.process.end == nil }.map(\.process.name))")
         // A member that has lost its power may wait some seconds for a snapshot.

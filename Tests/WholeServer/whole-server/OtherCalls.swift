@@ -1,6 +1,6 @@
 // OtherCalls.swift: leases, locks, elections, maintenance and users.
 //
-// READ NEXT  Watchers.swift
+// READ NEXT  Reports.swift
 
 import Bytes
 import EtcdAPI
@@ -11,7 +11,6 @@ import Identifiers
 import Protobuf
 import SimulatedKernel
 import Simulation
-import TLS
 
 extension Client {
     /// Holds a lease for a while and uses it. Sometimes the client then leaves it to expire.
@@ -91,11 +90,11 @@ extension Client {
 
     func maintain() {
         switch roll(0...(run.hasUsers ? 11 : 10)) {
-        case 0: call(StatusRequest())
+        case 0: checkStatus()
         case 1: call(HashRequest())
-        case 2: call(HashKVRequest())
-        case 3: call(AlarmRequest())
-        case 4: call(MemberListRequest(linearizable: chance(500)))
+        case 2: for _ in 0..<3 { checkHash() }
+        case 3: call(AlarmRequest(alarm: pick([.noAlarm, .nospace, .corrupt])))
+        case 4: checkMembers()
         case 5: listLeases()
         case 6: call(HealthCheckRequest())
         case 7: call(DowngradeRequest(action: .validate, version: "3.4.0"))
@@ -139,19 +138,10 @@ extension Client {
         defer { visitor.etcd.close() }
         for _ in 0..<4 { pick([visitor.useAnyField, visitor.useAnyField, visitor.useSharedLease])() }
         if chance(200) { visitor.manageUsers() }
-    }
-
-    /// The last message of a backup is the hash of all others.
-    func backUp() {
-        var pieces: [ByteSlice] = []
-        guard
-            stream(
-                "/etcdserverpb.Maintenance/Snapshot", SnapshotRequest(),
-                { (reply: SnapshotResponse) in pieces.append(reply.blob) })
-        else { return }
-        var file = ByteBuffer()
-        for piece in pieces.dropLast() { file.append(piece) }
-        require(Digest.sha256.of(file.view) == pieces.last, "a backup does not match its hash")
+        if chance(200) { visitor.shareStream() }
+        if chance(100), call(AuthenticateRequest(name: visitor.user, password: "guess")) != nil {
+            fail(.deletedUsersCanDoNothing, "\(visitor.user) has logged in with a wrong password")
+        }
     }
 
     /// Creates a user, who writes a key. After the user is deleted, the same connection must not write again.
@@ -184,16 +174,24 @@ final class OpenStream: GRPCClientHandler {
     private(set) var call: GRPCClientCall!
     private(set) var messages = 0
     private(set) var status: GRPCStatus?
+    private let receive: (ByteView) -> Void
 
-    init(_ path: String, _ request: some WireMessage, of client: Client) {
-        let logIn = client.run.hasUsers ? client.call(AuthenticateRequest(name: "root", password: "secret")) : nil
+    init(
+        _ path: String, _ request: some WireMessage, of client: Client,
+        _ receive: @escaping (ByteView) -> Void = { _ in }
+    ) {
+        self.receive = receive
+        let logIn = client.run.hasUsers ? client.call(AuthenticateRequest(name: client.user, password: "secret")) : nil
         let metadata = logIn.map { HeaderList([("token", $0.token)]) }
         call = client.etcd.channel.call(path, metadata: metadata, waitsForReady: true, handler: self)
         call.send(request)
         if !path.hasSuffix("Watch/Watch") { call.finishSending() }
     }
 
-    func call(_ call: GRPCClientCall, received message: ByteView) { messages += 1 }
+    func call(_ call: GRPCClientCall, received message: ByteView) {
+        messages += 1
+        receive(message)
+    }
 
     func callEnded(_ call: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {
         require(exchange(&self.status, with: status) == nil, "a stream has ended twice")

@@ -85,6 +85,15 @@ extension Run {
         return Compare(result: result, target: target, key: key, targetUnion: value, rangeEnd: end)
     }
 
+    func someWatch() -> WatchCreateRequest {
+        let (key, end) = chance(200) ? ([0], [0]) : someKeys()
+        var request = WatchCreateRequest(
+            key: key, rangeEnd: end, progressNotify: chance(500), prevKV: chance(500), fragment: chance(500))
+        if chance(500) { request.startRevision = someRevision() }
+        if chance(300) { request.filters = [pick([.noput, .nodelete])] }
+        return request
+    }
+
     /// Ranges that overlap, touch, or leave a gap.
     func somePermission() -> AuthPermission {
         let (key, end): (ByteSlice, ByteSlice) = pick([

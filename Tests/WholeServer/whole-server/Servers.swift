@@ -31,8 +31,8 @@ import StateMachine
 /// One member of the cluster, through all its restarts.
 final class Server {
     static let clientPort = 2379, peerPort = 2380
-    /// How many revisions an automatic compaction keeps.
-    static let retention: Int64 = 20
+    /// How many revisions an automatic compaction keeps, or for how long.
+    static let retention: Int64 = 20, retentionTime = 2 * second
 
     let machine: Machine
     unowned let run: Run
@@ -58,6 +58,7 @@ final class Server {
     private var loopThread = 0
     private var beforeTurn = (input: 0, output: 0, allocations: 0)
     private var emptyTurns = (count: 0, since: 0)
+    private var compactedChanges = 0
 
     init(_ number: Int, of run: Run) {
         machine = Machine(number: number, random: &kernel.random)
@@ -91,6 +92,7 @@ final class Server {
             "--initial-advertise-peer-urls=\(peerURL)", "--initial-cluster-state=\(joins ? "existing" : "new")",
             "--initial-cluster=" + run.servers.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ","),
             "--snapshot-count=\(pick([20, 50]))", "--snapshot-catchup-entries=10", "--max-snapshots=2",
+            "--max-wals=\(pick([1, 5]))",
             "--backend-batch-limit=\(pick([20, 10_000]))", "--max-request-bytes=300000", "--bcrypt-cost=4",
             "--watch-progress-notify-interval=500ms", "--enable-v2=\(run.hasV2)",
             "--max-client-memory-bytes=\(run.memoryBytes)", "--quota-backend-bytes=\(quota)",
@@ -155,7 +157,7 @@ final class Server {
         case .turn:
             loopThread = kernel.threadNumber
             check(running.member)
-            checkTurn()
+            checkTurn(running.member)
         case .before(.sync, let path):
             require(kernel.threadNumber != loopThread, "the event loop of \(name) waits for a sync of \(path)")
         default: break
@@ -187,7 +189,7 @@ final class Server {
     /// The limits for bytes are above those of LongTurns.swift, because a step that has begun is completed, and
     /// urgent sockets get more. Allocations stand for CPU time, which the kernel does not simulate: a turn that
     /// renders /metrics six times makes 100,000.
-    private func checkTurn() {
+    private func checkTurn(_ member: borrowing Member) {
         let total = (input: process.traffic.input, output: process.traffic.output, allocations: process.allocations)
         let before = exchange(&beforeTurn, with: total)
         let (input, output) = (total.input - before.input, total.output - before.output)
@@ -199,7 +201,11 @@ final class Server {
                 .turnsAreShort,
                 "a turn of \(name) read \(input) bytes, wrote \(output), and allocated \(allocations) times")
         }
-        if input + output > 0 || kernel.now - emptyTurns.since > 100 * millisecond { emptyTurns = (0, kernel.now) }
+        // With the smallest slices, a compaction needs thousands of turns, in which no byte may move.
+        let hasCompacted = exchange(&compactedChanges, with: member.compactedChanges) != member.compactedChanges
+        if input + output > 0 || hasCompacted || kernel.now - emptyTurns.since > 100 * millisecond {
+            emptyTurns = (0, kernel.now)
+        }
         emptyTurns.count += 1
         require(emptyTurns.count < 3_000, "the event loop of \(name) runs without a pause")
     }

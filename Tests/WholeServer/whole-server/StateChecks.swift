@@ -26,6 +26,7 @@ extension History {
             guard actual != expected else { return }
             fail(.equalEntriesMakeEqualStates, "after entry \(index), \(name) has \(what()) \(actual), not \(expected)")
         }
+        compare("in its index the error", state.store.check(), nil)
         compare("the revision", state.store.revision, model.keys.revision)
         compare("the compaction", max(state.store.compacted, .zero), model.keys.compacted)
         compare("a key count of", state.store.existingKeyCount, model.keys.newest.pairs.count)

@@ -14,18 +14,19 @@ import RaftMessages
 import Simulation
 import WriteAheadLog
 
-/// The write-ahead log on one disk. It fits into one file.
+/// The write-ahead log on one disk.
 final class SyncedLog {
     private(set) var synced = SyncedState()
+    /// The name of the newest file, and how far it was read.
+    private var name: Substring?
     private var offset = 0
 
     /// A start may remove a torn end of the file, so the next `read` begins again.
-    func rewind() { offset = 0 }
+    func rewind() { name = nil }
 
     func read(_ path: String, on disk: SimulatedDisk) {
-        // A new log is written in a temporary directory, which is renamed while the file is open.
-        let renamed = "/data/member/wal/\(path.split(separator: "/").last!)"
-        let file = try! (try? disk.open(path, .reading)) ?? disk.open(renamed, .reading)
+        if exchange(&name, with: path.split(separator: "/").last) != name { offset = 0 }
+        let file = try! disk.open(path, .reading)
         do { while let record = try nextRecord(in: file) { try keep(record) } } catch { fail("\(path): \(error)") }
     }
 

@@ -9,7 +9,7 @@
 //
 // This one rule makes a watch ordered, unique, atomic, reliable and resumable, and its progress notifications correct.
 //
-// READ NEXT  RawClients.swift
+// READ NEXT  SharedStreams.swift
 
 import Bytes
 import EtcdAPI
@@ -27,7 +27,7 @@ extension Client {
     /// Keeps a few watchers for some seconds at a time. The last watch must receive the last key.
     func watchAgainAndAgain() {
         while !run.isEnding {
-            let checks = (0..<roll(1...3)).map { _ in watch(someWatch()) }
+            let checks = (0..<roll(1...3)).map { _ in watch(run.someWatch()) }
             let end = kernel.now + roll(100...8_000) * millisecond
             while !checks.allSatisfy(\.hasEnded), kernel.now < end, !run.isEnding {
                 pause(roll(0...1_000) * millisecond)
@@ -42,15 +42,6 @@ extension Client {
         check.watcher?.cancel()
     }
 
-    private func someWatch() -> WatchCreateRequest {
-        let (key, end) = chance(200) ? ([0], [0]) : run.someKeys()
-        var request = WatchCreateRequest(
-            key: key, rangeEnd: end, progressNotify: chance(500), prevKV: chance(500), fragment: chance(500))
-        if chance(500) { request.startRevision = run.someRevision() }
-        if chance(300) { request.filters = [pick([.noput, .nodelete])] }
-        return request
-    }
-
     private func watch(_ request: WatchCreateRequest) -> WatchCheck {
         let check = WatchCheck(request, in: run)
         check.watcher = etcd.watch(request) { check.take($0) }
@@ -58,11 +49,11 @@ extension Client {
     }
 }
 
-private final class WatchCheck {
+final class WatchCheck {
     private let request: WatchCreateRequest
     private let run: Run
     /// The first revision that no response has covered.
-    private var next: Int64
+    private(set) var next: Int64
     weak var watcher: Watcher?
     private(set) var hasEnded = false
     private(set) var sawLastKey = false

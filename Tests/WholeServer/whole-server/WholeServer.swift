@@ -51,7 +51,11 @@ final class Run {
     let keyCount = pick([4, 4, 10, 10, 10, 10, 10, 150])
     /// Features that a server has only on request.
     let optionalFlags = [
-        ["--auto-compaction-mode=revision", "--auto-compaction-retention=\(Server.retention)"],
+        pick([
+            ["--auto-compaction-mode=revision", "--auto-compaction-retention=\(Server.retention)"],
+            ["--auto-compaction-mode=periodic", "--auto-compaction-retention=\(Server.retentionTime / second)s"],
+        ]),
+        ["--trace-dir=/traces"],
         ["--experimental-enable-lease-checkpoint"],
         ["--experimental-enable-lease-checkpoint", "--experimental-enable-lease-checkpoint-persist"],
         ["--experimental-corrupt-check-time=1s"], ["--experimental-initial-corrupt-check"],
@@ -70,8 +74,9 @@ final class Run {
     /// How often members were started.
     var starts = 0
     let history = History()
-    /// Set when all faults have ended. Each client then finishes its work, and exits.
-    var isEnding = false
+    /// When all faults have ended. Each client then finishes its work, and exits.
+    var faultsEndedAt: Int?
+    var isEnding: Bool { faultsEndedAt != nil }
     /// How many faults have begun that may close a connection, and whether one of them is in progress.
     private(set) var (disturbances, isDisturbed) = (0, false)
     private var counts: [String: Int] = [:]

@@ -1,0 +1,87 @@
+// SharedStreams.swift: a client with many watchers on one stream, as Kubernetes and Go's library have them.
+//
+// EtcdCaller gives each watcher a stream of its own, so it would never notice an event with the wrong ID. This client
+// creates and cancels watchers, and sorts the responses by their IDs. Each watcher is then judged as in Watchers.swift.
+//
+// READ NEXT  RawClients.swift
+
+import Bytes
+import EtcdAPI
+import GRPC
+import Identifiers
+import Protobuf
+import Simulation
+
+extension Client {
+    func shareStream() {
+        let watchers = SharedStream(of: self)
+        let stream = OpenStream("/etcdserverpb.Watch/Watch", watchers.nextRequest(), of: self) { watchers.take($0) }
+        defer { stream.call.cancel() }
+        for _ in 0..<roll(1...8) where stream.status == nil && !run.isEnding {
+            for _ in 0..<pick([1, 2, 2, 15]) { stream.call.send(watchers.nextRequest()) }
+            pause(roll(0...600) * millisecond)
+        }
+    }
+}
+
+private final class SharedStream {
+    private let run: Run
+    private let user: String
+    /// The requests whose watchers are not created yet, in order.
+    private var pending: [WatchCreateRequest] = []
+    private var checks: [Int64: WatchCheck] = [:]
+    private var cancelled: Set<Int64> = []
+    /// The events of a response whose last fragment has not arrived.
+    private var fragments: [Int64: [Event]] = [:]
+
+    init(of client: Client) { (run, user) = (client.run, client.user) }
+
+    func nextRequest() -> WatchRequest {
+        if !checks.isEmpty, chance(500) {
+            if chance(300) { return WatchRequest(requestUnion: .progressRequest(WatchProgressRequest())) }
+            let id = pick(checks.keys.sorted())
+            cancelled.insert(id)
+            return WatchRequest(requestUnion: .cancelRequest(WatchCancelRequest(watchID: id)))
+        }
+        var request = run.someWatch()
+        if chance(300) { request.watchID = Int64(1000 + run.newNumber()) }
+        pending.append(request)
+        return WatchRequest(requestUnion: .createRequest(request))
+    }
+
+    func take(_ message: ByteView) {
+        guard var response = try? WatchResponse(decoding: ByteSlice(copying: message)) else {
+            fail("a watch stream has sent a malformed message")
+        }
+        let id = response.watchID
+        if response.created { return create(response) }
+        if response.canceled { return cancel(response) }
+        // A progress notification for the stream is a promise to all of its watchers.
+        if id == -1, response.events.isEmpty { return checks.values.forEach { $0.take(.success(response)) } }
+        guard let check = checks[id] else { fail(.watchersMissNothing, "a response for no watcher: \(response)") }
+        response.events = (fragments.removeValue(forKey: id) ?? []) + response.events
+        if response.fragment { fragments[id] = response.events } else { check.take(.success(response)) }
+    }
+
+    private func create(_ response: WatchResponse) {
+        require(!pending.isEmpty, "a watcher is created without a request")
+        let (request, id) = (pending.removeFirst(), response.watchID)
+        if response.canceled { return }
+        require(checks[id] == nil && [0, id].contains(request.watchID), "a new watcher has the ID \(id)")
+        let read = RequestOp.Request.requestRange(RangeRequest(key: request.key, rangeEnd: request.rangeEnd))
+        if run.hasUsers, !run.history.steps.contains(where: { $0.model.users.isEnabled && $0.allows(read, for: user) })
+        {
+            fail(.deletedUsersCanDoNothing, "\(user) watches without a permission: \(request)")
+        }
+        checks[id] = WatchCheck(request, in: run)
+        checks[id]?.take(.success(response))
+    }
+
+    private func cancel(_ response: WatchResponse) {
+        let next = checks.removeValue(forKey: response.watchID)?.next ?? .max
+        let isCompacted = next < response.compactRevision.rawValue
+        guard cancelled.contains(response.watchID) || isCompacted,
+            response.compactRevision <= run.history.model.keys.compacted
+        else { fail(.watchersMissNothing, "a watcher at revision \(next) is cancelled: \(response)") }
+    }
+}
