@@ -15,9 +15,9 @@
 // has ended.
 //
 // A LEADER MAY HAVE BEEN REPLACED without knowing it, and the new leader may have revoked the lease. A leader therefore
-// answers only if a majority has followed it during the last election timeout. Otherwise it first confirms with a
-// majority that it still leads, as for a linearizable read (LinearizableReads.swift). The confirmation is valid for one
-// election timeout, and for all requests in that time.
+// renews a lease only if a majority has followed it during the last election timeout. Otherwise it first confirms with
+// a majority that it still leads, as for a linearizable read (LinearizableReads.swift). Any other reply needs a new
+// confirmation: the next leader may already have granted the lease that this one does not know.
 //
 // COST     a renewal at the leader: about 0.2 us.
 // IN ETCD    server/etcdserver/v3_server.go: LeaseGrant, LeaseRenew.
@@ -45,10 +45,8 @@ struct LeaseCall {
     var wantsKeys: Bool?
     /// The user who must be allowed to read the keys in the response.
     var identity = Identity()
-    /// The leader's commit index when it first examined the request. It must apply all entries up to there before it
-    /// may reply that the lease does not exist, or list its keys. Otherwise the reply could miss a grant that another
-    /// member has already applied and acknowledged.
-    fileprivate var needed: LogIndex?
+    /// The leader's commit index and its next ReadIndex request when it first examined the call (`knowsAllEntries`).
+    fileprivate var needed: (index: LogIndex, confirmation: UInt64)?
     /// Whether it was forwarded to the leader and has no response yet.
     fileprivate var isForwarded = false
 
@@ -185,10 +183,7 @@ extension ServingHalf {
             return false
         }
         let found = state.leases[call.lease]
-        if found == nil || call.wantsKeys != nil {
-            call.needed = call.needed ?? raft.committed
-            guard applied >= call.needed ?? .zero else { return false }
-        }
+        if found == nil || call.wantsKeys != nil, !knowsAllEntries(before: &call) { return false }
         guard let lease = found else {
             reply(to: call, nil, into: &output)
             return true
@@ -224,6 +219,18 @@ extension ServingHalf {
         trace.emit(LeaseRenewed(lease: call.lease), because: call.name)
         reply(to: call, LeaseTimeToLiveResponse(ttl: lease.ttl), into: &output)
         return true
+    }
+
+    /// Whether this leader has applied every entry that was acknowledged before the call. Until then, it must neither
+    /// reply that the lease does not exist, nor list its keys.
+    private mutating func knowsAllEntries(before call: inout LeaseCall) -> Bool {
+        let needed = call.needed ?? (raft.committed, nextConfirmation)
+        call.needed = needed
+        guard raft.isOnlyVoter || lastConfirmation >= needed.confirmation else {
+            confirmLeadership()
+            return false
+        }
+        return applied >= needed.index
     }
 
     /// Replies with the state of the lease. Nil if it does not exist, which is not an error.

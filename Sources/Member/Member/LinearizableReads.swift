@@ -77,7 +77,8 @@ struct LinearizableReads {
     fileprivate var confirmsLeadership = false
     /// When the last request that was answered was first sent. If this member leads, it still led then.
     fileprivate var confirmedAt: Int64 = 0
-    /// The number of the next request in traces.
+    /// The numbers of that request and of the next one.
+    fileprivate var confirmedBatch: UInt64 = 0
     fileprivate var nextBatch: UInt64 = 1
     /// How many requests got no ReadIndex.
     fileprivate var failedRequests = 0
@@ -146,6 +147,10 @@ extension ServingHalf {
     /// Requests a ReadIndex even if no read waits. Its response shows that this leader still leads.
     mutating func confirmLeadership() { reads.confirmsLeadership = true }
 
+    /// The numbers of the last ReadIndex request that was answered, and of the next one that will be sent.
+    var lastConfirmation: UInt64 { reads.confirmedBatch }
+    var nextConfirmation: UInt64 { reads.nextBatch }
+
     /// When a majority last followed this leader.
     var lastContactWithQuorum: Int64 { max(reads.confirmedAt, raft.electedAt ?? 0) }
 
@@ -199,7 +204,7 @@ extension ServingHalf {
             return
         }
         reads.requested = nil
-        reads.confirmedAt = request.since
+        (reads.confirmedAt, reads.confirmedBatch) = (request.since, request.batch)
         retryLeaseCalls()
         let event = trace.emit(
             ReadIndexKnown(batch: request.batch, index: index, applied: applied), because: request.event)

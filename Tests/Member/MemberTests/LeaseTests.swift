@@ -258,6 +258,25 @@ struct LeaseTests {
         #expect(last(old) == "renewed, 10 s")
     }
 
+    @Test("a leader that was just replaced does not deny a lease that its successor has granted")
+    func justReplaced() throws {
+        let (group, old, _) = try ReadTests.three()
+        old.get("a")
+        group.runUntilIdle()
+        _ = old.responses()
+        // Its clock stands still, so its last contact with a majority seems recent.
+        let id = old.member.id.rawValue
+        group.shells[id] = nil
+        grant(try group.elect(), 7, ttl: 60)
+        group.runUntilIdle()
+        _ = renew(old, 7)
+        old.runUntilIdle()
+        #expect(old.isLeader && old.responses() == [])
+        group.shells[id] = old
+        group.wait(milliseconds: 1000)
+        #expect(last(old) == "renewed, 60 s")
+    }
+
     @Test("a new leader continues from the last checkpoint, which a renewal deletes")
     func checkpoints() throws {
         var options = TestShell.options
