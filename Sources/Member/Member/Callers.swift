@@ -84,6 +84,10 @@ struct EarlyRequests {
     /// When the first of them began to wait.
     var oldestSince: Int64? { waiting.first?.since }
 
+    func contains(_ stream: WatchStreamID) -> Bool {
+        waiting.contains { if case .watch(stream) = $0.kind { true } else { false } }
+    }
+
     /// Whether they need so much memory that further ones are rejected. A client without a user can send them, too.
     fileprivate var isFull: Bool {
         waiting.count >= Self.limit || waiting.reduce(0) { $0 + $1.message.count } >= 16 << 20
@@ -198,6 +202,15 @@ extension ServingHalf {
             return error != nil
         }
         return true
+    }
+
+    /// Lets a message wait after earlier ones of its stream, because only the order of the responses tells a client which
+    /// watcher has which ID. For the same reason, a message that cannot wait ends the stream.
+    mutating func keepOrder(
+        on stream: WatchStreamID, _ message: ByteView, _ credentials: Credentials, into output: inout Output
+    ) {
+        guard let error = postpone(.watch(stream), message, credentials, until: applied) else { return }
+        output.effects.append(.rejectWatch(stream, error))
     }
 
     // MARK: Waiting for a login

@@ -39,6 +39,7 @@ extension ServingHalf {
         if options.flaws.contains(.watchesFromNow), let flawed = withoutStartRevision(message) {
             return withExtendedLifetime(flawed) { watchRequest(stream, flawed.view, from: credentials, into: &output) }
         }
+        if early.contains(stream) { return keepOrder(on: stream, message, credentials, into: &output) }
         let header = header
         var slice = Budget(turn.isOverworked ? 0 : options.work.expensive)
         do throws(WireError) {

@@ -257,6 +257,22 @@ struct CallerTests {
         #expect(shell.errors[early] == .invalidAuthToken)
     }
 
+    @Test("a watcher does not overtake another one of its stream that waits for a login")
+    func orderOfWatchers() throws {
+        let shell = try Self.guarded()
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        let token = ByteSlice(utf8: "abc.\(shell.member.applied)")
+        for (id, credentials) in [(Int64(5), Credentials.token(token)), (6, .certificate("alice"))] {
+            let request = WatchCreateRequest(key: "b", watchID: id)
+            shell.watch(1, WatchRequest(requestUnion: .createRequest(request)), from: credentials)
+        }
+        #expect(shell.responses() == [])
+        shell.send(.command(.authenticate), AuthenticateRequest(name: "alice", password: "pw-alice"))
+        shell.finishPasswords(token: "abc")
+        shell.runUntilIdle()
+        #expect(shell.responses().filter { $0.hasPrefix("watch") } == ["watch 1/5 created", "watch 1/6 created"])
+    }
+
     @Test("at most 1,000 requests, or 16 MiB, wait for a login", arguments: [(1000, 0), (16, 1 << 20)])
     func earlyRequests(limit: Int, valueBytes: Int) throws {
         let shell = try Self.guarded()
