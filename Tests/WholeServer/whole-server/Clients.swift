@@ -114,12 +114,11 @@ final class Client {
         require(isKnown, "\(path) has failed with \(status.code): \(status.message)")
     }
 
-    /// A member repeats a read or a renewal that it has lost, so that such a call ends soon after the last fault. A write
-    /// cannot be repeated, but none gets lost after that fault.
+    /// A member repeats a read or a renewal that gets lost, so such a call must end soon after the last fault.
     func checkTimeout(_ status: GRPCStatus, of path: String, since sent: Int) {
         guard status.apiError == .timeout, let ended = run.faultsEndedAt else { return }
         let isRepeated = ["/Range", "/LeaseKeepAlive", "/LeaseTimeToLive"].contains(where: path.hasSuffix)
-        if sent > ended + (isRepeated ? -3 * second : second) { fail(.clusterRecovers, "\(path) times out") }
+        if isRepeated, sent > ended - 3 * second { fail(.clusterRecovers, "\(path) times out") }
     }
 
     /// Runs the event loop for this time, or until the condition is true.

@@ -27,6 +27,7 @@ extension Client {
 private final class SharedStream {
     private let run: Run
     private let user: String
+    private let usesProxy: Bool
     /// The requests whose watchers are not created yet, in order.
     private var pending: [WatchCreateRequest] = []
     private var checks: [Int64: WatchCheck] = [:]
@@ -34,7 +35,7 @@ private final class SharedStream {
     /// The events of a response whose last fragment has not arrived.
     private var fragments: [Int64: [Event]] = [:]
 
-    init(of client: Client) { (run, user) = (client.run, client.user) }
+    init(of client: Client) { (run, user, usesProxy) = (client.run, client.user, client.usesProxy) }
 
     func nextRequest() -> WatchRequest {
         if !checks.isEmpty, chance(500) {
@@ -79,7 +80,8 @@ private final class SharedStream {
 
     private func cancel(_ response: WatchResponse) {
         let next = checks.removeValue(forKey: response.watchID)?.next ?? .max
-        let isCompacted = next < response.compactRevision.rawValue
+        // When its member fails, the proxy continues after the last event, which may be before the last notification.
+        let isCompacted = (usesProxy ? 0 : next) < response.compactRevision.rawValue
         guard cancelled.contains(response.watchID) || isCompacted,
             response.compactRevision <= run.history.model.keys.compacted
         else { fail(.watchersMissNothing, "a watcher at revision \(next) is cancelled: \(response)") }
