@@ -141,7 +141,9 @@ extension Operator {
             others.pause(300 * millisecond)
             others.etcd.close()
         }
+        let reader = run.startClient("reader") { [run] in Client(run, of: [server]).readDuringSnapshot(of: server) }
         kernel.sleep(300 * millisecond)
+        kernel.kill(reader)
     }
 
     /// The client stops reading for a while, so the member may replace its database during the backup.
@@ -180,6 +182,20 @@ extension Operator {
         if isLearner { others.insist(MemberPromoteRequest(id: server.id), unless: .memberNotLearner) }
         others.insist(MemberUpdateRequest(id: server.id, peerURLs: [server.peerURL]))
         others.etcd.close()
+    }
+}
+
+extension Client {
+    /// Keeps reads in slices going while the member replaces its database.
+    fileprivate func readDuringSnapshot(of server: Server) {
+        let request = RangeRequest(
+            key: "k/", rangeEnd: "k0", sortOrder: .descend, sortTarget: .value, serializable: true)
+        let hasSnapshot = {
+            (try? server.machine.disk.list("/data/member/snap"))?.contains { $0.hasSuffix(".snap.db") }
+        }
+        call(request)
+        kernel.poll(upTo: second, every: millisecond / 2) { hasSnapshot() == true }
+        for _ in 0..<30 { call(request) }
     }
 }
 
