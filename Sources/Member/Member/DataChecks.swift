@@ -13,10 +13,10 @@
 //
 //     newest data    hashes all keys up to the newest revision. It finds every difference, but each member has to read
 //                    its whole database. A follower that has not reached the revision is not compared.
-//                    --experimental-corrupt-check-time
+//                    --corrupt-check-time
 //     compactions    compares the hashes that each member has computed during its last compactions anyway. This costs
 //                    nothing, but finds a difference only after the next compaction.
-//                    --experimental-compact-hash-check-enabled, --experimental-compact-hash-check-time
+//                    the gate CompactHashCheck, --compact-hash-check-time
 //
 // A starting server can also compare its own data with that of the others before it serves clients
 // (EtcdServer/Cluster/CheckingData.swift).

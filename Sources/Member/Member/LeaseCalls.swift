@@ -185,7 +185,7 @@ extension ServingHalf {
             return false
         }
         let found = state.leases[call.lease]
-        if found == nil || call.wantsKeys != nil {
+        if found == nil || call.wantsKeys != nil || !options.renewsBeforeApplying {
             call.needed = call.needed ?? raft.committed
             guard applied >= call.needed ?? .zero else { return false }
         }

@@ -31,6 +31,10 @@ extension Member {
         package var keptEntries = 5_000
         /// How many committed entries may wait to be applied before new writes are rejected.
         package var backlogEntries = threshold(5_000, atLeast: 4)
+        /// Whether twice as many may wait before the revocation of a lease is rejected.
+        package var prefersRevocations = false
+        /// Whether a leader renews a known lease before it has applied all committed entries.
+        package var renewsBeforeApplying = true
         /// How many requests of one kind may wait, for example without a leader, before more of them are rejected.
         package var waitingRequests = threshold(100_000, atLeast: 4)
         /// How much memory all reads in slices may hold together (LongReads.swift).

@@ -151,10 +151,11 @@ struct Proposals {
 
 extension ServingHalf {
     /// The error for new writes while applying lags too far behind committing or too many entries are pending.
-    var backlogRejection: APIError? {
+    func backlogRejection(of kind: Command.Kind) -> APIError? {
         let backlog = raft.committed > applied ? raft.committed - applied : 0
         let isFull = proposals.pending.isFull(limit: options.waitingRequests)
-        return backlog > options.backlogEntries || isFull ? .tooManyRequests : nil
+        let limit = options.backlogEntries * (kind == .leaseRevoke && options.prefersRevocations ? 2 : 1)
+        return backlog > limit || isFull ? .tooManyRequests : nil
     }
 
     // MARK: Requests of clients
@@ -164,7 +165,7 @@ extension ServingHalf {
         _ kind: Command.Kind, _ request: ByteView, _ id: RequestID, _ name: EventSequence,
         unless error: APIError? = nil, for purpose: ProposedEntry.Purpose = .client, into output: inout Output
     ) throws(WireError) {
-        if let error = rejection() ?? error ?? backlogRejection {
+        if let error = rejection() ?? error ?? backlogRejection(of: kind) {
             reject(id, error, name: name, into: &output)
             return
         }

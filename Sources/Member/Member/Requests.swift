@@ -202,7 +202,7 @@ extension ServingHalf {
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, .write, request.key) : nil
             return rejectForSpace(id, name, unless: denied, into: &output)
         }
-        if let error = rejection() ?? RequestCheck.check(request) ?? backlogRejection {
+        if let error = rejection() ?? RequestCheck.check(request) ?? backlogRejection(of: .put) {
             reject(id, error, name: name, into: &output)
             return
         }

@@ -66,6 +66,8 @@ package final class HTTPClient {
     private var isClosed = false
     /// In nanoseconds, including the TLS handshake.
     package var connectTimeout: UInt64 = 5_000_000_000
+    /// The address from which it connects. Nil lets the system choose.
+    package var source: SocketAddress?
     /// `fetch` fails if the body of a response is larger.
     package var maxBodyBytes = 64 * 1024 * 1024
     /// For tests and metrics.
@@ -118,7 +120,7 @@ package final class HTTPClient {
         }
         return .success(
             HTTP1ClientConnection(
-                to: address, host: endpoint.description, tls: session, within: connectTimeout, on: loop,
+                to: address, from: source, host: endpoint.description, tls: session, within: connectTimeout, on: loop,
                 scratch: scratch))
     }
 

@@ -116,11 +116,11 @@ package final class Transport {
 
     /// Starts to connect. The handler's `transportReady` or `transportClosed` is called later.
     package static func connect(
-        to address: SocketAddress, session: TLSSession?, within nanoseconds: UInt64, on loop: EventLoop,
-        scratch: TransportScratch, handler: any TransportHandler
+        to address: SocketAddress, from source: SocketAddress? = nil, session: TLSSession?, within nanoseconds: UInt64,
+        on loop: EventLoop, scratch: TransportScratch, handler: any TransportHandler
     ) -> Transport {
         let transport = Transport(connecting: session, scratch: scratch, handler: handler)
-        transport.socket = Socket.connect(to: address, on: loop, handler: transport)
+        transport.socket = Socket.connect(to: address, from: source, on: loop, handler: transport)
         transport.startAlarm(nanoseconds)
         return transport
     }

@@ -56,6 +56,7 @@ final class PeerAddress {
         self.url = url
         client = HTTPClient(to: endpoint, tls: isTLS ? peers.tls : nil, on: peers.loop)
         client.connectTimeout = peers.options.connectTimeout
+        client.source = peers.options.source
     }
 }
 

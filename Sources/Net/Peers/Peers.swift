@@ -103,6 +103,8 @@ package final class Peers {
         package var queuedPosts = 64
         /// How many POST requests are in progress at the same time.
         package var parallelPosts = 4
+        /// The address from which this member connects to others. Nil lets the system choose.
+        package var source: SocketAddress?
 
         /// etcd's values.
         package init() {}

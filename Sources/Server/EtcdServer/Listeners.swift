@@ -213,6 +213,12 @@ extension Settings {
         var options = Peers.Options()
         options.connectTimeout = (1_000 + electionMilliseconds) * 1_000_000
         options.silenceLimit = max(options.silenceLimit, UInt64(max(0, peerReadTimeout)))
+        // With TLS, other members compare the address of a connection with the certificate. On a machine with several
+        // addresses, the system may choose another one than the advertised one.
+        if isOn(.setMemberLocalAddr) {
+            let hosts = advertisePeers.filter { !$0.isLoopback && !["", "0.0.0.0", "::"].contains($0.host) }.map(\.host)
+            options.source = hosts.compactMap { Endpoint.tcp(host: $0, port: 0).numericAddress }.first
+        }
         return options
     }
 

@@ -14,7 +14,7 @@
 //
 //     a database without its log          with a new log, the member could vote twice in the same term
 //     a later cluster version             the data may have a format that this version does not know
-//     other data than a majority has      only with --experimental-initial-corrupt-check (CheckingData.swift)
+//     other data than a majority has      only with the gate InitialCorruptCheck (CheckingData.swift)
 //
 // THE FIRST START IS FAST, because it syncs little: the directories, an empty database, the log with the cluster's
 // first entries, and then the first entry of the leader's term, the member's name and the cluster version. Certificates
@@ -160,7 +160,7 @@ extension EtcdServer {
             membership: members,
             requestSeed: UInt64(SystemClock.wallNanoseconds / 1_000_000), trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
-        if settings.checksDataAtStart {
+        if settings.isOn(.initialCorruptCheck) {
             let peers = members.after(storage.memory.entries).peers
             try listeners.peers.compareData(of: &member, with: peers, settings, log)
         }
@@ -248,7 +248,7 @@ extension EtcdServer {
         peerMessages.connect()
     }
 
-    /// Says that too little of the database is free for `--experimental-bootstrap-defrag-threshold-megabytes`.
+    /// Says that too little of the database is free for `--bootstrap-defrag-threshold-megabytes`.
     private func reportSkippedDefragmentation() {
         guard settings.bootstrapDefragMegabytes > 0, !member.isDefragmenting else { return }
         let (size, used) = (member.backendBytes, member.backendBytesInUse)
@@ -373,9 +373,11 @@ extension Settings {
         options.defragmentsAbove = Int(backgroundDefragMegabytes) << 20
         options.defragmentsAtStartAbove = Int(bootstrapDefragMegabytes) << 20
         options.dataCheckMilliseconds = dataCheckInterval / 1_000_000
-        options.compactionCheckMilliseconds = checksCompactions ? compactionCheckInterval / 1_000_000 : 0
-        options.checkpointsLeases = checkpointsLeases
-        options.storesLeaseCheckpoints = storesLeaseCheckpoints
+        options.compactionCheckMilliseconds = isOn(.compactHashCheck) ? compactionCheckInterval / 1_000_000 : 0
+        options.checkpointsLeases = isOn(.leaseCheckpoint)
+        options.storesLeaseCheckpoints = isOn(.leaseCheckpointPersist)
+        options.renewsBeforeApplying = isOn(.fastLeaseKeepAlive)
+        options.prefersRevocations = isOn(.priorityRequest)
         options.serverVersion = ServerVersion.text
         // As in etcd, a watcher gets at most ten progress notifications per second.
         options.watches.progressMilliseconds = max(100, watchProgressInterval / 1_000_000)

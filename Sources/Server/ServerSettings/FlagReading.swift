@@ -62,6 +62,7 @@ package enum FlagReading {
                 try ConfigFile(file).read(into: &settings, warnings: &warnings)
             }
             if let missing = settings.missingFlag { return .misused(missing) }
+            warnings += settings.named.sorted().compactMap(RemovedFlags.warning)
             settings.warnAboutFlagsWithoutEffect(&warnings)
             try settings.validate(warnings: &warnings)
         } catch { return .rejected(error) }
@@ -147,6 +148,7 @@ extension Settings {
             guard let value else { throw Settings.parseError }
             return value
         }
+        named.insert(flag.name)
         switch flag.value {
         case .string(let place):
             if flag.name == "initial-cluster-state", !["new", "existing"].contains(text) {
@@ -165,24 +167,13 @@ extension Settings {
         case .list(let place):
             self[keyPath: place] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
         case .gates: try setGates(text)
+        case .gate(let gate): gates[gate] = try need(GoValues.boolean(text))
         case .anyString: unusedValues[flag.name] = text
         case .anyInteger: unusedValues[flag.name] = String(try need(GoValues.integer(text)))
         case .anyBoolean: unusedValues[flag.name] = String(try need(GoValues.boolean(text)))
         case .anyDuration:
             _ = try need(GoValues.duration(text))
             unusedValues[flag.name] = text
-        }
-    }
-
-    /// Reads a list such as `InitialCorruptCheck=true,CompactHashCheck=true`.
-    private mutating func setGates(_ text: String) throws(SettingsError) {
-        for part in text.split(separator: ",") {
-            let words = part.drop { $0 == " " }.split(separator: "=", maxSplits: 1)
-            guard words.count == 2 else { throw SettingsError("missing bool value for \(part)") }
-            guard let flag = FlagTable.gates[String(words[0])].flatMap({ FlagTable.all[$0] }) else {
-                throw SettingsError("unrecognized feature gate: \(words[0])")
-            }
-            try set(flag, to: String(words[1]))
         }
     }
 
@@ -221,5 +212,6 @@ extension Settings {
             guard case .noEffect(let why) = flag.support else { continue }
             warnings.append("--\(flag.name)=\(text) has no effect. \(why)")
         }
+        warnings += warningsAboutGates
     }
 }

@@ -9,12 +9,13 @@
 //     missing        the feature is missing. The server does not start, unless the value is the default. If it ignored
 //                    the flag, the operator would discover the missing feature only when it is needed
 //
-// A flag that is not in the table is rejected with etcd's error message.
+// A flag that is not in the table is rejected with etcd's error message. RemovedFlags.swift adds the former names of
+// flags, which begin with `experimental-`.
 //
 // ENVIRONMENT VARIABLES. Each flag except `--version` can also be set by a variable: `ETCD_` and the name of the flag
 // in capitals, with `_` instead of `-`. It is an error to set both the flag and the variable.
 //
-// READ NEXT  FlagReading.swift
+// READ NEXT  FeatureGates.swift
 // SHOWN BY   Tests/Interop/cases/server_flags.py, which starts servers to see the effect of each flag that works
 
 internal import GoText
@@ -30,8 +31,8 @@ package struct Flag: Sendable {
         case duration(any WritableKeyPath<Settings, Int64> & Sendable)
         case urls(any WritableKeyPath<Settings, [MemberURL]> & Sendable)
         case list(any WritableKeyPath<Settings, [String]> & Sendable)
-        /// A list of features of etcd 3.6, each of which stands for another flag.
-        case gates
+        /// A list of feature gates with their values, or the Boolean value of one of them.
+        case gates, gate(FeatureGate)
         /// The syntax of the value is checked, but no property of `Settings` stores it.
         case anyString, anyInteger, anyBoolean, anyDuration
     }
@@ -55,7 +56,7 @@ package struct Flag: Sendable {
     /// A Boolean flag may be given without a value, which means true.
     var isBoolean: Bool {
         switch value {
-        case .boolean, .anyBoolean: true
+        case .boolean, .anyBoolean, .gate: true
         default: false
         }
     }
@@ -91,22 +92,16 @@ package struct Flag: Sendable {
 
 /// All flags, in the groups in which `--help` prints them.
 enum FlagTable {
-    /// The features that etcd 3.6 has instead of older flags. Their values are `true` and `false`.
-    static let gates = [
-        "InitialCorruptCheck": "experimental-initial-corrupt-check",
-        "CompactHashCheck": "experimental-compact-hash-check-enabled",
-        "StopGRPCServiceOnDefrag": "experimental-stop-grpc-service-on-defrag",
-        "TxnModeWriteWithSharedBuffer": "experimental-txn-mode-write-with-shared-buffer",
-        "LeaseCheckpoint": "experimental-enable-lease-checkpoint",
-        "LeaseCheckpointPersist": "experimental-enable-lease-checkpoint-persist",
-    ]
-
-    static let groups: [(title: String, flags: [Flag])] = [
+    private static let current: [(title: String, flags: [Flag])] = [
         ("Member", member), ("Clustering", clustering), ("Discovery", discovery), ("Security", security),
         ("Logging and monitoring", logging), ("Distributed tracing", spans),
         ("Accepted, but without effect here", withoutEffect),
         ("Missing here, so only the default is accepted", missing), ("Obsolete, and ignored as in etcd", obsolete),
     ]
+
+    static let formerNames = RemovedFlags.rows(replacedBy: current.flatMap(\.flags))
+
+    static let groups = current + [("Removed in etcd 3.7, but accepted here", formerNames)]
 
     static let all: [String: Flag] = Dictionary(
         uniqueKeysWithValues: groups.flatMap(\.flags).map { ($0.name, $0) })
@@ -121,7 +116,7 @@ enum FlagTable {
             "config-file", .string(\.configFile), "",
             "A YAML file with the settings. All other flags and environment variables are then ignored."),
         Flag(
-            "snapshot-count", .unsigned(\.snapshotCount), "100000",
+            "snapshot-count", .unsigned(\.snapshotCount), "10000",
             "The number of applied log entries after which a snapshot is saved."),
         Flag(
             "heartbeat-interval", .unsigned(\.heartbeatMilliseconds), "100",
@@ -166,11 +161,8 @@ enum FlagTable {
             "experimental-background-defrag-threshold-megabytes", .unsigned(\.backgroundDefragMegabytes), "0",
             "After a compaction, make the database file smaller if this much is free (0: never). (Not in etcd.)"),
         Flag(
-            "experimental-bootstrap-defrag-threshold-megabytes", .unsigned(\.bootstrapDefragMegabytes), "0",
-            "After a start, make the database file smaller if this much is free (0: never)."),
-        Flag(
             "bootstrap-defrag-threshold-megabytes", .unsigned(\.bootstrapDefragMegabytes), "0",
-            "The same as --experimental-bootstrap-defrag-threshold-megabytes, as named in etcd 3.6."),
+            "After a start, make the database file smaller if this much is free (0: never)."),
         Flag(
             "backend-batch-interval", .duration(\.batchInterval), "0s",
             "The maximum time between two commits of the database (0: 100ms)."),
@@ -210,26 +202,17 @@ enum FlagTable {
             "v2-deprecation", .string(\.v2Deprecation), "not-yet",
             "With 'write-only' or 'gone', do not start with --enable-v2 or with keys of the old API."),
         Flag(
-            "experimental-memory-mlock", .boolean(\.locksMemory), "false",
-            "Keep the database in RAM, so that no read waits for the disk."),
-        Flag(
             "memory-mlock", .boolean(\.locksMemory), "false",
-            "The same as --experimental-memory-mlock, as named in etcd 3.6."),
+            "Keep the database in RAM, so that no read waits for the disk."),
         Flag(
             "unsafe-no-fsync", .boolean(\.skipsSyncs), "false",
             "Do not wait for the disk. A power failure can then destroy the data. Only for tests."),
         Flag(
-            "experimental-snapshot-catchup-entries", .unsigned(\.keptEntries), "5000",
+            "snapshot-catchup-entries", .unsigned(\.keptEntries), "5000",
             "The number of log entries to keep after a snapshot for followers that lag behind."),
         Flag(
-            "snapshot-catchup-entries", .unsigned(\.keptEntries), "5000",
-            "The same as --experimental-snapshot-catchup-entries, as named in etcd 3.6."),
-        Flag(
-            "experimental-watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
-            "The interval between progress notifications to idle watchers."),
-        Flag(
             "watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
-            "The same as --experimental-watch-progress-notify-interval, as named in etcd 3.6."),
+            "The interval between progress notifications to idle watchers."),
         Flag(
             "wal-file-bytes", .unsigned(\.logFileBytes), "64000000",
             "The size of each write-ahead log file, which is reserved in advance; a multiple of 4096. (Not in etcd.)"),
@@ -273,32 +256,14 @@ enum FlagTable {
             "strict-reconfig-check", .boolean(\.strictReconfigCheck), "true",
             "Reject membership changes that could cause a loss of quorum."),
         Flag(
-            "experimental-initial-corrupt-check", .boolean(\.checksDataAtStart), "false",
-            "Before serving, compare the data of this member with that of the others."),
-        Flag(
-            "experimental-corrupt-check-time", .duration(\.dataCheckInterval), "0s",
+            "corrupt-check-time", .duration(\.dataCheckInterval), "0s",
             "The interval at which the leader compares the data of all members (0: never)."),
         Flag(
-            "corrupt-check-time", .duration(\.dataCheckInterval), "0s",
-            "The same as --experimental-corrupt-check-time, as named in etcd 3.6."),
-        Flag(
-            "experimental-compact-hash-check-enabled", .boolean(\.checksCompactions), "false",
-            "Let the leader compare the hashes that all members compute during compactions."),
-        Flag(
-            "experimental-compact-hash-check-time", .duration(\.compactionCheckInterval), "1m0s",
-            "The interval between two such comparisons."),
-        Flag(
             "compact-hash-check-time", .duration(\.compactionCheckInterval), "1m0s",
-            "The same as --experimental-compact-hash-check-time, as named in etcd 3.6."),
-        Flag(
-            "experimental-enable-lease-checkpoint", .boolean(\.checkpointsLeases), "false",
-            "Write the remaining time of long leases to the log, so that a new leader continues from there."),
-        Flag(
-            "experimental-enable-lease-checkpoint-persist", .boolean(\.storesLeaseCheckpoints), "false",
-            "Store the remaining time in the database, too."),
+            "The interval between two comparisons of the gate CompactHashCheck."),
         Flag(
             "feature-gates", .gates, "",
-            "Comma-separated features as in etcd 3.6, such as InitialCorruptCheck=true,CompactHashCheck=true."),
+            "Comma-separated gates from the list below, such as InitialCorruptCheck=true,CompactHashCheck=true."),
     ]
 
     private static let discovery: [Flag] = [
@@ -397,9 +362,6 @@ enum FlagTable {
         Flag(
             "peer-skip-client-san-verification", .boolean(\.peerTLS.acceptsAnyAddress), "false",
             "Other members may connect from addresses for which their certificates are not valid."),
-        Flag(
-            "experimental-peer-skip-client-san-verification", .boolean(\.peerTLS.acceptsAnyAddress), "false",
-            "The same as --peer-skip-client-san-verification, as named in etcd 3.5."),
     ]
 
     private static let logging: [Flag] = [
@@ -421,14 +383,8 @@ enum FlagTable {
             "warning-unary-request-duration", .duration(\.slowRequest), "300ms",
             "Log a warning if a request takes longer."),
         Flag(
-            "experimental-warning-unary-request-duration", .duration(\.slowRequest), "300ms",
-            "The same as --warning-unary-request-duration, as named in etcd 3.5."),
-        Flag(
             "warning-apply-duration", .duration(\.slowApply), "100ms",
             "Log a warning if applying requests delays all others for longer."),
-        Flag(
-            "experimental-warning-apply-duration", .duration(\.slowApply), "100ms",
-            "The same as --warning-apply-duration, as named in etcd 3.5."),
         Flag(
             "listen-metrics-urls", .urls(\.listenMetrics), "",
             "Comma-separated URLs that serve only /metrics, /health, /livez and /readyz."),
@@ -456,26 +412,23 @@ enum FlagTable {
             "Let clients on other machines do that, too, without logging in. (Not in etcd.)"),
     ]
 
-    /// Each of these flags has two names: that of etcd 3.5 begins with `experimental-`.
-    private static let spans = ["", "experimental-"].flatMap { prefix in
-        [
-            Flag(
-                prefix + "enable-distributed-tracing", .boolean(\.spans.isOn), "false",
-                "Report where the time of traced requests went, to an OpenTelemetry collector."),
-            Flag(
-                prefix + "distributed-tracing-address", .string(\.spans.collector), "localhost:4317",
-                "The address of the collector, which must accept OTLP over gRPC without TLS."),
-            Flag(
-                prefix + "distributed-tracing-service-name", .string(\.spans.service), "etcd",
-                "The name of the service, the same on all members."),
-            Flag(
-                prefix + "distributed-tracing-instance-id", .string(\.spans.instance), "",
-                "A name for this member, different on each of them."),
-            Flag(
-                prefix + "distributed-tracing-sampling-rate", .integer(\.spans.perMillion), "0",
-                "How many of a million requests to trace if their client does not decide."),
-        ]
-    }
+    private static let spans = [
+        Flag(
+            "enable-distributed-tracing", .boolean(\.spans.isOn), "false",
+            "Report where the time of traced requests went, to an OpenTelemetry collector."),
+        Flag(
+            "distributed-tracing-address", .string(\.spans.collector), "localhost:4317",
+            "The address of the collector, which must accept OTLP over gRPC without TLS."),
+        Flag(
+            "distributed-tracing-service-name", .string(\.spans.service), "etcd",
+            "The name of the service, the same on all members."),
+        Flag(
+            "distributed-tracing-instance-id", .string(\.spans.instance), "",
+            "A name for this member, different on each of them."),
+        Flag(
+            "distributed-tracing-sampling-rate", .integer(\.spans.perMillion), "0",
+            "How many of a million requests to trace if their client does not decide."),
+    ]
 
     // MARK: Flags that do not work here
 
@@ -493,28 +446,19 @@ enum FlagTable {
     private static let withoutEffect =
         rows(
             .noEffect("Compactions never delay other requests, because they work in small steps."),
-            ("compaction-batch-limit", .anyInteger, "1000"),
-            ("experimental-compaction-batch-limit", .anyInteger, "1000"),
-            ("compaction-sleep-interval", .anyDuration, "10ms"),
-            ("experimental-compaction-sleep-interval", .anyDuration, "10ms"))
-        + rows(
-            .noEffect("The server continues to serve during a defragmentation."),
-            ("experimental-stop-grpc-service-on-defrag", .anyBoolean, "false"))
+            ("compaction-batch-limit", .anyInteger, "1000"), ("compaction-sleep-interval", .anyDuration, "10ms"))
         + rows(
             .noEffect("The server never connects to itself, so it needs no client certificate."),
             ("client-cert-file", .anyString, ""), ("client-key-file", .anyString, ""))
         + rows(
             .noEffect("A downgrade of the cluster can be checked, but not started."),
-            ("downgrade-check-time", .anyDuration, "5s"), ("experimental-downgrade-check-time", .anyDuration, "5s"))
+            ("downgrade-check-time", .anyDuration, "5s"))
         + rows(
             .noEffect("Free pages are always kept in the form that 'map' stands for. The file is the same."),
             ("backend-bbolt-freelist-type", .anyString, "map"))
         + rows(
-            .noEffect("Reading transactions never copy a buffer."),
-            ("experimental-txn-mode-write-with-shared-buffer", .anyBoolean, "true"))
-        + rows(
             .noEffect("If discovery fails, the server exits, because there is no v2 proxy."),
-            ("discovery-fallback", .anyString, "proxy"))
+            ("discovery-fallback", .anyString, "exit"))
         + rows(
             .noEffect("pprof profiles programs written in Go. Use `perf record -g -p PID` instead."),
             ("enable-pprof", .anyBoolean, "false"))

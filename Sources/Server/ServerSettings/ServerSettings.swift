@@ -9,8 +9,10 @@
 package import Membership
 
 package struct Settings: Sendable {
-    /// The names of all flags that were set explicitly.
+    /// The names of the flags that the command line or a variable has set.
     package var given: Set<String> = []
+    /// The same, together with those in a configuration file.
+    var named: Set<String> = []
     /// The values of flags that no property stores, by name.
     package var unusedValues: [String: String] = [:]
 
@@ -23,7 +25,7 @@ package struct Settings: Sendable {
     /// If not empty, all other settings are in this file.
     package var configFile = ""
     /// How many log entries are applied between two snapshots.
-    package var snapshotCount: UInt64 = 100_000
+    package var snapshotCount: UInt64 = 10_000
     /// How many log entries before a snapshot stay in memory, for followers that lag behind.
     package var keptEntries: UInt64 = 5_000
     /// The interval between heartbeats, which is also one tick of Raft's clock.
@@ -69,18 +71,12 @@ package struct Settings: Sendable {
     /// Whether membership changes are rejected if they could cost the cluster its quorum.
     package var strictReconfigCheck = true
 
-    /// Whether a starting member compares its data with that of the others (CheckingData.swift).
-    package var checksDataAtStart = false
     /// Nanoseconds between two comparisons of the data of all members; 0 means never.
     package var dataCheckInterval: Int64 = 0
-    /// Whether members compare the hashes that they have computed during compactions.
-    package var checksCompactions = false
-    /// Nanoseconds between two such comparisons.
+    /// Nanoseconds between two comparisons of the hashes that members have computed during compactions.
     package var compactionCheckInterval: Int64 = 60_000_000_000
-    /// Whether the leader writes the remaining time of long leases to the log.
-    package var checkpointsLeases = false
-    /// Whether these checkpoints are also stored in the database.
-    package var storesLeaseCheckpoints = false
+    /// The feature gates that were set. `isOn` also knows the others.
+    var gates: [FeatureGate: Bool] = [:]
 
     // MARK: Users
     /// How tokens are made: `simple`, or `jwt` with options (Services/SignedTokens.swift).

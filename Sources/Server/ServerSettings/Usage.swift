@@ -29,6 +29,11 @@ package enum Usage {
                 if !flag.help.isEmpty, !isRepeated { text += "    \(flag.help)\n" }
             }
         }
+        text += "\nFeature gates:\n"
+        for gate in FeatureGate.allCases {
+            text += "  \(gate.rawValue)=\(gate.isOnByDefault) (\(gate.isBeta ? "beta" : "alpha"))\n"
+            text += "    \(gate.hasEffect ? "" : "No effect here. ")\(gate.help)\n"
+        }
         return text
     }
 }

@@ -37,16 +37,16 @@ extension Settings {
                 "--election-timeout[\(electionMilliseconds)ms] is too long, and should be set less than 50000ms")
         }
         if compactionCheckInterval <= 0 {
-            let name = given.contains("compact-hash-check-time") ? "" : "experimental-"
+            let name = named.contains("compact-hash-check-time") ? "" : "experimental-"
             throw SettingsError(
                 "--\(name)compact-hash-check-time must be >0 (set to \(compactionCheckInterval / 1_000_000_000)s)")
         }
         if hasV2, v2Deprecation != "not-yet" {
             throw SettingsError("--enable-v2 and --v2-deprecation=\(v2Deprecation) are mutually exclusive")
         }
-        if storesLeaseCheckpoints, !checkpointsLeases {
+        if isOn(.leaseCheckpointPersist), !isOn(.leaseCheckpoint) {
             throw SettingsError(
-                "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint")
+                "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint")
         }
         if !["", "periodic", "revision"].contains(compactionMode) {
             throw SettingsError("unknown auto-compaction-mode \"\(compactionMode)\"")
@@ -98,12 +98,12 @@ extension Settings {
     /// The limits are far above useful values. They prevent overflows when the server converts the units.
     private func validateSizes(warnings: inout [String]) throws(SettingsError) {
         for (name, value) in [
-            ("snapshot-count", snapshotCount), ("experimental-snapshot-catchup-entries", keptEntries),
+            ("snapshot-count", snapshotCount), ("snapshot-catchup-entries", keptEntries),
             ("max-txn-ops", maxTxnOperations), ("max-request-bytes", maxRequestBytes), ("max-wals", maxLogs),
             ("max-snapshots", maxSnapshots), ("trace-file-bytes", traceFileBytes),
             ("trace-total-bytes", traceTotalBytes),
             ("experimental-background-defrag-threshold-megabytes", backgroundDefragMegabytes),
-            ("experimental-bootstrap-defrag-threshold-megabytes", bootstrapDefragMegabytes),
+            ("bootstrap-defrag-threshold-megabytes", bootstrapDefragMegabytes),
             ("auth-token-ttl", tokenSeconds),
         ] where value > 1 << 40 {
             throw SettingsError("--\(name)=\(value) is too large. The maximum is \(1 << 40)")

@@ -124,9 +124,10 @@ package final class Socket: HandleOwner {
 
     // MARK: Opening
 
-    /// Starts connecting. The handler then receives `socketConnected`, or `socketClosed` with an error.
+    /// Starts connecting. The handler then receives `socketConnected`, or `socketClosed` with an error. Without
+    /// a `source`, the system chooses the address of this end.
     package static func connect(
-        to address: SocketAddress, on loop: EventLoop, handler: any SocketHandler
+        to address: SocketAddress, from source: SocketAddress? = nil, on loop: EventLoop, handler: any SocketHandler
     ) -> Socket {
         let socket = Socket(on: loop, isUnix: address.unixPath != nil, peer: address, isConnected: false)
         socket.handler = handler
@@ -143,9 +144,10 @@ package final class Socket: HandleOwner {
         if let path = address.unixPath {
             unsafe uv_pipe_connect(request, socket.handle.assumingMemoryBound(to: uv_pipe_t.self), path, finished)
         } else {
-            status = unsafe address.withSockaddr { address in
-                unsafe uv_tcp_connect(
-                    request, socket.handle.assumingMemoryBound(to: uv_tcp_t.self), address, finished)
+            let tcp = unsafe socket.handle.assumingMemoryBound(to: uv_tcp_t.self)
+            if let source { status = unsafe source.withSockaddr { unsafe uv_tcp_bind(tcp, $0, 0) } }
+            if status == 0 {
+                status = unsafe address.withSockaddr { unsafe uv_tcp_connect(request, tcp, $0, finished) }
             }
         }
         if status != 0 {

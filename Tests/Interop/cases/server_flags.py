@@ -8,6 +8,7 @@ flag that works, this script must see an effect:
     works       a server with the flag does something that a server without it does not do (the functions below), or another test
                 shows it (ELSEWHERE)
     warned      the server starts, and its log says why the flag has no effect; at most 15 flags
+    removed     a former name, which shares the row of today's flag or gate; the log names that once
     rejected    the server exits with etcd's error
     obsolete    ignored without a warning, as in etcd
 
@@ -55,30 +56,24 @@ ELSEWHERE = {
     "max-client-memory-bytes": ("Tests/Interop/cases/client_memory.py", "--max-client-memory-bytes="),
     **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"], ("Tests/Interop/cases/playground.py", "--wal-file-bytes keeps")),
     "auto-compaction-mode": ("Tests/Member/MemberTests/AutoCompactionTests.swift", ".revisions("),
-    **dict.fromkeys(["experimental-snapshot-catchup-entries", "snapshot-catchup-entries"],
-                    ("Tests/Member/MemberTests/LimitTests.swift", "keptEntries")),
+    "snapshot-catchup-entries": ("Tests/Member/MemberTests/LimitTests.swift", "keptEntries"),
     **dict.fromkeys(["enable-fault-injection", "unsafe-remote-fault-injection"], ("Tests/Interop/cases/fault_injection.py", "--enable-fault-injection")),
     **dict.fromkeys(["enable-trace-page", "unsafe-remote-trace-page"], ("Tests/Interop/cases/opentelemetry_spans.py", "--enable-trace-page")),
-    **{prefix + name: ("Tests/Interop/cases/opentelemetry_spans.py", "--experimental-distributed-tracing-sampling-rate")
-       for prefix in ("", "experimental-")
+    **{name: ("Tests/Interop/cases/opentelemetry_spans.py", "distributed-tracing-sampling-rate")
        for name in ("enable-distributed-tracing", "distributed-tracing-address", "distributed-tracing-service-name",
                     "distributed-tracing-instance-id", "distributed-tracing-sampling-rate")},
     **dict.fromkeys(["enable-v2", "v2-deprecation"], ("Tests/Interop/cases/v2_api.py", "--v2-deprecation=")),
     "discovery": ("Tests/Interop/cases/v2_cluster.py", "--discovery="),
     "force-new-cluster": ("Tests/Interop/cases/scenarios/reconfiguration.py", "--force-new-cluster"),
-    **dict.fromkeys(["experimental-initial-corrupt-check", "experimental-corrupt-check-time", "corrupt-check-time"],
-                    ("Tests/Interop/cases/scenarios/damaged_database.py", "--experimental-corrupt-check-time")),
-    **dict.fromkeys(["experimental-compact-hash-check-enabled", "experimental-compact-hash-check-time", "compact-hash-check-time"],
-                    ("Tests/Member/MemberTests/DataCheckTests.swift", "compactionCheckMilliseconds")),
-    **dict.fromkeys(["experimental-enable-lease-checkpoint", "experimental-enable-lease-checkpoint-persist"],
-                    ("Tests/Member/MemberTests/LeaseTests.swift", "checkpointsLeases")),
+    "corrupt-check-time": ("Tests/Interop/cases/scenarios/damaged_database.py", "corrupt-check-time"),
+    "compact-hash-check-time": ("Tests/Member/MemberTests/DataCheckTests.swift", "compactionCheckMilliseconds"),
     "feature-gates": ("Tests/Server/EtcdServerTests/FlagTests.swift", "--feature-gates=InitialCorruptCheck=true"),
     **dict.fromkeys(["discovery-srv", "discovery-srv-name"], ("Tests/Interop/cases/discovery.py", "--discovery-srv")),
     **dict.fromkeys(["cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-hostname",
                      "cipher-suites", "self-signed-cert-validity"], ("Tests/Interop/cases/client_tls.txt", "--client-cert-allowed-hostname")),
     "auth-token": ("Tests/Interop/cases/users_and_tokens.py", "--auth-token"),
-    **dict.fromkeys(["peer-cert-file", "peer-key-file", "peer-trusted-ca-file", "peer-auto-tls", "peer-skip-client-san-verification",
-                     "experimental-peer-skip-client-san-verification"], ("Tests/Interop/cases/scenarios/peer_tls.py", "--peer-auto-tls")),
+    **dict.fromkeys(["peer-cert-file", "peer-key-file", "peer-trusted-ca-file", "peer-auto-tls", "peer-skip-client-san-verification"],
+                    ("Tests/Interop/cases/scenarios/peer_tls.py", "--peer-auto-tls")),
 }
 
 #: Names of flags, and whether the effect was seen.
@@ -195,7 +190,7 @@ def many():
         "grpc-keepalive-min-time": lambda one: not any(each and each[0] == 7 for each in frames(one.port, pings=6, patience=0.9)),
         "grpc-keepalive-interval": lambda one: any(each and each[:2] == (6, 0) for each in frames(one.port, patience=2.5)),
         "grpc-keepalive-timeout": lambda one: None in frames(one.port, patience=8),
-        "watch-progress-notify-interval experimental-watch-progress-notify-interval": notifies,
+        "watch-progress-notify-interval": notifies,
         "warning-unary-request-duration": lambda one: "request stats" in one.tail(10_000),
         "warning-apply-duration": lambda one: "apply request took too long" in one.tail(10_000),
         "metrics": lambda one: "grpc_server_handling_seconds_bucket" in request(one.port, "/metrics")[1],
@@ -206,7 +201,7 @@ def many():
         "heartbeat-interval": lambda one: turns(one) > 15,
         "snapshot-count": lambda one: any(name.endswith(".snap") for name in os.listdir(f"{one.directory}/member/snap")),
         "wal-dir": lambda one: not os.path.exists(f"{one.directory}/member/wal") and os.listdir(f"{folder}/wal"),
-        "memory-mlock experimental-memory-mlock": lambda one: locked_kilobytes(one) > 0,
+        "memory-mlock": lambda one: locked_kilobytes(one) > 0,
         "unsafe-no-fsync": lambda one: "a sync" not in one.tail(10_000),
         "initial-cluster-token": lambda one: cluster_id(one) != cluster_id(plain),
         "quota-backend-bytes": lambda one: metric(one, "etcd_server_quota_backend_bytes") == 500_000_000,
@@ -297,8 +292,7 @@ def few():
     slow = start(
         "--backend-batch-interval=1h", "--backend-batch-limit=5", "--experimental-warning-unary-request-duration=0s",
         "--experimental-warning-apply-duration=0s", name="batches")
-    show("experimental-warning-unary-request-duration", "request stats" in slow.tail(10_000))
-    show("experimental-warning-apply-duration", "apply request took too long" in slow.tail(10_000))
+    results.check("request stats" in slow.tail(10_000) and "apply request took too long" in slow.tail(10_000), "former names have the same effect")
     commits = lambda: metric(slow, "etcd_disk_backend_commit_duration_seconds_count")
     before = commits()
     put(slow)
@@ -314,7 +308,7 @@ def few():
     revision = json.loads(put(slow)[1])["header"]["revision"]
     request(slow.port, "/v3/kv/compaction", {"revision": revision, "physical": True})
     slow.stop()
-    show("experimental-bootstrap-defrag-threshold-megabytes bootstrap-defrag-threshold-megabytes", defragments(slow, "--bootstrap-defrag-threshold-megabytes=1"),
+    show("bootstrap-defrag-threshold-megabytes", defragments(slow, "--bootstrap-defrag-threshold-megabytes=1"),
          without=defragments(slow))
 
 
@@ -584,13 +578,15 @@ def another(default):
 
 def classify(flag, title, default):
     """Returns the cell for a flag, and whether everything about it is as promised."""
-    if title in ("Accepted", "Missing", "Obsolete"):
+    if title in ("Accepted", "Missing", "Obsolete", "Removed"):
         # An invalid value of another flag ends the server before it opens any file.
         value = another(default)
         done = subprocess.run([OURS, f"--{flag}={value}", "--logger=x"], capture_output=True, text=True, cwd=work_directory(), timeout=60)
         text = done.stderr
         if title == "Missing":
             return "rejected", done.returncode == 2 and text.startswith(f"flag provided but not defined: -{flag}\n")
+        if title == "Removed":
+            return "removed", done.returncode == 1 and text.count(f"etcd 3.7 has removed --{flag}. Use --") == 1
         warns = f"--{flag}={value} has no effect" in text
         return ("warned", warns) if title == "Accepted" else ("obsolete", done.returncode == 1 and not warns)
     if flag in ELSEWHERE:

@@ -45,6 +45,30 @@ struct LimitTests {
         #expect(shell.member.committed == shell.member.applied)
     }
 
+    @Test("while applying lags, two gates decide whether leases are revoked and renewed", arguments: [false, true])
+    func leasesInCongestion(isOn: Bool) throws {
+        var options = TestShell.options
+        (options.backlogEntries, options.prefersRevocations, options.renewsBeforeApplying) = (10, isOn, isOn)
+        var limits = Backend.Limits()
+        (limits.batchesInFlight, limits.changes, limits.residentBytes) = (1, 1, 0)
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, limits: limits)
+        shell.runUntilIdle()
+        shell.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 7))
+        shell.runUntilIdle()
+        for number in 0..<30 {
+            shell.put("k\(number)", "v")
+            shell.turn()
+            shell.syncLog()
+        }
+        _ = shell.responses()
+        shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7))
+        shell.send(.leaseRevoke, LeaseRevokeRequest(id: 7))
+        shell.turn()
+        let responses = shell.responses()
+        #expect(responses.count == 1, "\(responses)")
+        #expect(responses.first?.hasSuffix(isOn ? "renewed, 100 s" : "too many requests") == true)
+    }
+
     @Test("while 8 entries are not committed yet, a leader collects the next ones, for at most 10 ms")
     func collecting() throws {
         let (group, leader, _) = try ReadTests.three()

@@ -51,6 +51,16 @@ private final class Reader: HTTP1ResponseHandler {
         #expect(client.connectionsMade == 1)
     }
 
+    @Test("a client connects from its source address, and fails if the machine does not have it")
+    func source() throws {
+        let test = try TestServer()
+        for (host, status) in [("127.0.0.1", 200), ("192.0.2.1", 0)] {
+            let client = HTTPClient(to: Endpoint("\(test.address)")!, on: test.loop)
+            client.source = Endpoint.tcp(host: host, port: 0).numericAddress
+            #expect(fetch(client, test, "GET", "/now").status == status)
+        }
+    }
+
     @Test("if the server has closed an idle connection, the request is repeated on a new one")
     func stale() throws {
         let test = try TestServer { $0.idleTime = 100_000_000 }

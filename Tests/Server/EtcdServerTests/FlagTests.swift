@@ -35,7 +35,8 @@ struct FlagTests {
         #expect(settings.cluster == "default=http://localhost:2380")
         #expect(settings.electionTicks == 10)
         #expect(settings.requestMilliseconds == 7_000)
-        #expect(settings.snapshotCount == 100_000)
+        #expect(settings.snapshotCount == 10_000)
+        #expect(try EtcdServerTests.settings("--cluster-version=3.5").snapshotCount == 100_000)
     }
 
     @Test("flags can have one or two dashes, and a space or an equals sign before the value")
@@ -383,20 +384,42 @@ struct FlagTests {
             "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true", "--corrupt-check-time=1m",
             "--compact-hash-check-time=5s")
         for settings in [old, new] {
-            #expect(settings.checksDataAtStart && settings.checksCompactions)
+            #expect(settings.isOn(.initialCorruptCheck) && settings.isOn(.compactHashCheck))
             #expect(settings.dataCheckInterval == 60_000_000_000 && settings.compactionCheckInterval == 5_000_000_000)
         }
     }
 
     @Test("checkpoints of leases can be switched on, and stored only if they are on")
     func leaseCheckpoints() throws {
-        #expect(try settings("--experimental-enable-lease-checkpoint").checkpointsLeases)
-        #expect(try settings("--feature-gates=LeaseCheckpoint=true").checkpointsLeases)
+        #expect(try settings("--experimental-enable-lease-checkpoint").isOn(.leaseCheckpoint))
+        #expect(try settings("--feature-gates=LeaseCheckpoint=true").isOn(.leaseCheckpoint))
         guard case .rejected(let error) = read("--experimental-enable-lease-checkpoint-persist").0 else {
             Issue.record("it was taken, and would have had no effect")
             return
         }
-        #expect(error.description.contains("requires experimental-enable-lease-checkpoint"))
+        #expect(error.description.contains("requires enabling feature gate LeaseCheckpoint"))
+    }
+
+    @Test("AllAlpha and AllBeta set the gates that the list does not name, in any order")
+    func allGates() throws {
+        func gates(_ list: String) throws -> [FeatureGate] {
+            FeatureGate.allCases.filter(try settings("--feature-gates=\(list)").isOn)
+        }
+        #expect(try gates("") == [.fastLeaseKeepAlive, .txnModeWriteWithSharedBuffer])
+        #expect(try gates("FastLeaseKeepAlive=true, AllBeta=false") == [.fastLeaseKeepAlive])
+        let off = Set(FeatureGate.allCases).subtracting(try gates("AllAlpha=true,SetMemberLocalAddr=false"))
+        #expect(off == [.allBeta, .setMemberLocalAddr])
+        #expect(read("--feature-gates=StopGRPCServiceOnDefrag=true").1.count { $0.contains("has no effect") } == 1)
+    }
+
+    @Test("a flag that etcd has removed causes one warning, wherever it is set")
+    func removed() throws {
+        let line = "etcd 3.7 has removed --experimental-memory-mlock. Use --memory-mlock instead."
+        #expect(read("--experimental-memory-mlock", "--experimental-memory-mlock").1 == [line])
+        #expect(read(environment: [("ETCD_EXPERIMENTAL_MEMORY_MLOCK", "true")]).1 == [line])
+        #expect(try file("experimental-memory-mlock: true").1.dropFirst() == [line])
+        #expect(read("--enable-v2").1.map { $0.hasPrefix("etcd 3.6 has removed --enable-v2. ") } == [true])
+        #expect(read("--memory-mlock", "--experimental-early-election=false").1 == [])
     }
 
     @Test("the retention of automatic compactions is a number of hours, a duration or a number of revisions")
@@ -432,7 +455,7 @@ struct FlagTests {
     func environment() throws {
         let settings = try settings("--data-dir=d", environment: [("ETCD_NAME", "e"), ("ETCD_SNAPSHOT_COUNT", "")])
         #expect(settings.name == "e")
-        #expect(settings.snapshotCount == 100_000)
+        #expect(settings.snapshotCount == 10_000)
         guard case .rejected(let both) = read("--name=x", environment: [("ETCD_NAME", "e")]).0 else {
             Issue.record("both were taken")
             return

@@ -1,7 +1,7 @@
 // CheckingData.swift: compares the data of a starting member with that of the others.
 //
 // The disk of a member may have been damaged while it was down, or an operator may have copied the wrong files. With
-// `--experimental-initial-corrupt-check`, the server asks the other members for the hash of their keys at the revision
+// the gate `InitialCorruptCheck`, the server asks the other members for the hash of their keys at the revision
 // of its own database, before it takes part in anything:
 //
 //     own hash at revision 90    others          result

@@ -1,0 +1,80 @@
+// FeatureGates.swift: the features that `--feature-gates` switches on and off.
+//
+// Since etcd 3.6, a new feature gets a gate instead of a flag that begins with `experimental-`. Its name can then stay
+// the same while it matures from alpha, which is off by default, to beta, which is on:
+//
+//     --feature-gates=InitialCorruptCheck=true,FastLeaseKeepAlive=false
+//     --feature-gates=AllAlpha=true,LeaseCheckpointPersist=false          every alpha feature except this one
+//
+// A gate concerns only this member, and works at every cluster version.
+//
+// READ NEXT  RemovedFlags.swift
+// SHOWN BY   FlagTests
+
+internal import GoText
+
+package enum FeatureGate: String, CaseIterable, Sendable {
+    case allAlpha = "AllAlpha"
+    case allBeta = "AllBeta"
+    case compactHashCheck = "CompactHashCheck"
+    case fastLeaseKeepAlive = "FastLeaseKeepAlive"
+    case initialCorruptCheck = "InitialCorruptCheck"
+    case leaseCheckpoint = "LeaseCheckpoint"
+    case leaseCheckpointPersist = "LeaseCheckpointPersist"
+    case priorityRequest = "PriorityRequest"
+    case setMemberLocalAddr = "SetMemberLocalAddr"
+    case stopGRPCServiceOnDefrag = "StopGRPCServiceOnDefrag"
+    case txnModeWriteWithSharedBuffer = "TxnModeWriteWithSharedBuffer"
+
+    package var isBeta: Bool { [.allBeta, .fastLeaseKeepAlive, .txnModeWriteWithSharedBuffer].contains(self) }
+
+    var isOnByDefault: Bool { isBeta && self != .allBeta }
+
+    /// False if the gate has nothing to control here. `help` then gives the reason.
+    var hasEffect: Bool { self != .stopGRPCServiceOnDefrag && self != .txnModeWriteWithSharedBuffer }
+
+    var help: String {
+        switch self {
+        case .allAlpha: "Sets every alpha gate that the list does not name."
+        case .allBeta: "Sets every beta gate that the list does not name."
+        case .compactHashCheck: "Let the leader compare the hashes that all members compute during compactions."
+        case .fastLeaseKeepAlive: "Renew a known lease at once, even if committed entries wait to be applied."
+        case .initialCorruptCheck: "Before serving, compare the data of this member with that of the others."
+        case .leaseCheckpoint:
+            "Write the remaining time of long leases to the log, so that a new leader continues from there."
+        case .leaseCheckpointPersist: "Store that time in the database, too. A cluster of 3.6 or later always does."
+        case .priorityRequest: "Accept the revocation of a lease while other writes get 'too many requests'."
+        case .setMemberLocalAddr:
+            "Connect to other members from the first IP address in --initial-advertise-peer-urls that is not loopback."
+        case .stopGRPCServiceOnDefrag: "The server continues to serve during a defragmentation."
+        case .txnModeWriteWithSharedBuffer: "Reading transactions never copy a buffer."
+        }
+    }
+}
+
+extension Settings {
+    package func isOn(_ gate: FeatureGate) -> Bool {
+        gates[gate] ?? gates[gate.isBeta ? .allBeta : .allAlpha] ?? gate.isOnByDefault
+    }
+
+    /// Reads a list such as `InitialCorruptCheck=true,CompactHashCheck=true`.
+    mutating func setGates(_ text: String) throws(SettingsError) {
+        for part in text.split(separator: ",") {
+            let words = part.filter { $0 != " " }.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            guard words.count == 2 else { throw SettingsError("missing bool value for \(words[0])") }
+            guard let isOn = GoValues.boolean(String(words[1])) else {
+                throw SettingsError("invalid value of \(words[0])=\(words[1]): expected true or false")
+            }
+            guard let gate = FeatureGate(rawValue: String(words[0])) else {
+                throw SettingsError("unrecognized feature gate: \(words[0])")
+            }
+            gates[gate] = isOn
+        }
+    }
+
+    var warningsAboutGates: [String] {
+        FeatureGate.allCases.filter { !$0.hasEffect && gates[$0] == !$0.isOnByDefault }.map {
+            "--feature-gates=\($0.rawValue)=\(isOn($0)) has no effect. \($0.help)"
+        }
+    }
+}
