@@ -64,7 +64,8 @@ package final class GRPCServerCall {
     /// The memory that is held for the request, or for the incomplete message of a stream.
     private var requestBytes = 0
     /// On the event loop's clock.
-    private let startedAt: UInt64
+    /// On the clock of the event loop, `EventLoop.now`.
+    package let startedAt: UInt64
     private var alarm: Deadline?
     /// Bytes received while `holdsMessages` was set. `releaseMessages` lets the client send as many again.
     private var heldBytes = 0

@@ -13,9 +13,10 @@
 //
 // TO ADD A METRIC, add a row to `Metric.all`. If etcd has no such metric, GatewayTests must know its name.
 //
-// READ NEXT  MemoryReport.swift
+// READ NEXT  Durations.swift
 // SHOWN BY  GatewayTests, which compare the page with that of etcd
 
+internal import Alarms
 internal import Bytes
 import Containers
 internal import EtcdAPI
@@ -96,6 +97,8 @@ struct Metrics {
     var roundTrips: [MemberID: Histogram] = [:]
     /// Durations of all calls by method, with `--metrics=extensive`.
     var calls: [ByteSlice: Histogram] = [:]
+    var requests: [RequestDurations] = []
+    var watchResponses = WatchDurations()
     /// Calls that failed because the cluster could not process them.
     var failedProposals = 0
     /// Turns of the event loop that were longer than `--warning-apply-duration`.
@@ -139,6 +142,8 @@ struct Histogram {
     static let ofCalls = Histogram(
         ends: [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000].map { $0 * 1_000 })
 
+    var isEmpty: Bool { counts.allSatisfy { $0 == 0 } }
+
     /// Adds a duration in nanoseconds, once or several times.
     mutating func add(_ time: UInt64, times: Int = 1) {
         nanoseconds += time * UInt64(times)
@@ -150,6 +155,13 @@ struct Histogram {
         Sample.histogram(counts, sum: Sample.number(Double(nanoseconds) / unit), labels) {
             Sample.number(Double(ends[$0] * 1_000) / unit)
         }
+    }
+}
+
+extension [Histogram] {
+    /// For a pair of histograms: of failures and of successes. etcd lists each after its first use.
+    fileprivate func samplesBySuccess(_ labels: [(String, String)] = []) -> [Sample] {
+        zip(self, ["false", "true"]).flatMap { $0.isEmpty ? [] : $0.samples([("success", $1)] + labels) }
     }
 }
 
@@ -209,6 +221,12 @@ private struct Metric {
 
     static func histogram(_ name: String, _ help: String, _ times: @escaping (EtcdServer) -> Histogram) -> Metric {
         Metric(name: name, type: "histogram", help: help) { times($0).samples() }
+    }
+
+    static func watchResponses(_ name: String, _ which: String, _ times: KeyPath<WatchDurations, Histogram>) -> Metric {
+        histogram("etcd_debugging_server_watch_send_loop_\(name)_seconds", "Durations of sending responses \(which).") {
+            $0.metrics.watchResponses[keyPath: times]
+        }
     }
 
     /// A metric whose information is the text in its label. Its value is always 1.
@@ -293,9 +311,18 @@ private struct Metric {
             },
             .gauge("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.") { $0.handlers.watches.count },
             .gauge("etcd_debugging_mvcc_watcher_total", "Watchers.") { $0.member.watcherCount },
+            Metric(name: "etcd_debugging_server_alarms", type: "gauge", help: "Active alarms of all members.") {
+                $0.member.alarms.map {
+                    Sample(1, "", [("alarm_type", $0.alarm.name), ("server_id", "\($0.memberID)")])
+                }
+            },
             .counter("etcd_debugging_server_lease_expired_total", "Leases that this member has ended as leader.") {
                 $0.member.leaseCounts.expired
             },
+            .watchResponses("control_stream_duration", "that confirm the creation or end of a watcher", \.control),
+            .watchResponses("progress_duration", "that report progress", \.progress),
+            .watchResponses("watch_stream_duration_per_event", "with events, for each event", \.perEvent),
+            .watchResponses("watch_stream_duration", "with events", \.withEvents),
             .histogram(
                 "etcd_debugging_snap_save_total_duration_seconds",
                 "The total latency distributions of save called by snapshot."
@@ -371,6 +398,12 @@ private struct Metric {
             .counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.") {
                 Int($0.listeners.clients.counters.sentBytes)
             },
+            Metric(name: "etcd_network_known_peers", type: "gauge", help: "1 for members, 0 for removed ones.") {
+                let (own, members) = ("\($0.member.id)", $0.member.membership)
+                return (members.peers.map { ($0.id, 1) } + members.removed.sorted().map { ($0, 0) }).map { id, value in
+                    Sample(value, "", [("Local", own), ("Remote", "\(id)")])
+                }
+            },
             .peers("etcd_network_peer_received_bytes_total", "From", "Bytes received from other members.") {
                 $0.receivedBytes
             },
@@ -399,6 +432,13 @@ private struct Metric {
                 name: "etcd_server_client_requests_total", type: "counter",
                 help: "The total number of client requests per client version."
             ) { $0.grpc.clientRequests },
+            Metric(name: "etcd_server_feature_enabled", type: "gauge", help: "Whether a feature gate is on.") {
+                server in
+                FeatureGate.allCases.map { gate in
+                    let labels = [("name", gate.rawValue), ("stage", gate.isBeta ? "BETA" : "ALPHA")]
+                    return Sample(server.settings.isOn(gate) ? 1 : 0, "", labels)
+                }
+            },
             .text("etcd_server_go_version", "server_go_version", "The compiler of this server.") { _ in
                 ServerVersion.compiler
             },
@@ -434,6 +474,12 @@ private struct Metric {
                 $0.metrics.failedProposals
             },
             .gauge("etcd_server_proposals_pending", "Calls that wait for the member.") { $0.calls.count },
+            Metric(name: "etcd_server_range_duration_seconds", type: "histogram", help: "Durations of Range calls.") {
+                $0.metrics.requests.flatMap { $0.ranges.samplesBySuccess() }
+            },
+            Metric(name: "etcd_server_request_duration_seconds", type: "histogram", help: "Durations of requests.") {
+                $0.metrics.requests.flatMap { $0.all.samplesBySuccess([("type", $0.type)]) }
+            },
             .counter("etcd_server_read_indexes_failed_total", "The total number of failed read indexes seen.") {
                 $0.member.readIndexCounts.failed
             },

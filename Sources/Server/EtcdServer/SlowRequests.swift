@@ -127,6 +127,7 @@ final class SlowRequests {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
         if !commands.isEmpty { server.metrics.count(commands, in: time + jobTime) }
+        server.metrics.watchResponses.endTurn(after: time)
         jobTime = 0
         if compacting { server.metrics.compactionPauses.add(time) }
         if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {

@@ -88,9 +88,11 @@ extension EtcdServer: TurnParticipant {
         case .reject(let id, let error): fail(id, error.status)
         case .watch(let stream, let from, let count):
             let message = inFlight.bytes.view[from..<(from + count)]
+            metrics.watchResponses.count(message)
             handlers.watches[stream.rawValue]?.send(message)
             v2?.feed.receive(.whole(ByteSlice(copying: message)), on: stream)
         case .watchLong(let stream, let place):
+            metrics.watchResponses.countLong()
             handlers.watches[stream.rawValue]?.send(inFlight.longReplies[place])
             v2?.feed.receive(.parts(Handover(inFlight.longReplies[place])), on: stream)
         case .pages(let place): disks.pageThread.submit(.commit(inFlight.batches[place]))

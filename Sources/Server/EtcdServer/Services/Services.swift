@@ -82,7 +82,9 @@ struct Services {
                 }
             } else {
                 guard let method = Member.Method(call) else { preconditionFailure("\(call.path) has no handler") }
-                let service = UnaryService(method, of: server)
+                let durations = RequestDurations(of: call)
+                if let durations { server.metrics.requests.append(durations) }
+                let service = UnaryService(method, of: server, counting: durations)
                 if call.kind == .serverStream {
                     server.grpc.serverStream(call.path) { _ in service }
                 } else {

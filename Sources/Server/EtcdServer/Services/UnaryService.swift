@@ -66,8 +66,10 @@ final class UnaryService: GRPCCallHandler {
     /// exits. An `unowned` reference would cost two reference-count updates per request.
     private let server: EtcdServer
     private let handlers: Handlers
+    private let durations: RequestDurations?
 
-    init(_ method: Member.Method, of server: EtcdServer) {
+    init(_ method: Member.Method, of server: EtcdServer, counting durations: RequestDurations?) {
+        self.durations = durations
         self.method = method
         self.server = server
         handlers = server.handlers
@@ -86,6 +88,7 @@ final class UnaryService: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)] = nil }
+        durations?.add(server.loop.now &- call.startedAt, succeeded: status.code == .ok)
         server.forget(call)
     }
 }
