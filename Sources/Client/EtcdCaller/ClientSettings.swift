@@ -32,6 +32,8 @@ package struct ClientSettings: Sendable {
     package var serverName: String?
     /// The name and the password of a user, if the cluster requires authentication.
     package var user: (name: String, password: String)?
+    /// A token from an earlier login, or one that another program has signed. It replaces `user`.
+    package var token: String?
     /// Whether a member that has lost its leader must reject calls at once. The client then sends them to another
     /// member. Otherwise such a member keeps them until they time out.
     package var requiresLeader = false

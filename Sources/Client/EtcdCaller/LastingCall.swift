@@ -81,7 +81,7 @@ package class LastingCall: GRPCClientHandler {
     private func retry(after status: GRPCStatus) {
         guard !hasEnded, !logInAgain(after: status) else { return }
         // The login has a time limit, and an outage may last longer. A member's lack of memory passes, too.
-        guard status.code == .unavailable || status.code == .deadlineExceeded || status.apiError == .tooManyRequests
+        guard status.isUnavailable || status.code == .deadlineExceeded || status.apiError == .tooManyRequests
         else { return end(status) }
         // The token may have expired since the call began.
         client.token = nil

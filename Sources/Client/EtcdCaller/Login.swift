@@ -61,6 +61,6 @@ extension EtcdCaller {
 
     /// The header fields of a call, which contain the token.
     func metadata(_ fields: [(String, String)] = []) -> HeaderList {
-        HeaderList(fields + (token.map { $0.isEmpty ? [] : [("token", $0)] } ?? []))
+        HeaderList(fields + ((token ?? settings.token).map { $0.isEmpty ? [] : [("token", $0)] } ?? []))
     }
 }

@@ -102,11 +102,15 @@ extension GRPCStatus {
     /// The error of etcd's API with this text. Nil for errors of the connection.
     package var apiError: APIError? { APIError(rawValue: message) }
 
+    /// Whether another member, or this one at a later time, may serve the call. etcd 3.6 has changed the code of two
+    /// such errors to FailedPrecondition.
+    package var isUnavailable: Bool { code == .unavailable || apiError?.code == .unavailable }
+
     /// Whether it is safe to send the call with this path again after this error.
     package func allowsRepeating(_ path: String, wasSent: Bool) -> Bool {
         // A user or a role was changed while the call was on its way, so the member has rejected it.
         if apiError == .authOldRevision { return true }
-        guard code == .unavailable else { return false }
+        guard isUnavailable else { return false }
         let wasRejected = apiError == .noLeader || apiError == .notSupportedForLearner
         return !wasSent || wasRejected || readingCalls.contains(path)
     }

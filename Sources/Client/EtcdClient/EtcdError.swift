@@ -64,7 +64,8 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
             case (.authenticationFailed, _, _), (.userEmpty, _, _), (_, .permissionDenied, _), (_, .unauthenticated, _):
                 .denied
             case (_, .invalidArgument, _), (_, .outOfRange, _): .invalid
-            case (.tooManyRequests, _, _), (_, _, .unavailable), (_, _, .deadlineExceeded): .unavailable
+            case (.tooManyRequests, _, _), (_, .unavailable, _), (_, _, .unavailable), (_, _, .deadlineExceeded):
+                .unavailable
             default: .other
             }
         // "No space" is not among them: etcd executes the write that exceeds the quota, and then reports the error.

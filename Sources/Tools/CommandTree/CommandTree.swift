@@ -32,7 +32,7 @@ package struct Command: Sendable {
     /// As in the help: `<key> [range_end]`.
     let arguments: String
     /// One line for the help.
-    let about: String
+    private(set) var about: String
     /// More lines for the help.
     let details: String
     /// A complete command line that works.
@@ -42,7 +42,7 @@ package struct Command: Sendable {
     /// A command that only prints text accepts all of them.
     let formats: [OutputFormat]
     package let subcommands: [Command]
-    let action: Action?
+    private(set) var action: Action?
 
     package init(
         _ name: String, taking arguments: String = "", _ about: String, flags: [Flag] = [],
@@ -70,6 +70,23 @@ package struct Command: Sendable {
         formats = OutputFormat.allCases
         self.subcommands = subcommands
         action = nil
+    }
+
+    /// The same command under a name that etcd has removed. It still works, and says what to type instead.
+    package func removed(in version: String, use replacement: String) -> Command {
+        var command = self
+        command.about += " (removed in etcd \(version); use \(replacement))"
+        command.action = { (invocation) throws(CommandFailure) in
+            let words = [invocation.tool.name] + invocation.path.map(\.name)
+            Self.warn(of: words.joined(separator: " "), removedIn: version, use: replacement)
+            try action?(invocation)
+        }
+        return command
+    }
+
+    /// Writes to standard error, so that scripts which read the output are not affected.
+    package static func warn(of old: String, removedIn version: String, use replacement: String) {
+        StandardStream.error.write("Warning: etcd \(version) has removed `\(old)`. Use this instead: \(replacement)\n")
     }
 }
 

@@ -8,8 +8,7 @@ extension Tool {
         let names = path.map(\.name)
         guard let command = path.last else {
             return section("NAME", ["\(name) - \(about)"]) + section("USAGE", ["\(name) <command> [flags]"])
-                + section("COMMANDS", columns(leaves(commands, "")))
-                + section("OPTIONS", columns(flags.map { ($0.usage, $0.about) }))
+                + section("COMMANDS", columns(leaves(commands, ""))) + options
         }
         let title = names.joined(separator: " ")
         let usage = ([name] + names + [command.arguments, "[flags]"]).filter { !$0.isEmpty }.joined(separator: " ")
@@ -19,6 +18,9 @@ extension Tool {
             + section("COMMANDS", columns(leaves(command.subcommands, ""))) + section("OPTIONS", columns(own))
             + section("GLOBAL OPTIONS", columns(flags.map { ($0.usage, $0.about) }))
     }
+
+    /// The flags that all commands have.
+    package var options: String { section("OPTIONS", columns(flags.map { ($0.usage, $0.about) })) }
 
     private func lines(_ text: String) -> [String] {
         text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)

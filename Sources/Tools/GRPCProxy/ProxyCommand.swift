@@ -57,6 +57,8 @@ package enum ProxyCommand {
         Flag("trusted-ca-file", .text, "require a certificate from each client, signed by one of these CAs"),
         Flag("client-crl-file", .text, "the list of revoked client certificates"),
         Flag("listen-cipher-suites", .list, "the cipher suites that clients may use"),
+        Flag("tls-min-version", .text, initial: "TLS1.2", "the oldest version that clients may use: TLS1.2 or TLS1.3"),
+        Flag("tls-max-version", .text, "the newest one (default: no limit)"),
         Flag("auto-tls", "use TLS with a certificate that the proxy creates"),
         Flag("self-signed-cert-validity", .integer, initial: "1", "for how many years it is valid"),
         Flag("data-dir", .text, initial: "default.proxy", "where it is stored"),
@@ -77,6 +79,7 @@ package enum ProxyCommand {
         Flag("experimental-serializable-ordering", "never answer a read with an older revision than an earlier one"),
         Flag("experimental-leasing-prefix", .text, "not supported"),
         Flag("enable-pprof", "has no effect, because the proxy is not a Go program"),
+        Flag("experimental-enable-grpc-logging", "has no effect; the members log calls with --log-level=debug"),
         Flag("debug", "log at the level debug"),
     ]
 }
@@ -114,7 +117,11 @@ private struct ProxyStart {
 
     private func check() throws(CommandFailure) {
         let (hasPrefix, seconds) = (!flags["resolver-prefix"].isEmpty, flags.integer("resolver-ttl"))
+        let versions = [flags["tls-min-version"], flags["tls-max-version"]]
+        let unknown = versions.first { !["", "TLS1.2", "TLS1.3"].contains($0) }
         let mistakes = [
+            (unknown != nil, "unexpected TLS version \"\(unknown ?? "")\" (must be one of: TLS1.2, TLS1.3)"),
+            (versions == ["TLS1.3", "TLS1.2"], "min version (TLS1.3) is greater than max version (TLS1.2)"),
             (
                 !flags.arguments.isEmpty,
                 "unknown command \"\(flags.arguments.first ?? "")\" for \"etcd grpc-proxy start\""
@@ -132,7 +139,9 @@ private struct ProxyStart {
             ),
         ]
         if let mistake = mistakes.first(where: \.0) { throw CommandFailure(mistake.1) }
-        if flags.isOn("enable-pprof") { log.warn("--enable-pprof has no effect") }
+        for flag in ["enable-pprof", "experimental-enable-grpc-logging"] where flags.isOn(flag) {
+            log.warn("--\(flag) has no effect")
+        }
     }
 
     // MARK: Towards the members
@@ -231,6 +240,8 @@ private struct ProxyStart {
         }
         guard files != TLSFiles() else { return nil }
         var rules = TLSRules()
+        rules.minimumVersion = flags["tls-min-version"] == "TLS1.3" ? .tls13 : .tls12
+        rules.maximumVersion = ["TLS1.2": .tls12, "TLS1.3": .tls13][flags["tls-max-version"]]
         rules.cipherSuites = flags.list("listen-cipher-suites")
         rules.clientCertificate = files.trustedCA.isEmpty ? .ignored : .required
         return try TLSContext(.server, files: files, rules: rules)

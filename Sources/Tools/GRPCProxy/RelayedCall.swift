@@ -163,7 +163,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         reply = nil
         // Only the client can replace a token that is too old.
         let mayRepeat =
-            status.code == .unavailable && status.allowsRepeating(schema.path, wasSent: attempt.reachedServer)
+            status.isUnavailable && status.allowsRepeating(schema.path, wasSent: attempt.reachedServer)
         guard mayRepeat, !call.exchange.hasStarted, pauses.failures < Self.maxAttempts else {
             return call.finish(status)
         }

@@ -48,7 +48,7 @@ final class RenewalRounds {
         let timeout: UInt64 = 1_000_000_000 << min(failures, 3)
         Round(renewals).send(for: caller, timeout: timeout, with: client) { [self] status, rest in
             if rest.isEmpty { return beginRound(of: caller, failures: 0) }
-            guard [.unavailable, .deadlineExceeded, .ok].contains(status.code) else {
+            guard status.isUnavailable || [.deadlineExceeded, .ok].contains(status.code) else {
                 renewSeparately(rest, of: caller)
                 return beginRound(of: caller, failures: 0)
             }

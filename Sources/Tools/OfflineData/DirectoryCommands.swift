@@ -79,7 +79,9 @@ struct StoppedMember {
         guard invocation.arguments.isEmpty else {
             throw CommandFailure("unexpected argument \(GoText.quoted(invocation.arguments[0]))", .arguments)
         }
-        return try StoppedMember(invocation["data-dir"])
+        let member = try StoppedMember(invocation["data-dir"])
+        invocation.waitForLock(of: member.databasePath)
+        return member
     }
 }
 
@@ -151,6 +153,7 @@ extension Command {
             throw CommandFailure("hashkv requires exactly one argument", .arguments)
         }
         let revision = Revision(rawValue: max(0, invocation.integer("rev")))
+        invocation.waitForLock(of: invocation.arguments[0])
         let hash = try SavedDatabase(invocation.arguments[0]).hashOfKeys(at: revision)
         let cells = ["\(hash.hash)", "\(hash.revision)", "\(hash.compacted)"]
         Printout.write { output in

@@ -18,6 +18,7 @@ package import CommandTree
 internal import Disk
 internal import Files
 package import Identifiers
+internal import MVCC
 internal import TLS
 
 /// A database file that is open for reading.
@@ -115,8 +116,15 @@ package struct SavedDatabase {
             try whole.finish()
             return whole
         }
+        let (keys, storageVersion) = try attempt { () throws -> (Int, String?) in
+            let backend = try backend()
+            let key: ByteSlice = "storageVersion"
+            guard let stored = try backend.get(key.view, in: .meta)?.lossyText else { return (whole.keyCount, nil) }
+            return (try Store(restoring: backend, seed: 0).existingKeyCount, stored)
+        }
         return SnapshotStatus(
-            hash: whole.hash, revision: whole.revision, keys: whole.keyCount, bytes: version.byteCount)
+            hash: whole.hash, revision: whole.revision, keys: keys, bytes: version.byteCount,
+            storageVersion: storageVersion)
     }
 }
 
@@ -124,9 +132,28 @@ package struct SnapshotStatus {
     /// Over everything in the file, except the free pages.
     package let hash: UInt32
     package let revision: Revision
-    /// The entries of all buckets, including old revisions of keys.
+    /// Counted as the etcdutl of the file's version does: since 3.6, the keys that a client would see, and before, the
+    /// entries of all buckets, including old revisions of keys.
     package let keys: Int
     package let bytes: Int
+    /// Nil for a file of etcd 3.5 or earlier.
+    let storageVersion: String?
+}
+
+extension Flag {
+    package static let lockTimeout = Flag(
+        "timeout", .duration, "how long to wait for a database that a server uses (0: forever; default: not at all)")
+}
+
+extension Invocation {
+    /// With `--timeout`, gives a server that is shutting down the time to release its database.
+    func waitForLock(of path: String) {
+        guard isGiven("timeout"), let file = try? FileSystem().open(path, .reading) else { return }
+        let (began, limit) = (SystemClock.monotonicNanoseconds, duration("timeout"))
+        while (try? file.tryLock(.shared)) == false, limit == 0 || SystemClock.monotonicNanoseconds - began < limit {
+            _ = BinarySemaphore().wait(upTo: 50_000_000)
+        }
+    }
 }
 
 extension FileSystem {

@@ -13,11 +13,15 @@ extension Command {
     package static let snapshotStatus = Command(
         "status", taking: "<filename>", "Checks a saved snapshot, and prints what it contains",
         formats: [.simple, .fields, .json, .table], example: "etcdutl snapshot status backup.db -w table",
-        details: "The columns are a hash of the whole content, the revision, the number of entries and the size."
+        details: """
+            The columns are a hash of the whole content, the revision, the number of keys, the size and the storage version.
+            A file of etcd 3.5 has no storage version, and all its entries count as keys, as in that version's etcdutl.
+            """
     ) { (invocation) throws(CommandFailure) in
         guard invocation.arguments.count == 1 else {
             throw CommandFailure("snapshot status requires exactly one argument", .arguments)
         }
+        invocation.waitForLock(of: invocation.arguments[0])
         let status = try SavedDatabase(invocation.arguments[0]).status()
         Printout.write { status.write(to: &$0, as: invocation.format) }
     }
@@ -61,17 +65,20 @@ extension SnapshotStatus {
             output.field("Revision", revision)
             output.field("Keys", keys)
             output.field("Size", bytes)
+            if let storageVersion { output.field("Version", storageVersion) }
         case .json:
+            let version = storageVersion.map { ",\"version\":\(GoText.quoted($0))" } ?? ""
             output.line(
-                "{\"hash\":\(hash),\"revision\":\(revision),\"totalKey\":\(keys),\"totalSize\":\(bytes)}")
+                "{\"hash\":\(hash),\"revision\":\(revision),\"totalKey\":\(keys),\"totalSize\":\(bytes)\(version)}")
         case .table:
-            output.table(["hash", "revision", "total keys", "total size"], [cells])
+            let titles = ["hash", "revision", "total keys", "total size", "version"]
+            output.table(Array(titles.prefix(cells.count)), [cells])
         case .simple, .protobuf: output.line(cells.joined(separator: ", "))
         }
     }
 
     private var cells: [String] {
-        [String(hash, radix: 16), "\(revision)", "\(keys)", GoText.size(Int64(bytes))]
+        [String(hash, radix: 16), "\(revision)", "\(keys)", GoText.size(Int64(bytes)), storageVersion].compactMap { $0 }
     }
 }
 

@@ -34,6 +34,9 @@ package struct Connection {
         Flag("insecure-skip-tls-verify", "skip server certificate verification (only for tests)"),
         Flag("user", .text, "username[:password] for authentication (prompt if password is not supplied)"),
         Flag("password", .text, "password for authentication (then --user contains only the name)"),
+        Flag("auth-jwt-token", .text, "a token for authentication, instead of --user"),
+        Flag("max-request-bytes", .integer, "the largest request to send (0: leave the limit to the server)"),
+        Flag("max-recv-bytes", .integer, "the largest response to accept (0: 2 GiB)"),
         Flag("command-timeout", .duration, initial: "5s", "timeout for short running command"),
         Flag("dial-timeout", .duration, initial: "2s", "dial timeout for client connections"),
         Flag("keepalive-time", .duration, initial: "2s", "keepalive time for client connections"),
@@ -96,14 +99,32 @@ extension ClientSettings {
         keepalive = ClientKeepalive(
             time: max(10_000_000_000, invocation.duration("keepalive-time")),
             timeout: invocation.duration("keepalive-timeout"))
-        user = try Self.user(
-            invocation["user"], password: invocation.isGiven("password") ? invocation["password"] : nil)
+        try limitSizes(invocation)
+        if !invocation["auth-jwt-token"].isEmpty {
+            token = invocation["auth-jwt-token"]
+        } else {
+            user = try Self.user(
+                invocation["user"], password: invocation.isGiven("password") ? invocation["password"] : nil)
+        }
         if invocation.isOn("debug") {
-            let hidden = ["API_VERSION", "HELP", "VERSION"] + (user == nil ? [] : ["PASSWORD", "USER"])
-            for (name, value) in invocation.variables where !hidden.contains(name) {
+            let hidden =
+                ["API_VERSION", "AUTH_JWT_TOKEN", "HELP", "VERSION"]
+                + (invocation["user"].isEmpty ? [] : ["PASSWORD", "USER"])
+            for (name, value) in invocation.variables where !hidden.contains(name) && value != "0" {
                 StandardStream.error.write("ETCDCTL_\(name)=\(value)\n")
             }
         }
+    }
+
+    private mutating func limitSizes(_ invocation: Invocation) throws(CommandFailure) {
+        let (request, reply) = (invocation.integer("max-request-bytes"), invocation.integer("max-recv-bytes"))
+        guard reply <= 0 || request <= reply else {
+            throw CommandFailure(
+                "gRPC message recv limit (\(reply) bytes) must be greater than send limit (\(request) bytes)",
+                .connection)
+        }
+        if request > 0 { maxRequestBytes = Int(Int32(clamping: request)) }
+        if reply > 0 { maxReplyBytes = Int(Int32(clamping: reply)) }
     }
 
     private mutating func discover(_ invocation: Invocation) throws(CommandFailure) {

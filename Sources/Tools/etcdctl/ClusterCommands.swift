@@ -3,6 +3,10 @@
 //     member       asks the cluster: all members have the same list
 //     endpoint     asks each endpoint: the replies can differ, for example during an election
 //
+// etcd 3.6 has added columns to `endpoint status` and `endpoint hashkv`, some of them in the middle. They are printed
+// only if all endpoints that reply have that version, so a script that counts columns works until its cluster is
+// upgraded.
+//
 // READ NEXT  MaintenanceCommands.swift
 
 internal import Bytes
@@ -42,8 +46,8 @@ let clusterCommands =
                     "promote", taking: "<memberID>", "Promotes a non-voting member in the cluster",
                     example: "etcdctl member promote 8e9e05c52164694d", run: promoteMember),
                 Command(
-                    "list", "Lists all members in the cluster", formats: OutputFormat.allCases,
-                    example: "etcdctl member list -w table", run: listMembers),
+                    "list", "Lists all members in the cluster", flags: [consistencyFlag],
+                    formats: OutputFormat.allCases, example: "etcdctl member list -w table", run: listMembers),
             ]),
         Command(
             group: "endpoint", "Endpoint related commands",
@@ -56,8 +60,10 @@ let clusterCommands =
                     "status", "Prints out the status of endpoints specified in `--endpoints` flag",
                     formats: listFormats, example: "etcdctl endpoint status --cluster -w table",
                     details: """
-                        The columns of the simple format are endpoint, ID, version, db size, is leader, is learner, raft term,
-                        raft index, raft applied index, errors.
+                        The columns are endpoint, ID, version, (storage version), db size, (in use), (percentage not in use),
+                        (quota), is leader, is learner, raft term, raft index, raft applied index, errors,
+                        (downgrade target version), (downgrade enabled).
+                        Those in parentheses are printed only if all endpoints have version 3.6 or later.
                         """, run: showStatus),
                 Command(
                     "hashkv", "Prints the KV history hash for each endpoint in --endpoints",
@@ -100,14 +106,15 @@ private func addMember(_ invocation: Invocation) throws(CommandFailure) {
     let request = MemberAddRequest(peerURLs: urls, isLearner: invocation.isOn("learner"))
     let advice =
         "If a member has failed, remove it first. Otherwise wait until all have been connected for 5 seconds, and try again."
-    let reply = try Connection(invocation).call(request) {
-        $0 == APIError.unhealthy.text ? "\($0)\n\(advice)" : $0
-    }
+    let connection = try Connection(invocation)
+    let namesLearner = request.isLearner && (try? connection.call(StatusRequest()))?.hasNewOutput == true
+    let reply = try connection.call(request) { $0 == APIError.unhealthy.text ? "\($0)\n\(advice)" : $0 }
     invocation.show(reply, reply.header) { output in
         for member in reply.members { output.fields(of: member) }
     } simple: { output in
         let id = reply.member?.id ?? .none
-        output.line("Member \(column(id)) added to cluster \(column(reply.header?.clusterID ?? .none))")
+        let role = namesLearner ? " as learner" : ""
+        output.line("Member \(column(id)) added\(role) to cluster \(column(reply.header?.clusterID ?? .none))")
         output.line()
         let cluster = reply.members.flatMap { member in
             member.peerURLs.map { "\(member.id == id ? name : member.name)=\($0)" }
@@ -165,7 +172,8 @@ private func column(_ id: some CustomStringConvertible) -> String {
 }
 
 private func listMembers(_ invocation: Invocation) throws(CommandFailure) {
-    let reply = try Connection(invocation).call(MemberListRequest(linearizable: true))
+    let request = MemberListRequest(linearizable: try !isSerializable(invocation))
+    let reply = try Connection(invocation).call(request)
     let titles = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"]
     let rows = reply.members.map { member in
         [
@@ -377,15 +385,16 @@ private func replies<Reply>(
 private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let (found, failure) = replies(try connection.ask(StatusRequest(), try connection.endpoints()), "status")
+    let isNew = !found.isEmpty && found.allSatisfy(\.reply.hasNewOutput)
+    func columns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
+        statusColumns(endpoint, status).filter { isNew || !$0.isNew }
+    }
     Printout.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf:
-            output.rows(
-                [
-                    "endpoint", "ID", "version", "db size", "is leader", "is learner", "raft term", "raft index",
-                    "raft applied index", "errors",
-                ], found.map { statusRow($0.endpoint, $0.reply) }, invocation)
-        case .fields: for (endpoint, status) in found { output.fields(of: status, endpoint) }
+            let titles = columns("", StatusResponse()).map(\.title)
+            output.rows(titles, found.map { columns($0.endpoint, $0.reply).map(\.cell) }, invocation)
+        case .fields: for (endpoint, status) in found { output.fields(of: status, endpoint, isNew: isNew) }
         case .json:
             output.list(found) { row, text in
                 text.key("Endpoint")
@@ -398,26 +407,56 @@ private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     if failure != nil { throw CommandFailure(exitCode: 1) }
 }
 
-private func statusRow(_ endpoint: String, _ status: StatusResponse) -> [String] {
-    let id = status.header?.memberID ?? .none
+extension StatusResponse {
+    /// Whether the etcdctl of this member's version prints the lines and columns that 3.6 has introduced.
+    var hasNewOutput: Bool { ClusterVersion(version).map { $0 >= ClusterVersion(major: 3, minor: 6) } ?? false }
+}
+
+private typealias StatusColumn = (title: String, isNew: Bool, cell: String)
+
+private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
+    let (id, downgrade) = (status.header?.memberID ?? .none, status.downgradeInfo ?? DowngradeInfo())
+    let unused = status.dbSize > 0 ? 100 &- status.dbSizeInUse &* 100 / status.dbSize : 0
     return [
-        endpoint, "\(id)", status.version, GoText.size(status.dbSize), "\(status.leader == id)", "\(status.isLearner)",
-        "\(status.raftTerm)", "\(status.raftIndex)", "\(status.raftAppliedIndex)",
-        status.errors.joined(separator: ", "),
+        ("endpoint", false, endpoint),
+        ("ID", false, "\(id)"),
+        ("version", false, status.version),
+        ("storage version", true, status.storageVersion),
+        ("db size", false, GoText.size(status.dbSize)),
+        ("in use", true, GoText.size(status.dbSizeInUse)),
+        ("percentage not in use", true, "\(unused)%"),
+        ("quota", true, GoText.size(status.dbSizeQuota)),
+        ("is leader", false, "\(status.leader == id)"),
+        ("is learner", false, "\(status.isLearner)"),
+        ("raft term", false, "\(status.raftTerm)"),
+        ("raft index", false, "\(status.raftIndex)"),
+        ("raft applied index", false, "\(status.raftAppliedIndex)"),
+        ("errors", false, status.errors.joined(separator: ", ")),
+        ("downgrade target version", true, downgrade.targetVersion),
+        ("downgrade enabled", true, "\(downgrade.enabled)"),
     ]
 }
 
 extension Printout {
-    fileprivate mutating func fields(of status: StatusResponse, _ endpoint: String) {
+    fileprivate mutating func fields(of status: StatusResponse, _ endpoint: String, isNew: Bool) {
         header(status.header)
         field("Version", quoted: status.version)
+        if isNew { field("StorageVersion", quoted: status.storageVersion) }
         field("DBSize", status.dbSize)
+        if isNew {
+            field("DBSizeInUse", status.dbSizeInUse)
+            field("DBSizeQuota", status.dbSizeQuota)
+        }
         field("Leader", status.leader.rawValue)
         field("IsLearner", status.isLearner)
         field("RaftIndex", status.raftIndex)
         field("RaftAppliedIndex", status.raftAppliedIndex)
         field("Errors", "[\(status.errors.joined(separator: " "))]")
         field("Endpoint", quoted: endpoint)
+        if isNew {
+            field("DowngradeTargetVersion", quoted: status.downgradeInfo?.targetVersion ?? "")
+            field("DowngradeEnabled", status.downgradeInfo?.enabled ?? false)
+        }
         line()
     }
 }
@@ -426,15 +465,19 @@ private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let request = HashKVRequest(revision: revision("rev", invocation))
     let (found, failure) = replies(try connection.ask(request, try connection.endpoints()), "hash")
+    // Members before 3.6 do not say up to which revision they have hashed.
+    let isNew = !found.isEmpty && found.allSatisfy { $0.reply.hashRevision != .zero }
     Printout.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf:
-            output.rows(["endpoint", "hash"], found.map { [$0.endpoint, "\($0.reply.hash)"] }, invocation)
+            let rows = found.map { [$0.endpoint, "\($0.reply.hash)"] + (isNew ? ["\($0.reply.hashRevision)"] : []) }
+            output.rows(["endpoint", "hash"] + (isNew ? ["hash revision"] : []), rows, invocation)
         case .fields:
             for (endpoint, reply) in found {
                 output.header(reply.header)
                 output.field("Endpoint", quoted: endpoint)
                 output.field("Hash", reply.hash)
+                if isNew { output.field("HashRevision", reply.hashRevision) }
                 output.line()
             }
         case .json:

@@ -9,9 +9,12 @@ internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
 internal import EtcdCaller
+internal import EventLoop
 internal import Files
+internal import GRPC
 internal import GoText
 internal import Identifiers
+internal import Protobuf
 internal import ToolConnection
 
 let keyCommands = [putCommand, getCommand, deleteCommand, compactionCommand]
@@ -80,7 +83,7 @@ let getCommand = Command(
         Flag("limit", .integer, "maximum number of results"), Flag("rev", .integer, "specify the kv revision"),
         Flag("keys-only", "get only the keys"), Flag("count-only", "get only the count"),
         Flag("print-value-only", "only write values when using the \"simple\" output format"),
-        Flag("consistency", .text, initial: "l", "linearizable(l) or serializable(s)"),
+        consistencyFlag, Flag("stream", "receive the keys in several messages, which needs etcd 3.7"),
         Flag("order", .text, "order of results; ASCEND or DESCEND (ASCEND by default)"),
         Flag("sort-by", .text, "sort target; CREATE, KEY, MODIFY, VALUE, or VERSION"),
         Flag("min-create-rev", .integer, "minimum revision at which a key was created"),
@@ -99,7 +102,8 @@ let getCommand = Command(
     guard !style.hidesKeys || invocation.format == .simple else {
         throw CommandFailure("print-value-only is only for `--write-out=simple`", .arguments)
     }
-    let reply = try Connection(invocation).call(request)
+    let connection = try Connection(invocation)
+    let reply = invocation.isOn("stream") ? try connection.stream(request) : try connection.call(request)
     invocation.show(reply, reply.header) {
         $0.fields(of: reply)
     } simple: {
@@ -109,6 +113,36 @@ let getCommand = Command(
             style.write(reply, to: &$0)
         }
     }
+}
+
+extension Connection {
+    /// Reads a range with KV/RangeStream, and joins its pieces. Only the last one has a header and a count.
+    fileprivate func stream(_ request: RangeRequest) throws(CommandFailure) -> RangeResponse {
+        var messages: [ByteSlice] = []
+        let status: GRPCStatus = client.wait { done in
+            let limit = Deadline { done(GRPCStatus(.deadlineExceeded, APIError.contextDeadline.text)) }
+            client.loop.deadlines.arm(limit, after: client.settings.requestTimeout)
+            client.stream("/etcdserverpb.KV/RangeStream", request) {
+                messages.append(ByteSlice(copying: $0))
+            } ended: {
+                done($0)
+            }
+        }
+        guard status.code == .ok else { throw CommandFailure(status) }
+        let pieces = try attempt { try messages.compactMap { try RangeStreamResponse(decoding: $0).rangeResponse } }
+        var whole = pieces.last ?? RangeResponse()
+        whole.kvs = pieces.flatMap(\.kvs)
+        return whole
+    }
+}
+
+let consistencyFlag = Flag("consistency", .text, initial: "l", "linearizable(l) or serializable(s)")
+
+func isSerializable(_ invocation: Invocation) throws(CommandFailure) -> Bool {
+    guard ["l", "s"].contains(invocation["consistency"]) else {
+        throw CommandFailure("unknown consistency flag \(GoText.quoted(invocation["consistency"]))", .unsupported)
+    }
+    return invocation["consistency"] == "s"
 }
 
 func rangeFlags(_ verb: String) -> [Flag] {
@@ -155,16 +189,19 @@ func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeReque
     let targets: [String: RangeRequest.SortTarget] = [
         "": .key, "CREATE": .create, "KEY": .key, "MODIFY": .mod, "VALUE": .value, "VERSION": .version,
     ]
-    guard ["l", "s"].contains(invocation["consistency"]) else {
-        throw CommandFailure("unknown consistency flag \(GoText.quoted(invocation["consistency"]))", .unsupported)
-    }
+    request.serializable = try isSerializable(invocation)
     guard let order = orders[invocation["order"].uppercased()] else {
         throw CommandFailure("bad sort order \(invocation["order"])", .unsupported)
     }
     guard let target = targets[invocation["sort-by"].uppercased()] else {
         throw CommandFailure("bad sort target \(invocation["sort-by"])", .unsupported)
     }
-    request.serializable = invocation["consistency"] == "s"
+    for (name, least, most) in [
+        ("Create", request.minCreateRevision, request.maxCreateRevision),
+        ("Mod", request.minModRevision, request.maxModRevision),
+    ] where most > .zero && least > most {
+        throw CommandFailure("getMin\(name)Rev(=\(least)) > getMax\(name)Rev(=\(most))", .unsupported)
+    }
     (request.sortOrder, request.sortTarget) = (order, target)
     return request
 }

@@ -40,12 +40,12 @@ let maintenanceCommands = [
         [
             Command(
                 "validate", taking: "<TARGET_VERSION>", "Checks whether the cluster can be downgraded",
-                example: "etcdctl downgrade validate 3.4"
+                example: "etcdctl downgrade validate 3.6"
             ) { (invocation) throws(CommandFailure) in
                 try downgrade(.validate, invocation)
             },
             Command(
-                "enable", taking: "<TARGET_VERSION>", "Starts a downgrade", example: "etcdctl downgrade enable 3.4"
+                "enable", taking: "<TARGET_VERSION>", "Starts a downgrade", example: "etcdctl downgrade enable 3.6"
             ) { (invocation) throws(CommandFailure) in
                 try downgrade(.enable, invocation)
             },
@@ -84,13 +84,19 @@ private func disarm(_ invocation: Invocation) throws(CommandFailure) {
 }
 
 private func defragment(_ invocation: Invocation) throws(CommandFailure) {
-    if !invocation["data-dir"].isEmpty { return try Command.defragmentFiles(invocation) }
+    if !invocation["data-dir"].isEmpty {
+        Command.warn(of: "etcdctl defrag --data-dir", removedIn: "3.6", use: "etcdutl defrag --data-dir")
+        return try Command.defragmentFiles(invocation)
+    }
     let connection = try Connection(invocation)
     var hasFailed = false
     for endpoint in try connection.endpoints() {
-        let timeout = longTimeout(invocation)
-        switch try connection.ask(DefragmentRequest(), [endpoint], timeout: timeout)[0].result {
-        case .success: Printout.write { $0.line("Finished defragmenting etcd member[\(endpoint)]") }
+        let reply = try connection.ask(DefragmentRequest(), [endpoint], timeout: longTimeout(invocation))[0]
+        switch reply.result {
+        case .success:
+            let isNew = (try? connection.ask(StatusRequest(), [endpoint])[0].result.get())?.hasNewOutput == true
+            let took = isNew ? ". took \(GoText.duration(Int64(reply.nanoseconds)))" : ""
+            Printout.write { $0.line("Finished defragmenting etcd member[\(endpoint)]\(took)") }
         case .failure(let status):
             hasFailed = true
             StandardStream.error.write("Failed to defragment etcd member[\(endpoint)] (\(status.text))\n")
@@ -133,7 +139,8 @@ private func downgrade(
 ) throws(CommandFailure) {
     let name = invocation.command?.name ?? ""
     guard invocation.arguments.count == (action == .cancel ? 0 : 1) else {
-        throw CommandFailure(action == .cancel ? "too many arguments" : "TARGET_VERSION not provided", .arguments)
+        let problem = invocation.arguments.isEmpty ? "TARGET_VERSION not provided" : "too many arguments"
+        throw CommandFailure(problem, .arguments)
     }
     let request = DowngradeRequest(action: action, version: invocation.arguments.first ?? "")
     let reply = try Connection(invocation).call(request)

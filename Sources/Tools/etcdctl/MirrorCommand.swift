@@ -25,7 +25,7 @@ let mirrorCommand = Command(
         Flag("prefix", .text, "key-value prefix to mirror"),
         Flag("dest-prefix", .text, "destination prefix to mirror a prefix to a different prefix"),
         Flag("no-dest-prefix", "mirror key-values to the root of the destination cluster"),
-        Flag("rev", .integer, "copy the keys as they were at this revision (default: now)"),
+        Flag("rev", .integer, "copy only the changes from this revision on, and not the existing keys"),
         Flag("max-txn-ops", .integer, initial: "128", "maximum number of operations in a transaction"),
         Flag("dest-cacert", .text, "verify certificates of the destination using this CA bundle"),
         Flag("dest-cert", .text, "identify secure client using this TLS certificate file"),
@@ -63,7 +63,7 @@ private final class Mirror {
             hasScheme || invocation.isOn("dest-insecure-transport") ? endpoint : "https://\(endpoint)"
         ]
         // These settings belong to the source.
-        (settings.skipsVerification, settings.serverName) = (false, nil)
+        (settings.skipsVerification, settings.serverName, settings.token) = (false, nil, nil)
         settings.tls = try TLSFiles(invocation, prefix: "dest-")
         settings.user = try ClientSettings.user(
             invocation["dest-user"], password: invocation.isGiven("dest-password") ? invocation["dest-password"] : nil)
@@ -76,7 +76,8 @@ private final class Mirror {
 
     func run() throws(CommandFailure) {
         reportLater()
-        let next = try copyAll().next
+        let first = revision("rev", source.invocation)
+        let next = first.rawValue > 1 ? first : try copyAll().next
         let (key, end) = prefixRange(prefix)
         let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: source.client)
         source.client.watch(WatchCreateRequest(key: key, rangeEnd: end, startRevision: next)) { responses.put($0) }
@@ -100,8 +101,7 @@ private final class Mirror {
     /// Returns the revision that was copied.
     private func copyAll() throws(CommandFailure) -> Revision {
         let (start, end) = prefixRange(prefix)
-        var request = RangeRequest(
-            key: start, rangeEnd: end, limit: 1000, revision: revision("rev", source.invocation))
+        var request = RangeRequest(key: start, rangeEnd: end, limit: 1000)
         while true {
             let reply = try source.call(request)
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }

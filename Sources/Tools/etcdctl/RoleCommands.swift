@@ -114,7 +114,7 @@ func showRole(_ role: String, _ connection: Connection) throws(CommandFailure) {
             output.line(title)
             for permission in reply.perm where permission.permType != other {
                 let (key, end) = (permission.key, permission.rangeEnd)
-                let isPrefix = !end.isEmpty && prefixRange(key).end == end
+                let isPrefix = !key.isEmpty && !end.isEmpty && prefixRange(key).end == end
                 output.line(
                     "\t" + (end.isEmpty ? key.lossyText : interval(key, end))
                         + (isPrefix ? " (prefix \(key.lossyText))" : ""))

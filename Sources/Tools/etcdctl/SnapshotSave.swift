@@ -25,7 +25,8 @@ let snapshotCommands = Command(
         Command(
             "save", taking: "<filename>", "Stores an etcd node backend snapshot to a given file",
             formats: OutputFormat.allCases, example: "etcdctl snapshot save backup.db", run: save),
-        .snapshotStatus, .snapshotRestore,
+        .snapshotStatus.removed(in: "3.6", use: "etcdutl snapshot status"),
+        .snapshotRestore.removed(in: "3.6", use: "etcdutl snapshot restore"),
     ])
 
 private func save(_ invocation: Invocation) throws(CommandFailure) {
@@ -50,7 +51,8 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
         try disk.createDirectories(parentPath(of: path))
         return try disk.open(part, .replacing)
     }
-    do throws(CommandFailure) { try Download(to: file).run(connection) } catch {
+    let download = Download(to: file)
+    do throws(CommandFailure) { try download.run(connection) } catch {
         try? disk.remove(part)
         throw error
     }
@@ -59,12 +61,17 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
         try disk.rename(part, to: path)
         try disk.syncDirectory(parentPath(of: path))
     }
-    Printout.write { $0.line("Snapshot saved at \(path)") }
+    Printout.write { output in
+        output.line("Snapshot saved at \(path)")
+        if !download.version.isEmpty { output.line("Server version \(download.version)") }
+    }
 }
 
 private final class Download {
     private let file: OpenFile
     private var size = 0
+    /// The storage version of the database. Members before 3.6 do not send it.
+    private(set) var version = ""
     private var failure: CommandFailure?
 
     init(to file: OpenFile) { self.file = file }
@@ -91,9 +98,10 @@ private final class Download {
     private func take(_ message: ByteView) {
         guard failure == nil else { return }
         do {
-            let blob = try SnapshotResponse(decoding: ByteSlice(copying: message)).blob
-            try file.write(blob.view, at: size)
-            size += blob.count
+            let piece = try SnapshotResponse(decoding: ByteSlice(copying: message))
+            try file.write(piece.blob.view, at: size)
+            size += piece.blob.count
+            if version.isEmpty { version = piece.version }
         } catch { failure = CommandFailure("\(error)", .interrupted) }
     }
 }

@@ -3,7 +3,9 @@
 //     etcdctl put color blue                                      etcdctl watch color
 //     etcdctl --endpoints=10.0.0.1:2379,10.0.0.2:2379 get color   etcdctl endpoint status --cluster -w table
 //
-// It accepts the commands of the original etcdctl 3.5 and prints the same output, so scripts and guides work unchanged.
+// It accepts the commands of the original etcdctl 3.5 to 3.7, so scripts and guides work unchanged. Where these print
+// different lines or columns, the version of the server decides. A command that etcd has removed works, with a warning.
+//
 // Each group of commands is a file with a table of its commands (see Command in the module CommandTree):
 //
 //     command line --> Invocation --> a function such as `lock` --> Connection --> EtcdCaller --> cluster
@@ -17,6 +19,7 @@
 // SHOWN BY  Tests/Interop/cases/etcdctl_output.py, which runs hundreds of command lines with both tools
 // READ NEXT  Replies.swift
 
+internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
 internal import Files
@@ -37,7 +40,7 @@ enum Etcdctl {
         ],
         commands: keyCommands + [txnCommand, watchCommand] + historyCommands + leaseCommands + lockCommands
             + clusterCommands + [snapshotCommands, mirrorCommand, checkCommands] + userCommands + [
-                .completion(of: "etcdctl"), versionCommand,
+                .completion(of: "etcdctl"), optionsCommand, versionCommand,
             ],
         replacement: { word in
             former[word].map {
@@ -49,13 +52,21 @@ enum Etcdctl {
     static func main() {
         switch ThisProcess.environment.first(where: { $0.name == "ETCDCTL_API" })?.value ?? "" {
         case "", "3": tool.main()
-        case "2": V2Commands.main()
+        case "2":
+            let typed = ThisProcess.arguments.map { Words.text($0) }.filter { !$0.hasPrefix("-") }
+            let today = typed.lazy.compactMap { former[$0] }.first ?? "etcdctl --help"
+            Command.warn(of: "ETCDCTL_API=2", removedIn: "3.6", use: "ETCDCTL_API=3 " + today)
+            V2Commands.main()
         case let version:
             StandardStream.error.write(
                 "Error: unsupported API version: \(version)\nRemove the variable ETCDCTL_API, or set it to 2 or 3.\n")
             ThisProcess.exit(1)
         }
     }
+
+    private static let optionsCommand = Command(
+        "options", "Prints the flags that all commands have", formats: OutputFormat.allCases, example: "etcdctl options"
+    ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.options) } }
 
     private static let versionCommand = Command(
         "version", "Prints the version of etcdctl", formats: OutputFormat.allCases, example: "etcdctl version"

@@ -25,12 +25,14 @@ enum Etcdutl {
     private static let tool = Tool(
         "etcdutl", "A command line tool for the files of etcd", version: version, variablePrefix: "ETCDCTL_",
         otherVariables: ["ETCDCTL_API", "ETCDCTL_HEX"],
-        otherNames: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"], flags: Connection.flags,
+        otherNames: ["ETCDCTL_SKIP_VERIFY": "insecure-skip-tls-verify"],
+        flags: Connection.flags + [.lockTimeout],
         commands: [
             Command(
                 group: "snapshot", "Checks, restores and compares snapshots",
                 [.snapshotStatus, .snapshotRestore, .snapshotDiff]),
-            .recover, .backup(withV3: true), .defragment(online: OnlineCommands.defragment), .migrate, .hashKeys,
+            .recover, .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
+            .defragment(online: OnlineCommands.defragment), .migrate, .hashKeys,
             Command(group: "wal", "Shows the log of a member", [.dumpLog]), .database,
         ] + OnlineCommands.all + [
             .completion(of: "etcdutl"),

@@ -54,6 +54,14 @@ private final class FailingServer {
         #expect((puts == 3) == (put.error == nil) && (ranges == 3) == (range.error == nil))
     }
 
+    @Test("a learner of etcd 3.6 rejects calls with another code, and they are repeated, too")
+    func newerLearner() throws {
+        let status = GRPCStatus(.failedPrecondition, APIError.notSupportedForLearner.text)
+        let server = try FailingServer(failing: status, times: 2)
+        try server.client.call(PutRequest(key: "a"))
+        #expect(server.puts == 3)
+    }
+
     @Test("repetitions end in time, with the latest error")
     func patience() throws {
         let status = GRPCStatus(.unavailable, APIError.noLeader.text)

@@ -205,7 +205,8 @@ def mistakes(shell):
 def untested(shell):
     """All commands and flags of the help that no test uses."""
     tests = ""
-    for name in ("etcdctl_output.txt", "client_tls.txt", "etcdctl_advice.py", "tool_commands.py", "discovery.py", "snapshot_tools.py"):
+    for name in ("etcdctl_output.txt", "client_tls.txt", "etcdctl_advice.py", "tool_commands.py", "discovery.py", "snapshot_tools.py",
+                 "newer_releases.py", "newer_releases/commands.txt"):
         with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), name)) as file:
             tests += re.sub(r'"\n +"', "", file.read())
     help_text, _ = shell.run("etcdctl --help")

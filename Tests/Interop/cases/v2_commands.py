@@ -9,7 +9,7 @@ import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from lib import results
+from lib import differences, results
 from lib.members import PATIENCE, STEADY, Cluster, wait_for
 from lib.servers import CERTIFICATES_SCRIPT, PROGRAMS, Server, free_ports, work_directory
 
@@ -102,6 +102,7 @@ def run(tool, line, url, **variables):
     done = subprocess.run(["bash", "-c", FUNCTIONS + line], cwd=folder, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           timeout=2 * PATIENCE)
     text = f"{done.stdout}--- errors\n{done.stderr}--- exit code {done.returncode}".replace(url, "URL")
+    text = differences.without_removals(text)
     # The original hides a password with the program stty.
     for pattern, word in ((r"stty: .*\n", ""), (r"\b[0-9a-f]{13,16}\b", "ID"), (r'"expiration":"[^"]*"', "TIME"), (r'"ttl":(49\d\d|5000)', "5000 s"),
                           (r'"ttl":(59\d\d|6000)', "6000 s")):

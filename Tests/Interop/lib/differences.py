@@ -337,10 +337,16 @@ def own_skips(command):
     return "etcdctl" in command and not has_table and any(re.search(line, command) for line, _, _ in OWN_TOOLS)
 
 
+def without_removals(text):
+    """Removes the warnings of our tools that a later etcd no longer has a command. newer_releases.py checks them."""
+    return re.sub(r"(?m)^Warning: etcd 3\.\d has removed .*\n", "", text)
+
+
 def only_errors(text):
     """Removes what only one of the programs prints. The original logs each request that failed and each step of a snapshot,
     it recommends etcdutl, and it warns that `del` will be slower in later versions. Ours says how to start a restored member, and what
     to do after an error."""
     text = re.sub(r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n', "", text, flags=re.MULTILINE)
+    text = without_removals(text)
     text = re.sub(r"^(Restored revision|The copy has the identity|finished defragmenting) .*", "", text, flags=re.MULTILINE | re.DOTALL)
     return re.sub(r"^(Error: .*\n)(?:(?!Error: ).*\n)*", r"\1", text, flags=re.MULTILINE)
