@@ -36,7 +36,7 @@ On Linux, you can also use programs that were built on another machine:
 
     bash Tutorials/quickstart.sh --archive FILE
 
-FILE is an archive such as etcd-v3.5.33-linux-amd64.tar.gz. In a class, your teacher has it. To make one, run quickstart.sh and
+FILE is an archive such as etcd-v3.7.1-linux-amd64.tar.gz. In a class, your teacher has it. To make one, run quickstart.sh and
 then \`bash Tutorials/operations/archive.sh\` on a machine with Debian 12 where you may install packages.
 
 On macOS and Windows, use a container: open this folder in VS Code and choose "Reopen in Container". GitHub Codespaces does the

@@ -6,7 +6,7 @@
 #
 # It uses the programs in .build/release, or in the folder PROGRAMS. The archive can be unpacked anywhere:
 #
-#     etcd-v3.5.33-linux-amd64/
+#     etcd-v3.7.1-linux-amd64/
 #       bin/etcd, ...           small scripts that start the programs
 #       lib/                    the programs, and every library that they need
 #       lib/loader/             the loader, under the name of each program

@@ -10,7 +10,7 @@ old=$(find_leader)
 answer prediction 3
 member kill "$old"
 until new=$(find_leader) && [[ -n $new && $new != "$old" ]]; do sleep 0.2; done
-term=$(etcdctl endpoint status 2>/dev/null | grep ', true, false, ' | cut -d, -f7 | tr -d ' ')
+term=$(etcdctl endpoint status 2>/dev/null | grep ', true, false, ' | cut -d, -f11 | tr -d ' ')
 others=$(echo m1 m2 m3 | sed "s/ *$old//; s/^ //")
 answer leader "$new"
 answer term "$term"

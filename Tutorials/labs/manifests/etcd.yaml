@@ -28,7 +28,7 @@ spec:
     - --peer-trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --snapshot-count=10000
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
-    image: registry.k8s.io/etcd:3.5.10-0
+    image: registry.k8s.io/etcd:3.7.0-0
     name: etcd
     volumeMounts:
     - mountPath: /var/lib/etcd

@@ -5,7 +5,7 @@ spec:
   hostNetwork: true
   containers:
   - name: etcd
-    image: registry.k8s.io/etcd:3.5.15-0
+    image: registry.k8s.io/etcd:3.7.0-0
     command:
     - etcd
     - --name=node-1
@@ -23,8 +23,8 @@ spec:
     - --peer-trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --peer-cert-file=/etc/kubernetes/pki/etcd/server.crt
     - --peer-key-file=/etc/kubernetes/pki/etcd/server.key
-    - --experimental-initial-corrupt-check=true
-    - --experimental-watch-progress-notify-interval=5s
+    - --feature-gates=InitialCorruptCheck=true
+    - --watch-progress-notify-interval=5s
     - --listen-metrics-urls=http://127.0.0.1:2381
     - --snapshot-count=10000
     volumeMounts:
