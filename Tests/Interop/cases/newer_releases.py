@@ -59,7 +59,7 @@ class Side:
     def tool_names(self, command):
         """A command, its flags, and the same for all commands below it."""
         text = self.run(f"{command} --help" + ("; etcdctl options" if command == "etcdctl" else ""))
-        listed = "".join(re.findall(r"(?ims)^[\w -]*commands:?\n(.*?)\n\n", text[0]))
+        listed = "".join(re.findall(r"(?im)^[\w -]*commands:?\n((?:[ \t].*\n)+)", text[0]))
         below = set(re.findall(r"(?m)^\s+([a-z][a-z-]+)\s", listed)) - {"help", "completion"}
         own = re.split(r"(?i)global (?:options|flags):", text[0] + text[1])[0]
         flags = set(re.findall(r"(?m)^\s+(?:-\w, )?(--[a-z0-9-]+)", own)) - {"--help"}
