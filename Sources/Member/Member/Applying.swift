@@ -143,7 +143,9 @@ extension ServingHalf {
         case .memberChange:
             reportChange(entry, outcome, to: &consensus, into: &output)
             noteMembership(into: &output)
-        default: noteMembership(into: &output)
+        default:
+            versions.note(command.kind, at: entry.index, leadingTo: state.membership.version)
+            noteMembership(into: &output)
         }
     }
 

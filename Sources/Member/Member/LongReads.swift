@@ -31,6 +31,7 @@ import Containers
 import EtcdAPI
 import Identifiers
 import MVCC
+import Membership
 import Protobuf
 import StateMachine
 import Trace
@@ -331,7 +332,10 @@ extension ServingHalf {
             // The last piece was its reply.
             return reportCompletion(of: request.name, byteCount: size, because: read.cause)
         case .stream(let cursor, let header): cursor.takePiece(header: header, into: &response.bytes)
-        case .keys(let cursor): cursor.response(header).encode(into: &response.bytes)
+        case .keys(let cursor):
+            var hash = cursor.response(header)
+            if !versions.announced.has(.newReplies) { hash.hashRevision = .zero }
+            hash.encode(into: &response.bytes)
         case .file(let file): HashResponse(header: responseHeader, hash: file.hash.hash).encode(into: &response.bytes)
         case .leases(let list): response = list.reply
         case .leaseKeys(let keys): response = keys.reply

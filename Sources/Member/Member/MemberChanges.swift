@@ -69,8 +69,11 @@ extension ServingHalf {
         let peer = ClusterPeer(
             id: Bootstrap.memberID(unique: numbers.next()), peerURLs: urls.map(\.description),
             isLearner: request.isLearner)
-        return .success(
-            ConfChange(type: peer.isLearner ? .addLearnerNode : .addNode, nodeID: peer.id, context: peer.json))
+        // Members with different limits would not agree on this entry. An address in use is reported first, as in etcd.
+        var members = state.membership
+        let change = ConfChange(type: peer.isLearner ? .addLearnerNode : .addNode, nodeID: peer.id, context: peer.json)
+        if case .failure(.tooManyLearners) = members.apply(change) { return .failure(.tooManyLearners) }
+        return .success(change)
     }
 
     /// Returns nil if there is no URL, or one that another member might not be able to parse.

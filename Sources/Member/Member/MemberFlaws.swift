@@ -26,6 +26,10 @@ extension Member {
         package static let watchesFromNow = Flaws(rawValue: 1 << 1)
         /// A start does not read which entries the database already contains (Member-M1).
         package static let forgetsAppliedIndex = Flaws(rawValue: 1 << 2)
+        /// Without `--cluster-version`, a member announces the newest version (Member-V1).
+        package static let upgradesUnasked = Flaws(rawValue: 1 << 3)
+        /// A new storage version is reported before its snapshot is on disk (Member-V2).
+        package static let reportsStorageEarly = Flaws(rawValue: 1 << 4)
     }
 }
 

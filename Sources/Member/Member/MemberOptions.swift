@@ -12,6 +12,7 @@
 package import Bytes
 import Leases
 import MVCC
+package import Membership
 package import Raft
 package import Watch
 package import Work
@@ -62,8 +63,12 @@ extension Member {
         package var storesLeaseCheckpoints = false
         /// The limits for watchers. The size of a fragment follows from `requestLimitBytes`.
         package var watches = WatchHub.Limits()
-        /// The version that clients and peers see.
-        package var serverVersion = "3.5.33"
+        /// The version of etcd to be. Nil to keep to that of the cluster (Versions.swift).
+        package var version: ClusterVersion? = .v3_5
+        /// How often the leader checks whether a downgrade is complete; 0 means never.
+        package var downgradeCheckMilliseconds: Int64 = 5000
+        /// How many learners the cluster may have (Membership/LearnerLimit.swift).
+        package var maxLearners = 1
         /// This member's name, published to the cluster.
         package var name = "default"
         /// This member's addresses for clients, published to the cluster.

@@ -32,6 +32,8 @@ import Work
 struct MemberSnapshots {
     /// The index of the newest snapshot, saved or in progress.
     fileprivate var last: LogIndex
+    /// The index of the newest one that is on disk.
+    fileprivate(set) var stored: LogIndex
     /// Whether saving one is in progress.
     fileprivate var isInProgress = false
     /// The number of snapshots being sent to followers. Meanwhile no entries are removed from memory, because the
@@ -40,7 +42,7 @@ struct MemberSnapshots {
     /// Entries up to this index can be removed from memory once no snapshot is being sent.
     fileprivate var mayCompact = LogIndex.zero
 
-    init(last: LogIndex) { self.last = last }
+    init(last: LogIndex) { (self.last, stored) = (last, last) }
 }
 
 extension ServingHalf {
@@ -51,9 +53,10 @@ extension ServingHalf {
 
     // MARK: Our own
 
-    /// Begins to save a snapshot if enough entries were applied since the last one.
+    /// Begins to save a snapshot if enough entries were applied since the last one, or the cluster version needs one.
     mutating func saveIfDue() {
-        guard !snapshots.isInProgress, applied > snapshots.last, applied - snapshots.last > options.snapshotCount
+        guard !snapshots.isInProgress, applied > snapshots.last,
+            applied - snapshots.last > options.snapshotCount || snapshots.last < versions.neededSnapshot
         else { return }
         snapshots.isInProgress = true
         snapshots.last = applied
@@ -72,18 +75,25 @@ extension ServingHalf {
         trace.emit(SnapshotStored(index: index, term: term, sizeBytes: 0))
         snapshots.isInProgress = false
         snapshots.last = max(snapshots.last, index)
+        snapshots.stored = max(snapshots.stored, index)
+        if versions.noteSnapshot(at: index) { output.effects.append(.membership) }
         let kept = UInt64(options.keptEntries)
         snapshots.mayCompact = LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1)
         output.effects.append(.releaseLog(upTo: index))
     }
 
-    var mayCompactLog: Bool { snapshots.offersInFlight == 0 && min(snapshots.mayCompact, applied) > raft.compacted }
+    /// The last entry that memory need not keep. A follower that needs an outdated entry gets a snapshot instead.
+    private var lastToCompact: LogIndex {
+        min(max(snapshots.mayCompact, min(versions.lastOutdated, snapshots.stored)), applied)
+    }
+
+    var mayCompactLog: Bool { snapshots.offersInFlight == 0 && lastToCompact > raft.compacted }
 
     /// Removes the next entries from memory. Freeing ten of them is about one unit of work.
     mutating func compactLog(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard mayCompactLog else { return }
         let sliceEnd = raft.compacted + 10 * options.work.slice
-        consensus.step(.compact(through: min(snapshots.mayCompact, applied, sliceEnd)), into: &output)
+        consensus.step(.compact(through: min(lastToCompact, sliceEnd)), into: &output)
     }
 
     // MARK: For followers
@@ -103,5 +113,5 @@ extension ServingHalf {
     mutating func noteEndOfOffer() { snapshots.offersInFlight = max(0, snapshots.offersInFlight - 1) }
 
     /// Remembers that a leader's snapshot has replaced this member's data.
-    mutating func noteReplacement(at index: LogIndex) { snapshots.last = index }
+    mutating func noteReplacement(at index: LogIndex) { (snapshots.last, snapshots.stored) = (index, index) }
 }

@@ -46,7 +46,12 @@ extension Member {
         backend: consuming Backend, membership: Membership, requestSeed: UInt64, trace: Tracer = .off,
         progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
-        trace.emit(MemberStarted(name: options.name, cluster: cluster, version: options.serverVersion))
+        let versions: Versions
+        let setting = options.version ?? (options.flaws.contains(.upgradesUnasked) ? .v3_7 : nil)
+        do { versions = try Versions(setting: setting, membership, backend, log: memory.entries) } catch {
+            throw StopReason("the database cannot be read: \(error)")
+        }
+        trace.emit(MemberStarted(name: options.name, cluster: cluster, version: versions.announced.text))
         try Self.checkFit(memory, backend.applied)
         // The log may not know yet that its last entries are committed, because a commit index is not synced. But those
         // in the database are. Without them, this member could not lead followers that need a snapshot: the snapshot
@@ -56,7 +61,8 @@ extension Member {
         var memory = memory
         memory.committed = backend.applied.index
         var state = try StateMachine(
-            restoring: backend, membership: membership, leases: options.leases, seed: options.raft.seed, trace: trace,
+            restoring: backend, membership: membership, leases: options.leases, maxLearners: options.maxLearners,
+            seed: options.raft.seed, trace: trace,
             progress: progress)
         state.auth.hashPassword = options.hashPassword
         state.auth.tokens.lifetimeMilliseconds = options.tokenMilliseconds
@@ -71,6 +77,7 @@ extension Member {
         let consensus = ConsensusHalf(raft, applied: memory.applied, options)
         let serving = ServingHalf(
             id: id, cluster: cluster, options: options, raft: consensus.status, state: state, hub: hub,
+            versions: versions,
             numbers: RequestNumbers(member: id, startedAt: requestSeed), trace: trace)
         self.init(consensus, serving)
     }
@@ -115,6 +122,7 @@ extension ServingHalf {
     mutating func finishStart(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard let last = lastOfStart, applied >= last else { return }
         lastOfStart = nil
+        if updateVersions() { output.effects.append(.membership) }
         do throws(StopReason) {
             try state.prepare()
             // The members in memory are the newest only if the log was applied up to the database's applied index.

@@ -108,6 +108,13 @@ private struct PendingEntries {
         return true
     }
 
+    /// Removes a command of the member itself, if it is still here.
+    mutating func withdraw(_ number: UInt64) {
+        guard let place = origins.firstIndex(where: { $0.number == number }) else { return }
+        byteCount -= entries.remove(at: place).data.count
+        origins.remove(at: place)
+    }
+
     /// Removes the dropped entries.
     mutating func pack(_ waiting: borrowing WaitingRequests) {
         guard droppedCount > 0 else { return }
@@ -225,6 +232,9 @@ extension ServingHalf {
     mutating func propose(_ data: ByteSlice, _ number: UInt64) {
         proposals.pending.add(Entry(data: data), number, for: nil)
     }
+
+    /// Makes sure that such a command is not forwarded to another leader.
+    mutating func withdraw(_ number: UInt64) { proposals.pending.withdraw(number) }
 
     /// The entry for a command of this member itself, and its request number.
     mutating func encode(_ command: InternalRaftRequest.Command) -> (data: ByteSlice, number: UInt64) {

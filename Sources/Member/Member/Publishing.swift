@@ -8,9 +8,9 @@
 // Each is proposed when there is a leader and the cluster does not know it yet, and again if the proposal is lost.
 //
 // THE CLUSTER VERSION is the leader's task. At the start of its term, and then every 4 s, it has the shell
-// request the versions of all members (`requestVersions`), until the cluster version is the highest that this program
-// supports. A member that is alone need not do that. Membership/ClusterVersion.swift shows how the replies lead to a
-// cluster version.
+// request the versions of all members (`requestVersions`), as long as it announces more than the cluster version,
+// or a downgrade is in progress. A member that is alone need not do that. Membership/ClusterVersion.swift shows how the
+// replies lead to the next step.
 //
 // READY. Clients are served once both are known and an entry of the current term is committed. Before that, the cluster
 // may not even have agreed that this member belongs to it.
@@ -19,8 +19,9 @@
 // after an entry of a leader is on its disk. The list also contains URLs from entries that are not applied yet: a
 // member that has restarted may not know that these entries are committed.
 //
-// READ NEXT  MaintenanceCalls.swift
+// READ NEXT  Versions.swift
 
+import Backend
 import Bytes
 import EtcdAPI
 import Identifiers
@@ -43,7 +44,7 @@ extension ServingHalf {
         var isStale = true
         /// The entry with the attributes, until it is applied or lost.
         fileprivate var nameEntry: OwnEntry?
-        /// The same for the cluster version.
+        /// The same for the cluster version, or for the end of a downgrade.
         fileprivate var versionEntry: OwnEntry?
         /// When to ask the members for their versions. Nil if that is not necessary.
         fileprivate var nextVersionRequest: Int64?
@@ -79,6 +80,8 @@ extension ServingHalf {
     mutating func noteNewTerm() {
         publishing.isStale = true
         publishing.nextVersionRequest = nil
+        // By the time that another leader received this decision, it could be wrong.
+        if let entry = publishing.versionEntry { withdraw(entry.number) }
     }
 
     /// Proposes what the cluster does not know yet, if that is possible now.
@@ -114,36 +117,60 @@ extension ServingHalf {
             publishing.isStale = true
             return false
         }
+        // Until the leader has asked the other members, some of them might run 3.4, which cannot read the new form.
+        if versions.form == .v3, state.membership.version == nil, state.membership.peers.count > 1 { return false }
         let number = numbers.next()
         guard
             let command = state.membership.attributesCommand(
-                name: options.name, clientURLs: options.clientURLs, requestID: number)
+                name: options.name, clientURLs: options.clientURLs, requestID: number, as: versions.form)
         else { return true }
         publishing.nameEntry = OwnEntry(number: number, since: now)
         propose(command, number)
         return false
     }
 
+    /// Whether this member leads, and has applied all decisions of earlier leaders.
+    private var decidesVersion: Bool { isLeader && hasReplayed && state.backend.applied.term == raft.term }
+
+    /// The time between two requests for the members' versions. Nil if no reply could change anything.
+    private var versionInterval: Int64? {
+        guard let version = state.membership.version?.decided else { return Publishing.versionMilliseconds }
+        guard let target = versions.downgrade else {
+            return versions.announced.version > version ? Publishing.versionMilliseconds : nil
+        }
+        if version != target { return Publishing.versionMilliseconds }
+        return options.downgradeCheckMilliseconds > 0 ? options.downgradeCheckMilliseconds : nil
+    }
+
     private mutating func checkVersion(into output: inout Output) {
-        guard isLeader, state.membership.version != .ours else {
+        guard decidesVersion, let interval = versionInterval else {
             publishing.nextVersionRequest = nil
             return
         }
         if state.membership.peers.count == 1 {
+            publishing.nextVersionRequest = nil
             versionsReported([:], into: &output)
         } else if publishing.nextVersionRequest.map({ $0 <= now }) ?? true {
-            publishing.nextVersionRequest = now + Publishing.versionMilliseconds
+            publishing.nextVersionRequest = now + interval
             output.effects.append(.requestVersions)
         }
     }
 
-    mutating func versionsReported(_ versions: [MemberID: String], into output: inout Output) {
-        let others = state.membership.peers.filter { $0.id != id }
-        guard isLeader, publishing.versionEntry == nil,
-            let next = ClusterVersion.next(after: state.membership.version, servers: others.map { versions[$0.id] })
+    mutating func versionsReported(_ replies: [MemberID: String], into output: inout Output) {
+        guard decidesVersion, versionInterval != nil, publishing.versionEntry == nil else { return }
+        let own = versions.announced.version
+        let servers = state.membership.peers.map { $0.id == id ? own : replies[$0.id].flatMap { ClusterVersion($0) } }
+        guard
+            let step = ClusterVersion.step(
+                from: state.membership.version, downgrade: versions.downgrade, servers: servers)
         else { return }
         let number = numbers.next()
         publishing.versionEntry = OwnEntry(number: number, since: now)
-        propose(Membership.versionCommand(next, requestID: number), number)
+        switch step {
+        case .set(let version):
+            let oldest = Release(servers.compactMap(\.self).min() ?? own)
+            propose(Membership.versionCommand(version, requestID: number, as: oldest.writes), number)
+        case .endDowngrade: propose(Membership.downgradeCommand(nil, requestID: number), number)
+        }
     }
 }

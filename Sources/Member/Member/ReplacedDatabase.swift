@@ -52,7 +52,8 @@ package struct StateRestorer: Sendable {
             throw StopReason("\(error)")
         }
         var state = try StateMachine(
-            restoring: backend, membership: members, leases: options.leases, seed: options.raft.seed, trace: .off)
+            restoring: backend, membership: members, leases: options.leases, maxLearners: options.maxLearners,
+            seed: options.raft.seed, trace: .off)
         state.auth.hashPassword = options.hashPassword
         try state.repairMembers()
         return RestoredState(state, at: snapshot.metadata.index)

@@ -94,6 +94,7 @@ struct ServingHalf: ~Copyable {
     // What a member does without a client.
 
     var publishing = Publishing()
+    var versions: Versions
     var autoCompaction: AutoCompaction
     var dataChecks: DataChecks
     var leaseClock = LeaseClock()
@@ -101,7 +102,7 @@ struct ServingHalf: ~Copyable {
 
     init(
         id: MemberID, cluster: ClusterID, options: Options, raft: RaftStatus, state: consuming StateMachine,
-        hub: consuming WatchHub, numbers: RequestNumbers, trace: Tracer
+        hub: consuming WatchHub, versions: Versions, numbers: RequestNumbers, trace: Tracer
     ) {
         (self.id, self.cluster, self.options, self.raft) = (id, cluster, options, raft)
         (self.numbers, self.trace, applied) = (numbers, trace, raft.lastToApply)
@@ -110,6 +111,7 @@ struct ServingHalf: ~Copyable {
         snapshots = MemberSnapshots(last: applied)
         dataChecks = DataChecks(options)
         autoCompaction = AutoCompaction(options.retention)
+        self.versions = versions
         self.state = state
         self.hub = hub
     }
@@ -161,6 +163,7 @@ struct ServingHalf: ~Copyable {
     mutating func noteMembership(into output: inout Output) {
         isLearner = state.membership[id]?.isLearner ?? false
         wasRemoved = state.membership.wasRemoved(id)
+        updateVersions()
         publishing.isStale = true
         output.effects.append(.membership)
     }

@@ -36,8 +36,7 @@ extension Member {
         package let isReady: Bool
         package let isCompacting: Bool
         package let isDefragmenting: Bool
-        /// Whether an operator has started a downgrade with etcd.
-        package let isDowngrading: Bool
+        package let versions: Versions
         /// The size of the database file, and of its pages that contain data. The others are free for reuse.
         package let backendBytes: Int
         package let backendBytesInUse: Int
@@ -59,6 +58,9 @@ extension Member {
     package var summary: Summary { inbox.summary ?? serving.summary }
 
     package subscript<Value>(dynamicMember property: KeyPath<Summary, Value>) -> Value { summary[keyPath: property] }
+
+    /// The version of etcd that this member announces.
+    package var release: Release { summary.versions.announced }
 
     /// Whether the shell must look for the credentials of a request. An entry that is being applied may enable auth,
     /// and a learner has to recognize the health checks of its own server.
@@ -106,7 +108,7 @@ extension ServingHalf {
             applied: applied, durableApplied: state.backend.durableApplied.index, revision: state.store.revision,
             compacted: state.store.compacted, membership: state.membership, alarms: state.alarms.active,
             checksUsers: checksUsers, authRevision: authRevision, isLearner: isLearner, isReady: publishing.isReady,
-            isCompacting: state.store.isCompacting, isDefragmenting: isDefragmenting, isDowngrading: isDowngrading,
+            isCompacting: state.store.isCompacting, isDefragmenting: isDefragmenting, versions: versions,
             backendBytes: state.backend.byteCount,
             backendBytesInUse: state.backend.usedByteCount, existingKeyCount: state.store.existingKeyCount,
             compactedChanges: state.store.compactedChanges, operations: state.store.operations,

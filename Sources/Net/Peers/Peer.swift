@@ -80,6 +80,8 @@ final class Peer {
     private var problems: Set<String> = []
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
+    /// According to its last request.
+    var program: PeerProgram?
 
     init(_ id: MemberID, at urls: [String], isRemote: Bool, of owner: Peers) {
         self.id = id

@@ -61,6 +61,18 @@ package struct PeerIdentity: Sendable {
     }
 }
 
+/// The program that a peer runs.
+package enum PeerProgram: Hashable, Sendable {
+    /// With its version, such as `3.6.14`.
+    case etcd(String)
+    case thisServer
+
+    /// Only this server gives its connections a number.
+    init(of head: HeaderList) {
+        self = ConnectionID(in: head) == nil ? .etcd(head.text("x-server-version") ?? "") : .thisServer
+    }
+}
+
 /// The first two numbers of a version. The third does not affect compatibility.
 private struct ReleaseNumber: Comparable {
     let major: Int

@@ -68,6 +68,7 @@ extension Peers: HTTPService {
             return exchange.fail(status, text, [clusterField, ("x-server-version", identity.version)])
         }
         guard let kind, let sender, let peer = self[sender] else { return }
+        peer.program = PeerProgram(of: exchange.head)
         peer.attach(StreamWriter(kind, to: peer, on: exchange))
     }
 
@@ -83,7 +84,9 @@ extension Peers: HTTPService {
     }
 
     private func addSender(of exchange: HTTPExchange) {
-        if let sender = sender(in: exchange.head) { addSender(sender, exchange.head) }
+        guard let sender = sender(in: exchange.head) else { return }
+        addSender(sender, exchange.head)
+        self[sender]?.program = PeerProgram(of: exchange.head)
     }
 
     private func sender(in head: HeaderList) -> MemberID? {

@@ -158,6 +158,9 @@ package final class Peers {
 
     subscript(_ member: MemberID) -> Peer? { peers[member] }
 
+    /// Nil until the peer has opened a stream or posted a message.
+    package func program(of member: MemberID) -> PeerProgram? { peers[member]?.program }
+
     /// Adds a member of the cluster and begins to open streams to it. If it is known already, only its URLs change.
     /// Ignores this member itself and members that were removed.
     ///

@@ -463,7 +463,7 @@ private struct Metric {
             .gauge("etcd_server_quota_backend_bytes", "The maximum size of the database file.") {
                 $0.member.options.quotaBytes
             },
-            .text("etcd_server_version", "server_version", "The version of this server.") { _ in ServerVersion.text },
+            .text("etcd_server_version", "server_version", "The version of this server.") { $0.member.release.text },
             .histogram(
                 "etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file"
             ) { $0.metrics.receivedDatabaseSyncs },

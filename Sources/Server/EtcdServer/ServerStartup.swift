@@ -13,7 +13,7 @@
 // THE SERVER DOES NOT START, and logs the reason, if it finds
 //
 //     a database without its log          with a new log, the member could vote twice in the same term
-//     a later cluster version             the data may have a format that this version does not know
+//     a later cluster version             than it supports, or than --cluster-version: the cluster may rely on it
 //     other data than a majority has      only with --experimental-initial-corrupt-check (CheckingData.swift)
 //
 // THE FIRST START IS FAST, because it syncs little: the directories, an empty database, the log with the cluster's
@@ -125,6 +125,7 @@ extension EtcdServer {
             }
             var storage = try directory.open(
                 database, beginningWith: first, acceptsAnyDatabase: settings.forceNewCluster)
+            try rejectLaterVersion(storage, settings)
             if settings.forceNewCluster {
                 // A member without data has nothing to continue with, and may be about to join a running cluster. As in
                 // etcd, the flag is ignored, because the member would otherwise start a second cluster with the same
@@ -152,8 +153,8 @@ extension EtcdServer {
         }
         let database = storage.database
         let backend = try database.backend(settings.backendLimits)
-        let members = try Membership(of: storage.owner, storage.snapshot)
-        try rejectLaterVersion(backend, members, storage.memory.entries)
+        let members = try storage.members(settings)
+        try settings.check(learners: members.after(storage.memory.entries).learners.count)
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
         var member = try Member(
             id: id, cluster: cluster, options: settings.memberOptions, memory: storage.memory, backend: backend,
@@ -176,7 +177,7 @@ extension EtcdServer {
     ) throws -> MemberStorage<FileSystem> {
         log.warn("this member removes all others, because of --force-new-cluster")
         let forced = ForcedCluster(
-            storage.memory, try Membership(of: storage.owner, storage.snapshot),
+            storage.memory, try storage.members(settings),
             peerURLs: settings.advertisePeers.map(\.description), database: try storage.database.backend().applied)
         guard let forced else {
             throw StartFailure(
@@ -205,19 +206,16 @@ extension EtcdServer {
         }
     }
 
-    private static func rejectLaterVersion(
-        _ backend: borrowing Backend, _ members: Membership, _ entries: [Entry]
-    ) throws {
-        guard let stored = try Membership.storedVersion(in: backend), stored > .ours else { return }
-        // A database that the original tools have restored can contain the version of the old cluster. The log belongs
-        // to a new one, which has no version yet.
-        var members = members
-        members.readAttributes(in: entries)
-        if members.version == nil { return }
-        throw StartFailure(
-            "invalid downgrade; server version is lower than determined cluster version: this is \(ServerVersion.text), "
-                + "and the cluster is \(stored). Start a server of at least that version, or downgrade the cluster with it."
-        )
+    private static func rejectLaterVersion(_ storage: borrowing MemberStorage<FileSystem>, _ settings: Settings) throws
+    {
+        let stored = try Membership.storedVersion(in: storage.database.backend())
+        guard let stored, let objection = stored.objection(toSetting: settings.version) else { return }
+        // A restored database contains the version of the old cluster. The log belongs to a new one, which has no
+        // version yet, and may start lower.
+        var members = try storage.members(settings)
+        members.readAttributes(in: storage.memory.entries)
+        if members.version == nil, ClusterVersion.supported.contains(stored) { return }
+        throw StartFailure("invalid downgrade; server version is lower than determined cluster version: \(objection)")
     }
 
     private static func starting<Result: ~Copyable>(
@@ -269,7 +267,7 @@ extension EtcdServer {
             log.info("set initial cluster version") {
                 $0.text("cluster-id", "\(member.cluster)")
                 $0.text("local-member-id", "\(member.id)")
-                $0.text("cluster-version", "\(version.major).\(version.minor)")
+                $0.text("cluster-version", version.short)
             }
         }
         log.info("ready to serve client requests")
@@ -283,6 +281,15 @@ extension EtcdServer {
         startV2()
         for port in listeners.clientPorts { port.isHolding = false }
         ThisProcess.reportReady()
+    }
+}
+
+extension MemberStorage {
+    /// The members at the beginning of the log.
+    fileprivate func members(_ settings: Settings) throws -> Membership {
+        var members = try Membership(of: owner, snapshot)
+        try members.limitLearners(to: settings.maxLearners, after: database.backend())
+        return members
     }
 }
 
@@ -376,7 +383,9 @@ extension Settings {
         options.compactionCheckMilliseconds = checksCompactions ? compactionCheckInterval / 1_000_000 : 0
         options.checkpointsLeases = checkpointsLeases
         options.storesLeaseCheckpoints = storesLeaseCheckpoints
-        options.serverVersion = ServerVersion.text
+        options.version = version
+        options.downgradeCheckMilliseconds = downgradeCheckInterval > 0 ? max(1, downgradeCheckInterval / 1_000_000) : 0
+        options.maxLearners = maxLearners
         // As in etcd, a watcher gets at most ten progress notifications per second.
         options.watches.progressMilliseconds = max(100, watchProgressInterval / 1_000_000)
         options.tokenMilliseconds = Int64(tokenSeconds == 0 ? 300 : tokenSeconds) * 1000

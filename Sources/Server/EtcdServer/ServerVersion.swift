@@ -1,12 +1,13 @@
 // ServerVersion.swift: the etcd version that this server reports.
 //
-// Clients, peers and operators use the version to decide what a server supports, so this server reports the version of
-// etcd whose behaviour it implements: 3.5, with the fixes of its later patch releases. The version appears in
-// `/version`, in `--version`, in the response of Maintenance/Status and in messages to peers.
+// Clients, peers and operators use the version to decide what a server supports. `--version` prints the newest version
+// of etcd that this program implements. A running member reports the one that it has chosen (Member/Versions.swift): in
+// `/version`, in the response of Maintenance/Status and in messages to peers.
 //
 // READ NEXT  Listeners.swift
 
 internal import EtcdAPI
+internal import Member
 internal import Membership
 
 package enum ServerVersion {
@@ -50,7 +51,10 @@ package enum ServerVersion {
     }
 
     /// The text of the page `/version`.
-    static func page(cluster: ClusterVersion?) -> String {
-        "{\"etcdserver\":\"\(text)\",\"etcdcluster\":\"\(cluster?.description ?? "not_decided")\"}"
+    static func page(of member: Member.Summary) -> String {
+        let (release, cluster) = (member.versions.announced, member.membership.version?.description ?? "not_decided")
+        let storage = ",\"storage\":\"\(member.versions.storage?.description ?? "unknown")\""
+        return
+            "{\"etcdserver\":\"\(release.text)\",\"etcdcluster\":\"\(cluster)\"\(release.has(.newReplies) ? storage : "")}"
     }
 }

@@ -36,6 +36,7 @@ final class Timers {
         server.enter()
         server.slowRequests.reportLateHeartbeat()
         server.peerMessages.firstContact.askPeers()
+        server.peerMessages.versions.reportPossibleUpgrade()
         server.member.tick(into: &server.output)
         server.disks.logWrites.tick()
         leaderlessTicks = server.member.leader == .none ? leaderlessTicks + 1 : 0

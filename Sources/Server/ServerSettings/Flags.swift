@@ -273,6 +273,18 @@ enum FlagTable {
             "strict-reconfig-check", .boolean(\.strictReconfigCheck), "true",
             "Reject membership changes that could cause a loss of quorum."),
         Flag(
+            "max-learners", .integer(\.maxLearners), "1",
+            "How many learners a cluster of 3.6 or later may have. All members need the same value."),
+        Flag(
+            "cluster-version", .string(\.versionText), "",
+            "3.5, 3.6 or 3.7, to start lower or to upgrade. Otherwise a cluster keeps its version. (Not in etcd.)"),
+        Flag(
+            "downgrade-check-time", .duration(\.downgradeCheckInterval), "5s",
+            "The interval at which the leader checks whether a downgrade is complete (0: never)."),
+        Flag(
+            "experimental-downgrade-check-time", .duration(\.downgradeCheckInterval), "5s",
+            "The same as --downgrade-check-time, as named in etcd 3.5."),
+        Flag(
             "experimental-initial-corrupt-check", .boolean(\.checksDataAtStart), "false",
             "Before serving, compare the data of this member with that of the others."),
         Flag(
@@ -504,9 +516,6 @@ enum FlagTable {
             .noEffect("The server never connects to itself, so it needs no client certificate."),
             ("client-cert-file", .anyString, ""), ("client-key-file", .anyString, ""))
         + rows(
-            .noEffect("A downgrade of the cluster can be checked, but not started."),
-            ("downgrade-check-time", .anyDuration, "5s"), ("experimental-downgrade-check-time", .anyDuration, "5s"))
-        + rows(
             .noEffect("Free pages are always kept in the form that 'map' stands for. The file is the same."),
             ("backend-bbolt-freelist-type", .anyString, "map"))
         + rows(
@@ -531,8 +540,6 @@ enum FlagTable {
             ("proxy-failure-wait", .anyInteger, "5000"), ("proxy-refresh-interval", .anyInteger, "30000"),
             ("proxy-dial-timeout", .anyInteger, "1000"), ("proxy-write-timeout", .anyInteger, "5000"),
             ("proxy-read-timeout", .anyInteger, "0"))
-        + rows(
-            .missing("As in etcd 3.5, a cluster has at most one learner."), ("max-learners", .anyInteger, "1"))
         + rows(
             .missing("Use --backend-bbolt-freelist-type."),
             ("experimental-backend-bbolt-freelist-type", .anyString, "array"))

@@ -22,13 +22,10 @@ package struct RunningMembers: Sendable {
     package var cluster: RunningCluster?
     /// The cluster versions at /version. Requested only for the state "existing".
     package var versions: [String] = []
-    /// The reply to /downgrade/enabled.
-    package var isDowngrading = false
 
-    package init(cluster: RunningCluster? = nil, versions: [String] = [], isDowngrading: Bool = false) {
+    package init(cluster: RunningCluster? = nil, versions: [String] = []) {
         self.cluster = cluster
         self.versions = versions
-        self.isDowngrading = isDowngrading
     }
 }
 
@@ -70,11 +67,20 @@ extension Settings {
                         : "Check that the other members in --initial-cluster are running and reachable. If this is the first "
                             + "start of the whole cluster, use --initial-cluster-state=new"))
         }
+        try check(learners: cluster.members.count { $0.isLearner })
         do throws(JoiningError) {
             let bootstrap = try cluster.joining(as: own, listed: listed, isSame: Self.areSameAddresses)
-            try RunningCluster.check(versions: running.versions, isDowngrading: running.isDowngrading)
+            try RunningCluster.check(versions: running.versions, setting: version)
             return bootstrap
         } catch { throw SettingsError(error.description) }
+    }
+
+    /// Throws if the cluster has more learners than this member would accept. The others must have another limit.
+    package func check(learners: Int) throws(SettingsError) {
+        guard learners > maxLearners else { return }
+        throw SettingsError(
+            "membership: too many learner members in cluster: it has \(learners), and this member has "
+                + "--max-learners=\(maxLearners). Start all members with the same value")
     }
 
     /// The peer URLs of the other members in `--initial-cluster`, in the order in which to query them.

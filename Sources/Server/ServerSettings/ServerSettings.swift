@@ -68,6 +68,13 @@ package struct Settings: Sendable {
     package var forceNewCluster = false
     /// Whether membership changes are rejected if they could cost the cluster its quorum.
     package var strictReconfigCheck = true
+    package var maxLearners = 1
+    /// The text of `--cluster-version`.
+    package var versionText = ""
+    /// Nil if the member keeps to the version of its cluster (Member/Versions.swift).
+    package var version: ClusterVersion? { ClusterVersion(versionText) }
+    /// Nanoseconds between two checks whether a downgrade is complete; 0 means never.
+    package var downgradeCheckInterval: Int64 = 5_000_000_000
 
     /// Whether a starting member compares its data with that of the others (CheckingData.swift).
     package var checksDataAtStart = false

@@ -41,6 +41,12 @@ extension Settings {
             throw SettingsError(
                 "--\(name)compact-hash-check-time must be >0 (set to \(compactionCheckInterval / 1_000_000_000)s)")
         }
+        if !versionText.isEmpty, version.map(ClusterVersion.supported.contains) != true {
+            let (lowest, highest) = (ClusterVersion.supported.lowerBound, ClusterVersion.supported.upperBound)
+            throw SettingsError(
+                "--cluster-version=\(versionText): expected a version from \(lowest.short) to \(highest.short)")
+        }
+        if maxLearners < 1 { throw SettingsError("--max-learners must be >0 (set to \(maxLearners))") }
         if hasV2, v2Deprecation != "not-yet" {
             throw SettingsError("--enable-v2 and --v2-deprecation=\(v2Deprecation) are mutually exclusive")
         }

@@ -8,6 +8,7 @@
 //     C2  a start finds what was synced              SyncedState.swift, after each restart
 //     C3  equal entries lead to equal states         revision, members, alarms and configuration, after each entry
 //     C4, C5, C8, C9  members rely on durable data   DurabilityRules.swift
+//     C11, C12  versions change safely               VersionChanges.swift
 //
 // READ NEXT  DurabilityRules.swift
 
@@ -25,6 +26,7 @@ import StateMachine
 struct ReplicatedState: Hashable {
     var revision: Revision
     var peers: [ClusterPeer]
+    var version: ClusterVersion?
     var alarms: [AlarmMember]
     var authRevision: UInt64
     var leases: [LeaseID]
@@ -77,7 +79,8 @@ extension Cluster {
         member.checkedState = applied
         let (alarms, leases) = (summary.alarms, member.member?.state.leases.ids ?? [])
         let state = ReplicatedState(
-            revision: summary.revision, peers: summary.membership.peers, alarms: alarms,
+            revision: summary.revision, peers: summary.membership.peers, version: summary.membership.version,
+            alarms: alarms,
             authRevision: summary.authRevision, leases: leases, configuration: configuration)
         if let other = states[applied], other != state {
             fail(
@@ -88,9 +91,11 @@ extension Cluster {
             fail(.hashesAreEqual, "a leader has found different data: \(alarms)")
         }
         states[applied] = state
+        noteStorage(of: member.id, summary)
         if applied > configuredAt {
             configuredAt = applied
             noteLeases(leases)
+            noteVersion(of: summary)
             count(configuration)
         }
     }

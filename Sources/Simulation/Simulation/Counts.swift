@@ -49,6 +49,9 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     /// Membership changes that took effect.
     case votersAdded = "voters added", learnersAdded = "learners added", promotions, removals
     case joint = "joint configurations"
+    /// Changes of the cluster version, and the two ways in which a downgrade ends.
+    case upgrades, downgrades, completedDowngrades = "completed downgrades", cancelledDowngrades =
+        "cancelled downgrades"
 }
 
 /// The number of events of each kind, in one run or in many.

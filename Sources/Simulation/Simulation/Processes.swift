@@ -57,6 +57,7 @@ extension Cluster {
         options.raft.seed = choose(.electionTimeouts, of: id) { $0.next() }
         options.tickMilliseconds = Int64(settings.tickTime)
         options.name = name(of: id)
+        if let setting = versions.settings[id] { options.version = setting }
         options.clientURLs = settings.announces ? ["http://10.0.0.\(id):2379"] : []
         let isRestart = member.generation > 0
         var trace = Tracer.off
@@ -72,6 +73,7 @@ extension Cluster {
             return fail(.recoveryKeepsWhatWasSynced, "member \(id) cannot start: \(error.reason)")
         }
         if isRestart { counts[.restarts] += 1 }
+        checkStorage(of: member)
         member.checkedState = .zero
         raftChecker.forget(id)
         let tickTime = settings.tickTime

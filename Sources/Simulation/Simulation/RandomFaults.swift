@@ -14,7 +14,7 @@
 //     clocks       up to 25% too fast or 20% too slow
 //     operators    members added, promoted and removed; leadership transfers; unnecessary elections; alarms, during
 //                  which puts are rejected; in every third run also users, who are deleted while they write
-//                  (Guests.swift)
+//                  (Guests.swift); in runs of their own, upgrades and downgrades
 //
 // Meanwhile, the leaders compare the data of all members, and must not find a difference (Member/DataChecks.swift). At
 // the end of the second phase, every watcher must have received the latest events, all members must have the same hash,
@@ -22,13 +22,13 @@
 // seed again.
 //
 // SHOWN BY  RandomFaultTests
-// READ NEXT  Counts.swift
+// READ NEXT  VersionChanges.swift
 
 import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
-import Member
+package import Member
 import Membership
 package import Raft
 import RaftMessages
@@ -49,15 +49,21 @@ package final class Chaos {
     private let changesJointly: Bool
     /// Whether the cluster has users.
     private let hasUsers: Bool
+    private var versionOperator: VersionOperator?
     private static let keys = (0..<8).map { "k\($0)" }
 
-    /// Creates the run of a seed. `flaws` and `raftFlaws` are deliberate bugs, to test that the checks find them.
-    package init(seed: UInt64, requests: Int = 250, flaws: SimulatedMember.Flaws = [], raftFlaws: Raft.Flaws = []) {
+    /// Creates the run of a seed. The flaws are deliberate bugs, to test that the checks find them.
+    package init(
+        seed: UInt64, requests: Int = 250, changesVersions: Bool = false, flaws: SimulatedMember.Flaws = [],
+        memberFlaws: Member.Flaws = [], raftFlaws: Raft.Flaws = []
+    ) {
         var random = RandomGenerator(seed: seed)
         var settings = Cluster.Settings()
         settings.size = random.pick([1, 3, 3, 5])
-        changesJointly = settings.size > 1 && random.roll(4) == 0
+        // A joint change does not reach the list of members, whose versions the leader asks for.
+        changesJointly = settings.size > 1 && random.roll(4) == 0 && !changesVersions
         settings.flaws = flaws
+        settings.member.flaws = memberFlaws
         hasUsers = seed % 3 == 0
         settings.member.snapshotCount = random.pick([12, 40, 120])
         settings.member.work.turn = random.pick([20, 100, 10_000])
@@ -83,7 +89,14 @@ package final class Chaos {
             dropPerMille: random.pick([0, 20, 100]), doublePerMille: random.pick([0, 30]),
             delay: random.pick([1...3, 1...40]), latePerMille: random.pick([0, 20]), lateDelay: 100...800)
         faultEvery = random.pick([200, 500, 1500])
+        if changesVersions {
+            settings.changesVersions = true
+            settings.member.version = random.pick([nil, .v3_5, .v3_5, .v3_6])
+            // Otherwise, the ordinary snapshots would hide a missing one.
+            if random.roll(3) > 0 { settings.member.snapshotCount = 100_000 }
+        }
         cluster = Cluster(settings, seed: random.next())
+        if changesVersions { versionOperator = VersionOperator(of: cluster, seed: random.next()) }
         self.requests = requests
         self.random = random
     }
@@ -106,6 +119,7 @@ package final class Chaos {
         if hasUsers { planUsers() }
         planLease()
         planLock()
+        versionOperator?.plan()
         while asked < requests, cluster.broken == nil { cluster.run(for: 200) }
         if cluster.broken == nil { endFaults() }
         return cluster.broken
@@ -114,7 +128,8 @@ package final class Chaos {
     // MARK: Clients
 
     private func planRequest() {
-        cluster.plan(after: random.roll(1...60)) { [unowned self] in
+        // A change of the version takes seconds.
+        cluster.plan(after: random.roll(1...(versionOperator == nil ? 60 : 200))) { [unowned self] in
             if !isOver {
                 sendRequest()
                 planRequest()
@@ -350,6 +365,7 @@ package final class Chaos {
 
     private func endFaults() {
         isOver = true
+        versionOperator?.stop()
         cluster.network.heal()
         cluster.network.conditions = .reliable
         for id in cluster.ids {
@@ -359,9 +375,11 @@ package final class Chaos {
             cluster.resume(id)
             cluster.start(id)
         }
-        let deadline = cluster.now + 100_000
+        let deadline = cluster.now + (versionOperator == nil ? 100_000 : 200_000)
         while cluster.broken == nil, cluster.now < deadline {
-            if isStable() { return checkHistory() }
+            guard isStable() else { continue }
+            guard let versionOperator, !versionOperator.hasMadeRoundTrip else { return checkHistory() }
+            versionOperator.makeRoundTrip()
         }
         let states = cluster.ids.compactMap { id -> String? in
             let member = cluster.member(id)

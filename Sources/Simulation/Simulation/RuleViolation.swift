@@ -7,6 +7,7 @@
 //     Simulation-C6               after the last fault, the cluster works again              RandomFaults.swift
 //     Simulation-C7, C10          no correct member stops because of an error, or works      Simulation.swift
 //                                 for long without a pause
+//     Simulation-C11, C12         versions rise on request, and older ones can take over     VersionChanges.swift
 //     Simulation-K1...K10         what clients and watchers may rely on                      Truth.swift
 //
 // READ NEXT  Clients.swift
@@ -35,6 +36,10 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
         case acknowledgementsAreDurable = "Simulation-C9"
         /// A turn does a limited amount of work, whatever clients ask for.
         case turnsAreShort = "Simulation-C10"
+        /// The cluster version is never above the highest that the operator has chosen.
+        case versionsRiseOnRequest = "Simulation-C11"
+        /// etcd of the storage version that a member reports can read its log.
+        case storageVersionsAreTrue = "Simulation-C12"
         /// The revisions have no gaps, and each change follows from the state before it.
         case revisionsHaveNoGaps = "Simulation-K1"
         /// An acknowledged write is in the history, at its revision.

@@ -15,7 +15,7 @@
 //
 //     the cluster    EventQueue, RandomGenerator, Network, MemberShell, Processes
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
-//     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, Counts
+//     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, VersionChanges, Counts
 //     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
 //     other clients  Visitors
@@ -59,6 +59,8 @@ package final class Cluster {
         /// cluster. Without these entries a scripted scenario is easier to read; the version is then known from the
         /// start.
         package var announces = true
+        /// Whether members are restarted with other versions (VersionChanges.swift).
+        var changesVersions = false
         /// Deliberate bugs in the code around every member (MemberShell.swift), to test the checks. Those of Raft are
         /// in `member.raft.flaws`.
         package var flaws: SimulatedMember.Flaws = []
@@ -137,6 +139,7 @@ package final class Cluster {
     /// The newest configuration that any member has applied, and the entry that it came from.
     package internal(set) var configuration = Raft.Configuration()
     var configuredAt = LogIndex.zero
+    var versions = VersionHistory()
     /// The last leadership transfer that was requested: the new leader, and its term if the transfer succeeds.
     var transfer = (target: MemberID.none, term: Term.zero)
 
@@ -312,11 +315,10 @@ package final class Cluster {
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(output.stopReason)")
         case .removed: member.wasRemoved = true
         case .requestVersions:
-            // All members have the same version, and all reply.
             let id = member.id
             plan(after: 1) { [unowned self] in
-                let versions = Dictionary(uniqueKeysWithValues: ids.map { ($0, ClusterVersion.ours.description) })
-                turn(self.member(id)) { $0.versionsReported(versions, into: &$1) }
+                let replies = versionReplies(for: id)
+                turn(self.member(id)) { $0.versionsReported(replies, into: &$1) }
             }
         case .compareHash(let own): compare(own, by: member)
         case .sendSnapshot(let place): send(output.offers[place], by: member)

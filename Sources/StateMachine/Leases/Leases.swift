@@ -170,13 +170,16 @@ package struct Leases {
         trace.emit(LeaseRevoked(lease: id))
     }
 
-    /// Records how many seconds remain of some leases. Those that do not exist any more are skipped.
-    package mutating func apply(_ request: LeaseCheckpointRequest, to backend: inout Backend) throws(BoltError) {
+    /// Records how many seconds remain of some leases. Those that do not exist any more are skipped. With
+    /// `isStored`, the database gets them whatever the options say.
+    package mutating func apply(_ request: LeaseCheckpointRequest, to backend: inout Backend, isStored: Bool = false)
+        throws(BoltError)
+    {
         for checkpoint in request.checkpoints {
             guard var lease = leases[checkpoint.id] else { continue }
             lease.remaining = checkpoint.remainingTTL
             leases[checkpoint.id] = lease
-            if options.storesCheckpoints { try store(checkpoint.id, lease, in: &backend) }
+            if isStored || options.storesCheckpoints { try store(checkpoint.id, lease, in: &backend) }
         }
     }
 

@@ -4,16 +4,19 @@
 // entry. For this, the cluster has a version of its own: the lowest version of any member, without the patch number.
 // The database stores it with a patch number of zero, such as "3.5.0".
 //
-// The leader asks all members for their versions and publishes the result (`next`):
+// The leader asks all members for their versions, and decides on the next step (`step`):
 //
-//     cluster version     versions of the members    next cluster version
-//     none                3.5.1  3.4.23  3.5.33      3.4
-//     none                3.5.1  no reply            3.0, so that clients can be served without waiting for the member
-//     3.0                 3.5.1  3.6.14              3.5, the highest that this program supports
-//     3.4                 3.5.1  no reply            no change
-//     3.5                 3.4.23                     no change: it never goes down
+//     cluster version     downgrade to    versions of the members    step
+//     none                                3.7.1  3.4.23  3.5.33      set 3.4
+//     none                                3.7.1  no reply            set 3.0, so that clients need not wait
+//     3.5                                 3.6.14  3.7.1              set 3.6
+//     3.5                                 3.6.14  no reply           none
+//     3.5                                 3.4.23                     none: only a downgrade lowers it
+//     3.7                 3.6             3.7.1  3.7.1               set 3.6
+//     3.6                 3.6             3.6.14  3.7.1              none
+//     3.6                 3.6             3.6.14  3.6.14             end the downgrade
 //
-// READ NEXT  Announcements.swift.
+// READ NEXT  Release.swift.
 // SHOWN BY  MembershipTests
 
 /// The major and minor version of a cluster.
@@ -35,25 +38,40 @@ package struct ClusterVersion: Hashable, Comparable, Sendable, CustomStringConve
         self.init(major: major, minor: minor)
     }
 
-    /// The highest version that this member proposes. With 3.6, etcd 3.5 could no longer open the data directory.
-    package static let ours = ClusterVersion(major: 3, minor: 5)
-
     /// The version of a cluster in which not all members have replied yet. Every etcd 3 supports it.
     package static let oldest = ClusterVersion(major: 3, minor: 0)
 
-    /// The version that the leader should publish. Nil if the current one is right.
-    ///
-    /// `servers` contains the server version of each other member, or nil for a member that did not reply.
-    package static func next(after current: ClusterVersion?, servers: [String?]) -> ClusterVersion? {
-        let versions = servers.map { text in text.flatMap { ClusterVersion($0) } }
-        let lowest = versions.contains(nil) ? nil : versions.compactMap(\.self).reduce(.ours, min)
-        guard let current else { return lowest ?? .oldest }
-        return lowest.flatMap { $0 > current ? $0 : nil }
+    /// Nil for `oldest`, which says nothing about the members.
+    package var decided: ClusterVersion? { self > .oldest ? self : nil }
+
+    package var next: ClusterVersion { ClusterVersion(major: major, minor: minor + 1) }
+    package var previous: ClusterVersion { ClusterVersion(major: major, minor: minor - 1) }
+
+    package enum Step: Hashable, Sendable {
+        case set(ClusterVersion)
+        case endDowngrade
+    }
+
+    /// What the leader should propose. `servers` contains the version of each member, including the leader, or nil for
+    /// a member that did not reply.
+    package static func step(
+        from current: ClusterVersion?, downgrade target: ClusterVersion?, servers: [ClusterVersion?]
+    ) -> Step? {
+        let lowest = servers.contains(nil) ? nil : servers.compactMap(\.self).min()
+        guard let current else { return .set(lowest ?? .oldest) }
+        guard let lowest else { return nil }
+        // A restored database can contain the downgrade of another cluster, so a new one decides on its version first.
+        guard let target, current.decided != nil else { return lowest > current ? .set(lowest) : nil }
+        if current == target { return servers.allSatisfy { $0 == target } ? .endDowngrade : nil }
+        return current == target.next && lowest <= current ? .set(target) : nil
     }
 
     package static func < (left: ClusterVersion, right: ClusterVersion) -> Bool {
         (left.major, left.minor) < (right.major, right.minor)
     }
+
+    /// As operators type it, such as "3.5".
+    package var short: String { "\(major).\(minor)" }
 
     /// As stored in the database, such as "3.5.0".
     package var description: String { "\(major).\(minor).0" }

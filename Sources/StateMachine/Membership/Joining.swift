@@ -99,18 +99,18 @@ package struct RunningCluster: Sendable {
         return Bootstrap(own: member.id, of: id, peers: [])
     }
 
-    /// Throws unless this program can be a member of the cluster. `versions` are the cluster versions that the members
-    /// report at /version. During a downgrade, the cluster version is one above that of the new members.
-    package static func check(versions: [String], isDowngrading: Bool) throws(JoiningError) {
-        let above = ClusterVersion(major: ClusterVersion.ours.major, minor: ClusterVersion.ours.minor + 1)
-        let allowed = isDowngrading ? above...above : .oldest ... .ours
+    /// Throws unless a member can join with this value of `--cluster-version`. `versions` are the cluster versions that
+    /// the members report at /version.
+    package static func check(versions: [String], setting: ClusterVersion?) throws(JoiningError) {
         // Before the first decision, members report "not_decided".
-        let known = versions.compactMap { ClusterVersion($0) }
-        if !known.isEmpty, known.allSatisfy({ allowed.contains($0) }) { return }
-        throw JoiningError(
-            "incompatible with current running cluster: this program supports cluster versions \(allowed.lowerBound) to "
-                + "\(allowed.upperBound), and the other members report "
-                + (versions.isEmpty ? "none" : versions.joined(separator: ", ")))
+        guard let highest = versions.compactMap({ ClusterVersion($0) }).max() else {
+            throw JoiningError(
+                "incompatible with current running cluster: no other member reports a cluster version. Check that the "
+                    + "cluster has a leader")
+        }
+        if let objection = highest.objection(toSetting: setting) {
+            throw JoiningError("incompatible with current running cluster: \(objection)")
+        }
     }
 
     // MARK: What to type instead
@@ -150,6 +150,21 @@ extension Membership {
             + "--initial-cluster-state=existing and has created a cluster of its own. Stop it, remove its data directory, "
             + "and start it with --initial-cluster-state=existing --initial-cluster="
             + (isKnown ? peers.initialCluster : "LIST, where LIST is what `member add` has printed")
+    }
+}
+
+extension ClusterVersion {
+    /// Why a member with this value of `--cluster-version` cannot run in a cluster of this version. Nil if it can.
+    package func objection(toSetting setting: ClusterVersion?) -> String? {
+        let newest = Self.supported.upperBound
+        if self > newest {
+            return "the cluster has version \(short), and this server supports up to \(newest.short). Downgrade the "
+                + "cluster with etcd \(short) first: etcdctl downgrade enable \(previous.short)"
+        }
+        guard let setting, self > setting else { return nil }
+        return "the cluster has version \(short), which is above --cluster-version=\(setting.short). Start this member "
+            + "without that flag. To go back, downgrade the running cluster first: etcdctl downgrade enable "
+            + previous.short
     }
 }
 

@@ -19,8 +19,8 @@
 //          Membership-U2  an ID that is in `removed` stays there, so a removed member cannot be added again with its
 //                         old ID.
 //          Membership-U3  an invalid change changes nothing.
-//          Membership-U4  this member proposes a cluster version only to raise it. A committed version is applied
-//                         without a check.
+//          Membership-U4  this member proposes a lower cluster version only during a downgrade. A committed version is
+//                         applied without a check.
 //          Membership-U5  the IDs of a cluster and of its first members are the first 8 bytes of a SHA-1 hash. A member
 //                         that is added later gets any unused ID.
 // IN ETCD    server/etcdserver/api/membership/cluster.go: RaftCluster.
@@ -51,6 +51,9 @@ package struct Membership: Sendable {
     package internal(set) var removed: [MemberID] = []
     /// nil until the first leader has set it.
     package internal(set) var version: ClusterVersion?
+
+    /// Decides whether another learner may be added.
+    package internal(set) var learnerLimit = LearnerLimit()
 
     /// Changes that are not in the buckets yet.
     var unsaved = Unsaved()

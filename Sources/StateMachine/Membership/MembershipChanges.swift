@@ -3,19 +3,19 @@
 //     entry                         effect                           valid if
 //     ConfChange AddNode            adds a voter                     its ID was never used, and its peer URLs are free
 //       ... with isPromote          turns a learner into a voter     it is a learner
-//     ConfChange AddLearnerNode     adds a learner                   as for a voter, and there is no other learner
+//     ConfChange AddLearnerNode     adds a learner                   as for a voter, within `--max-learners`
 //     ConfChange UpdateNode         sets peer URLs                   it is a member, and the new URLs are free
 //     ConfChange RemoveNode         removes a member                 it is a member, and not the last voter
 //     PUT /0/members/ID/attributes  sets its name and client URLs    it is a member
 //     PUT /0/version                sets the cluster version         always
 //
-// The last two are requests to paths of etcd's v2 store, as 3.4 and 3.5 write them. etcd 3.6 uses the fields 1301 and
-// 1300 of `InternalRaftRequest` instead. Both forms have the same effect here.
+// The last two are requests to paths of etcd's v2 store, as 3.4 and 3.5 write them. Later versions use another form
+// with the same effect (Announcements.swift).
 //
 // Users of the v2 API could also store keys of their own, below the path /1. Here, those are keys of the v3 store.
 // Ignoring such an entry would lose the user's data, so it is reported as an error that names the path.
 //
-// READ NEXT  Reconfiguration.swift.
+// READ NEXT  LearnerLimit.swift.
 // SHOWN BY  MembershipTests
 
 internal import Bytes
@@ -46,17 +46,16 @@ extension ConfChange {
 }
 
 extension Membership {
-    /// etcd's default. Each learner costs the leader another copy of the whole log.
-    package static let learnerLimit = 1
-
     // MARK: Configuration changes
 
     /// Validates and applies a committed configuration change. If it fails, the membership is unchanged
     /// (Membership-U3). The caller then passes the change to Raft with node ID 0, which has no effect there, and
-    /// returns the error to the client.
-    package mutating func apply(_ change: ConfChange) -> Result<MembershipEffect, MembershipError> {
+    /// returns the error to the client. `index` is that of its entry, if it has one.
+    package mutating func apply(_ change: ConfChange, at index: LogIndex? = nil) -> Result<
+        MembershipEffect, MembershipError
+    > {
         do throws(MembershipError) {
-            let effect = try execute(change)
+            let effect = try execute(change, at: index)
             check()
             return .success(effect)
         } catch { return .failure(error) }
@@ -67,19 +66,20 @@ extension Membership {
         var members = self
         for entry in entries where entry.type == .confChange {
             // An invalid change has no effect here, as when it is applied.
-            if let change = try? ConfChange(decoding: entry.data) { _ = members.apply(change) }
+            if let change = try? ConfChange(decoding: entry.data) { _ = members.apply(change, at: entry.index) }
         }
         return members
     }
 
-    private mutating func execute(_ change: ConfChange) throws(MembershipError) -> MembershipEffect {
+    private mutating func execute(_ change: ConfChange, at index: LogIndex?) throws(MembershipError) -> MembershipEffect
+    {
         guard !wasRemoved(change.nodeID) else { throw .idRemoved }
         switch change.type {
         case .removeNode: return try remove(change.nodeID)
         case .updateNode: return try update(try context(of: change).peer)
         case .addNode, .addLearnerNode:
             let context = try context(of: change)
-            return context.isPromote ? try promote(change.nodeID) : try add(context.peer)
+            return context.isPromote ? try promote(change.nodeID) : try add(context.peer, at: index)
         case .unrecognized(let number):
             throw .unreadable(what: "a configuration change", why: "its type \(number) is unknown")
         }
@@ -98,10 +98,10 @@ extension Membership {
         return (peer, value["isPromote"]?.bool ?? false)
     }
 
-    private mutating func add(_ peer: ClusterPeer) throws(MembershipError) -> MembershipEffect {
+    private mutating func add(_ peer: ClusterPeer, at index: LogIndex?) throws(MembershipError) -> MembershipEffect {
         guard self[peer.id] == nil else { throw .idExists }
         guard !isTaken(peer.peerURLs, besides: peer.id) else { throw .peerURLExists }
-        if peer.isLearner, learners.count >= Self.learnerLimit { throw .tooManyLearners }
+        if peer.isLearner, !admitsLearner(peer.id, at: index) { throw .tooManyLearners }
         let place = peers.firstIndex { $0.id > peer.id } ?? peers.count
         peers.insert(peer, at: place)
         unsaved.note(peer.id)
@@ -178,7 +178,7 @@ extension Membership {
         try setVersion(request.ver)
     }
 
-    /// Stores the start or end of a downgrade. Nothing else happens here.
+    /// Stores the start or end of a downgrade. The leader acts on it (ClusterVersion.swift).
     package mutating func apply(_ request: DowngradeInfoSetRequest) {
         unsaved.downgrade = Downgrade(target: request.ver, isEnabled: request.enabled)
     }

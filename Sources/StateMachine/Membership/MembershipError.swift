@@ -18,7 +18,7 @@ package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible
     case peerURLExists
     /// Only learners can be promoted.
     case notALearner
-    /// See `Membership.learnerLimit`.
+    /// See `LearnerLimit`.
     case tooManyLearners
     /// A cluster without voters could never commit an entry again.
     case lastVoter

@@ -4,8 +4,9 @@
 //
 //     bucket members           a3e83f3a1a14fb1f  ->  the member as JSON
 //     bucket members_removed   11e9f8c4d5a2b344  ->  removed
-//     bucket cluster           clusterVersion    ->  3.5.0
-//                              downgrade         ->  {"target-version":"3.4.0","enabled":true}
+//     bucket cluster           clusterVersion    ->  3.7.0
+//                              downgrade         ->  {"target-version":"3.6.0","enabled":true}
+//     bucket meta              storageVersion    ->  the cluster version again, from 3.6 on
 //
 // An entry first changes the membership in memory. `save` then writes the changes in the same batch as the index of the
 // applied entry.
@@ -54,6 +55,7 @@ struct Unsaved: Hashable, Sendable {
 private enum ClusterKey {
     static let version: ByteSlice = "clusterVersion"
     static let downgrade: ByteSlice = "downgrade"
+    static let storageVersion: ByteSlice = "storageVersion"
     static let removed: ByteSlice = "removed"
 }
 
@@ -70,6 +72,7 @@ extension Membership {
         if unsaved.version, let version {
             let text = ByteSlice(utf8: version.description)
             try backend.put(ClusterKey.version.view, text.view, in: .cluster)
+            try Self.setStorageVersion(version, in: &backend)
         }
         if let downgrade = unsaved.downgrade {
             let text = downgrade.json
@@ -104,6 +107,7 @@ extension Membership {
             let text = ByteSlice(utf8: version.description)
             let stored = try backend.get(ClusterKey.version.view, in: .cluster).map { $0 == text.view } ?? false
             if !stored { unsaved.version = true }
+            try Self.setStorageVersion(version, in: &backend)
         }
         try save(to: &backend)
         // Members that the log does not know: etcd 3.5.1 has not deleted them, or the database is from another cluster.
@@ -121,7 +125,7 @@ extension Membership {
         try repair(&backend)
     }
 
-    private static func keys(
+    static func keys(
         of bucket: BackendBucket, in backend: borrowing Backend
     ) throws(BoltError) -> [ByteSlice] {
         var keys: [ByteSlice] = []
@@ -134,11 +138,37 @@ extension Membership {
         return keys
     }
 
-    /// Marks a database of a later version as one of ours.
-    package static func lowerStoredVersion(in backend: inout Backend) throws(BoltError) {
-        let text = ByteSlice(utf8: ClusterVersion.ours.description)
+    /// Whether the database lists this member.
+    package func isStored(in backend: borrowing Backend) throws(BoltError) -> Bool {
+        let key = ByteSlice(utf8: ownID.description)
+        return try backend.get(key.view, in: .members) != nil
+    }
+
+    // MARK: Versions
+
+    /// Marks the database as one of this version, unless the version is not decided.
+    package static func setStorageVersion(_ version: ClusterVersion, in backend: inout Backend) throws(BoltError) {
+        let wanted = Release(version).has(.storageVersion) ? version : nil
+        guard version.decided != nil, try storageVersion(in: backend) != wanted else { return }
+        if let wanted {
+            let text = ByteSlice(utf8: wanted.description)
+            try backend.put(ClusterKey.storageVersion.view, text.view, in: .meta)
+        } else {
+            try backend.delete(ClusterKey.storageVersion.view, in: .meta)
+        }
+    }
+
+    /// Nil for a database of 3.5 or earlier.
+    package static func storageVersion(in backend: borrowing Backend) throws(BoltError) -> ClusterVersion? {
+        try backend.get(ClusterKey.storageVersion.view, in: .meta).flatMap { ClusterVersion($0.lossyText) }
+    }
+
+    /// Chooses the version for a database whose cluster has not started yet, and forgets the old cluster's downgrade.
+    package static func setVersionOfNewCluster(_ version: ClusterVersion, in backend: inout Backend) throws(BoltError) {
+        let text = ByteSlice(utf8: version.description)
         try backend.put(ClusterKey.version.view, text.view, in: .cluster)
-        try backend.delete(ClusterKey.downgrade.view, in: .cluster)
+        if try storedDowngrade(in: backend) != nil { try backend.delete(ClusterKey.downgrade.view, in: .cluster) }
+        try setStorageVersion(version, in: &backend)
     }
 
     /// The cluster version in the database; nil if there is no version yet. Check it before reading the log: a data
@@ -148,9 +178,11 @@ extension Membership {
         return text.flatMap { ClusterVersion($0) }
     }
 
-    /// Whether an operator has started a downgrade of the cluster with etcd 3.5 or later.
-    package static func isDowngrading(in backend: borrowing Backend) throws(BoltError) -> Bool {
-        guard let text = try backend.get(ClusterKey.downgrade.view, in: .cluster) else { return false }
-        return (try? JSONValue(parsing: text))?["enabled"]?.bool ?? false
+    /// The target of the downgrade in progress. Only the database knows it, because snapshot files have no place for it.
+    package static func storedDowngrade(in backend: borrowing Backend) throws(BoltError) -> ClusterVersion? {
+        guard let text = try backend.get(ClusterKey.downgrade.view, in: .cluster),
+            let downgrade = try? JSONValue(parsing: text), downgrade["enabled"]?.bool == true
+        else { return nil }
+        return downgrade["target-version"]?.string.flatMap { ClusterVersion($0) }
     }
 }

@@ -3,8 +3,8 @@
 // Raft gives every member the same entries in the same order. Each entry contains one command, and only `apply` changes
 // what clients can read. (Outside of it, a member deletes history that a compaction has hidden, and repairs its own
 // database at a start.) The result of `apply` depends only on the command and on the data: not on a clock, a setting or
-// a waiting client. This keeps all members equal. (One exception comes from etcd: the shortest TTL of a lease follows
-// from the election timeout, so all members should have the same one.)
+// a waiting client. This keeps all members equal. (Two exceptions come from etcd, so all members should have the same
+// values: the shortest TTL of a lease follows from the election timeout, and `--max-learners` limits the learners.)
 //
 //                command             applied by             result
 //     entry 41   put a               `Store`                revision 7
@@ -117,7 +117,8 @@ package struct StateMachine: ~Copyable {
         case .leaseRevoke: return try revokeLease(try command.request(LeaseRevokeRequest.self).id, header, into: &bytes)
         case .leaseCheckpoint:
             let request = try command.request(LeaseCheckpointRequest.self)
-            try onDatabase { () throws(BoltError) in try leases.apply(request, to: &backend) }
+            let isStored = Release(membership.version ?? .oldest).has(.checkpoints)
+            try onDatabase { () throws(BoltError) in try leases.apply(request, to: &backend, isStored: isStored) }
         case .alarm:
             let request = try command.request(AlarmRequest.self)
             let selected = try onDatabase { () throws(BoltError) in try alarms.apply(request, to: &backend) }
@@ -125,7 +126,8 @@ package struct StateMachine: ~Copyable {
         case .memberChange:
             var effect: MembershipEffect?
             let outcome = try changeMembers(command, isNew) {
-                (members, change: ConfChange) throws(MembershipError) in effect = try members.apply(change).get()
+                (members, change: ConfChange) throws(MembershipError) in
+                effect = try members.apply(change, at: command.index).get()
             }
             if isNew { backend.setConfState(membership.confState) }
             if let effect { reply(to: effect, header, into: &bytes) }
@@ -143,6 +145,7 @@ package struct StateMachine: ~Copyable {
                 (members, request: ClusterVersionSetRequest) throws(MembershipError) in try members.apply(request)
             }
         case .downgradeInfoSet:
+            membership.downgradeResponse(header.response(at: store.revision)).encode(into: &bytes)
             return try changeMembers(command, isNew) {
                 (members, request: DowngradeInfoSetRequest) throws(MembershipError) in members.apply(request)
             }

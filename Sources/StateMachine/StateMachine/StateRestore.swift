@@ -29,7 +29,7 @@ package struct StopReason: Error, CustomStringConvertible {
     static func unsupported(_ what: String, in place: String) -> StopReason {
         StopReason(
             "\(what) in \(place) is not supported by this program yet. Skipping it would make the data of this member "
-                + "differ from the others' permanently, so it does not start: use etcd 3.5 for this directory.")
+                + "differ from the others' permanently, so it does not start: use the etcd that wrote this directory.")
     }
 }
 
@@ -45,7 +45,7 @@ extension StateMachine {
     /// database already contains. `progress` is called after every 100,000 revisions.
     package init(
         restoring backend: consuming Backend, membership: Membership, leases options: Leases.Options = .init(),
-        seed: UInt64, trace: Tracer, progress: (Int) -> Void = { _ in }
+        maxLearners: Int = 1, seed: UInt64, trace: Tracer, progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
         let store: Store
         do throws(StoreError) {
@@ -66,6 +66,8 @@ extension StateMachine {
                 "the users and roles in the database cannot be decoded. Restore this member from a snapshot, or remove it "
                     + "and add it again with an empty directory.")
         }
+        var membership = membership
+        try onDatabase { () throws(BoltError) in try membership.limitLearners(to: maxLearners, after: backend) }
         self.leases = try Self.leases(of: store, in: backend, options, trace)
         self.store = store
         self.alarms = alarms

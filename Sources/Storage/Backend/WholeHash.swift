@@ -3,8 +3,8 @@
 // With this hash one can check that two members have the same data, or that a saved file is complete. It is a
 // CRC-32C over the names of all buckets and all their keys and values, in key order. etcd defines two variants:
 //
-//     Maintenance.Hash   hashes the database of a running server, without the applied index and its term, which
-//                        differ between members at any given moment
+//     Maintenance.Hash   hashes the database of a running server, without the applied index, its term and the
+//                        storage version, which can differ between members at any given moment
 //     snapshot status    hashes all keys in a file, without exceptions
 //
 // Hashing reads the whole database, so the work is divided into steps. A running member hashes a pinned version and
@@ -39,8 +39,7 @@ package struct WholeHash {
     /// The main revision of the last key in the bucket `key`; 0 if that bucket is empty.
     package let revision: Revision
 
-    private static let index: ByteSlice = "consistent_index"
-    private static let term: ByteSlice = "term"
+    private static let skipped: [ByteSlice] = ["consistent_index", "term", "storageVersion"]
 
     package init(of version: FrozenVersion, _ kind: Kind) throws(BoltError) {
         self.kind = kind
@@ -90,7 +89,7 @@ package struct WholeHash {
 
     private mutating func add(_ element: Cursor) {
         keyCount += 1
-        if kind == .server, isMeta, element.key == Self.index.view || element.key == Self.term.view { return }
+        if kind == .server, isMeta, Self.skipped.contains(where: { element.key == $0.view }) { return }
         hash = CRC32C.checksum(element.key, continuing: hash)
         if !element.isBucket { hash = CRC32C.checksum(element.value, continuing: hash) }
     }

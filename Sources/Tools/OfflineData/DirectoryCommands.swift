@@ -2,12 +2,13 @@
 //
 //     defrag     makes the database as small as its content
 //     hashkv     hashes the keys at a revision, to compare the data of two members
-//     migrate    makes a directory of etcd 3.5 readable for 3.6, or the other way round; also OldStoreImport.swift
+//     migrate    prepares a directory for another version of etcd; also OldStoreImport.swift
 //     backup     copies a directory with its log
 //
-// MIGRATION. The files of both versions differ in one entry of the database, `meta/storageVersion`, which only 3.6
-// writes. But once the whole cluster has version 3.6, its log contains entries that 3.5 rejects, and no member of 3.5
-// can join. Such a cluster has to be downgraded while it is running (`etcdctl downgrade`).
+// MIGRATION. The databases of 3.5, 3.6 and 3.7 differ in one key, `meta/storageVersion`. What keeps a program from
+// using a directory is the rest: a higher cluster version, or entries in the log that it cannot read. One member cannot
+// change those on its own, so `migrate` refuses and says how the running cluster does it (Member/Downgrades.swift). A
+// directory that has just been restored has no cluster yet, and can be given any version.
 //
 // READ NEXT  OldStore.swift
 
@@ -22,6 +23,7 @@ internal import Identifiers
 internal import MVCC
 internal import MemberStorage
 internal import Membership
+internal import Protobuf
 internal import RaftMessages
 internal import Work
 internal import WriteAheadLog
@@ -172,40 +174,54 @@ extension Command {
 // MARK: - Migration
 
 extension StoppedMember {
-    static let versionKey: ByteSlice = "storageVersion"
-
     /// Returns false if the directory already had this version.
-    func migrate(to target: ClusterVersion, isForced: Bool) throws(CommandFailure) -> Bool {
+    func migrate(to target: ClusterVersion, log: String?, isForced: Bool) throws(CommandFailure) -> Bool {
         let database = try openDatabase()
         return try attempt {
             var backend = try database.backend()
-            let stored = try backend.get(Self.versionKey.view, in: .meta)?.lossyText
-            let current = stored.flatMap { ClusterVersion($0) } ?? .ours
-            guard current != target else { return false }
-            if !isForced { try checkMigration(of: backend, to: target) }
-            if target > .ours {
-                let text = ByteSlice(utf8: target.description)
-                try backend.put(Self.versionKey.view, text.view, in: .meta)
-            } else {
-                try backend.delete(Self.versionKey.view, in: .meta)
+            let isChange = try Membership.storageVersion(in: backend) ?? .v3_5 != target
+            if !isForced, isChange, backend.applied.confState == nil || backend.applied.term == .zero {
+                throw CommandFailure(
+                    "cannot determine storage version: the database was written by etcd 3.4 or earlier",
+                    hint: "Start the member with etcd 3.5 once.")
             }
+            if !isForced, try checkLog(Self.log(of: directory, elsewhere: log), for: target) == nil, isChange {
+                try Membership.setVersionOfNewCluster(target, in: &backend)
+            }
+            try Membership.setStorageVersion(target, in: &backend)
             try database.commit(&backend)
-            return true
+            return isChange
         }
     }
 
-    private func checkMigration(of backend: borrowing Backend, to target: ClusterVersion) throws {
-        if let version = try Membership.storedVersion(in: backend), version > target {
+    /// Throws if etcd of this version could not start with the log. Returns the cluster version, if it has one.
+    private func checkLog(_ log: String, for target: ClusterVersion) throws -> ClusterVersion? {
+        let (snapshot, contents) = try read(log: log)
+        var members = try Membership(of: Metadata(decoding: contents.metadata), snapshot)
+        var isReadable = members.version ?? .oldest <= target
+        for entry in contents.entries {
+            guard let form = members.readAnnouncement(entry) else { continue }
+            if !Release(target).reads.contains(form) || members.version ?? .oldest > target { isReadable = false }
+        }
+        guard let version = members.version else { return nil }
+        if version > target {
             throw CommandFailure(
                 "cannot downgrade storage: the version of the cluster is \(version)",
-                hint: "Start the members with etcd \(version.major).\(version.minor), and run "
-                    + "`etcdctl downgrade enable \(target.major).\(target.minor)`.")
+                hint: "Start the members, and run `etcdctl downgrade enable \(version.previous.short)`.")
         }
-        if backend.applied.confState == nil || backend.applied.term == .zero {
+        if version.decided != nil, version.next < target {
             throw CommandFailure(
-                "cannot determine storage version: the database was written by etcd 3.4 or earlier",
-                hint: "Start the member with etcd 3.5 once.")
+                "cannot upgrade storage: the version of the cluster is \(version), and an upgrade must not skip one",
+                hint:
+                    "Start all members with etcd \(version.next.short), or with --cluster-version=\(version.next.short)."
+            )
         }
+        guard isReadable else {
+            throw CommandFailure(
+                "cannot migrate storage: etcd \(target.short) would panic at entries that the log still contains",
+                hint: "Start this server on the directory once. It saves a snapshot that replaces them.")
+        }
+        return version
     }
 }
 
@@ -268,7 +284,7 @@ extension Command {
     package static let migrate = Command(
         "migrate", "Makes a data directory readable for another version of etcd",
         flags: [
-            dataDirectory, Flag("target-version", .text, "3.5 or 3.6"),
+            dataDirectory, Flag("target-version", .text, "3.5, 3.6 or 3.7"),
             Flag("force", "skip the checks; the server may then refuse the directory"),
             Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
             Flag("no-ttl", "do not import keys with a TTL"),
@@ -281,12 +297,12 @@ extension Command {
             let result = try attempt { try OldStoreImport(invocation).run() }
             return Printout.write { $0.line(result) }
         }
-        let next = ClusterVersion(major: 3, minor: 6)
-        guard let target = ClusterVersion(text), [.ours, next].contains(target) else {
-            throw CommandFailure("wrong target version \(GoText.quoted(text)): 3.5 and 3.6 are supported", .arguments)
+        guard let target = ClusterVersion(text), ClusterVersion.supported.contains(target) else {
+            throw CommandFailure("wrong target version \(GoText.quoted(text)): 3.5 to 3.7 are supported", .arguments)
         }
         let member = try StoppedMember.named(by: invocation)
-        let hasChanged = try member.migrate(to: target, isForced: invocation.isOn("force"))
+        let log = invocation["wal-dir"].isEmpty ? nil : invocation["wal-dir"]
+        let hasChanged = try member.migrate(to: target, log: log, isForced: invocation.isOn("force"))
         StandardStream.error.write(
             hasChanged
                 ? "\(member.directory) can now be used by etcd \(text).\n" : "storage version up-to-date: \(text)\n")

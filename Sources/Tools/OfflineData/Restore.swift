@@ -16,8 +16,8 @@
 // THE REVISION GOES BACK to that of the snapshot. Programs that have seen later revisions, such as the controllers of
 // Kubernetes, would then miss changes. `--bump-revision` prevents that (MVCC/IndexRestore.swift).
 //
-// A restore is all or nothing (`create`). It also accepts snapshots of etcd 3.6 and 3.7, but the new cluster has
-// version 3.5.
+// A restore is all or nothing (`create`). The new cluster has the version of the snapshot, unless its members are
+// started with `--cluster-version`, or `etcdutl migrate` chooses another one.
 //
 // READ NEXT  SnapshotCommands.swift
 
@@ -52,10 +52,6 @@ package struct Restore {
     package var revisionBump: Int64 = 0
     /// How much of the address space to reserve for the database, if that is more than it needs now.
     package var reservedBytes = 0
-
-    /// The newest version of etcd that stores keys, leases and users as 3.5 does. Its snapshots differ only in two
-    /// entries that contain the version.
-    private static let newestVersion = ClusterVersion(major: 3, minor: 7)
 
     private let disk = FileSystem()
 
@@ -187,14 +183,14 @@ package struct Restore {
         _ own: Bootstrap.InitialMember
     ) throws -> RestoredMember {
         var backend = try database.backend()
-        if let version = try Membership.storedVersion(in: backend), version > .ours {
-            guard version <= Self.newestVersion else {
+        if let version = try Membership.storedVersion(in: backend) {
+            let newest = ClusterVersion.supported.upperBound
+            guard version <= newest else {
                 throw CommandFailure(
-                    "the snapshot is from a cluster of version \(version), which etcd \(ClusterVersion.ours) cannot read",
+                    "the snapshot is from a cluster of version \(version), which etcd \(newest) cannot read",
                     hint: "Use the tools of that version.")
             }
-            try Membership.lowerStoredVersion(in: &backend)
-            try backend.delete(StoppedMember.versionKey.view, in: .meta)
+            try Membership.setVersionOfNewCluster(version, in: &backend)
         }
         var members = bootstrap.membership.after(bootstrap.entries)
         let ownKey = ByteSlice(utf8: "\(members.ownID)")

@@ -24,8 +24,8 @@
 //
 // READ NEXT  Protos/kv.proto.
 
-/// The version of etcd whose API and behaviour this project implements: 3.5, with the fixes of its later releases.
+/// The newest version of etcd that this project implements. A member can announce an earlier one (Release.swift).
 package enum EtcdVersion {
-    package static let text = "3.5.33"
-    package static let minor = "3.5"
+    package static let text = "3.7.1"
+    package static let minor = "3.7"
 }

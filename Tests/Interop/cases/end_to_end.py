@@ -23,6 +23,7 @@ import hashlib
 import json
 import os
 import re
+import shlex
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -33,6 +34,8 @@ from lib.servers import KILLED_WITH_SCRIPT, PROGRAMS, work_directory
 
 SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
 LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")
+#: What the server reports with --cluster-version=3.5, which these tests of etcd 3.5 need.
+ANNOUNCED = "3.5.33"
 #: Most tests wait for elections and timers, so more of them can run than there are processors.
 AT_ONCE = 3 * (os.cpu_count() or 1)
 PATIENCE = 180 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
@@ -44,6 +47,8 @@ CORRECTIONS = [
     (r".*Debian-disabled.*\n", ""),
     # This only reports how reading the terminal of a program ended, and that races with closing the terminal.
     (r"return proc\.ProcessError\(\)", "return nil"),
+    # etcdctl prints the newest version that it supports.
+    (r"cx\.envMap, version\.Version\)", 'cx.envMap, "etcdctl version: 3.")'),
     # The time for a whole test of etcdctl, usually 15 s.
     (r"timeout = (2\*cx\.dialTimeout \+ |30 \* )time\.Second", "timeout = 150 * time.Second"),
     (r"withTestTimeout\(20\*time\.Second\)", "withTestTimeout(150*time.Second)"),
@@ -57,9 +62,8 @@ CORRECTIONS = [
 
 def compiled_tests():
     """Returns the program with all tests. Compiles it if it does not exist yet, which needs four minutes of CPU time."""
-    announced = subprocess.run([PROGRAMS["ours"], "--version"], capture_output=True, text=True, check=True).stdout.split()[2]
     # Some tests compare the version of the server with their own one.
-    build = ["test", "-c", "-trimpath", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={announced}"]
+    build = ["test", "-c", "-trimpath", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
     changed = {}
     for name in sorted(os.listdir(f"{SOURCES}/tests/e2e")):
         with open(f"{SOURCES}/tests/e2e/{name}") as file:
@@ -74,7 +78,7 @@ def compiled_tests():
     program = f"{RELEASE}/endtoend-{digest}"
     if os.path.exists(program):
         return program
-    print(f"compiling etcd's end-to-end tests for version {announced}", flush=True)
+    print(f"compiling etcd's end-to-end tests for version {ANNOUNCED}", flush=True)
     replaced = {}
     for name, text in changed.items():
         replaced[f"{SOURCES}/tests/e2e/{name}"] = path = os.path.join(work_directory(), name)
@@ -131,7 +135,10 @@ def make_programs():
     """The folder of programs to test. `etcd-last-release` is the release to upgrade from."""
     folder = os.path.join(work_directory(), "programs")
     os.mkdir(folder)
-    for name in ("etcd", "etcdctl", "etcdutl"):
+    with open(f"{folder}/etcd", "w") as script:
+        script.write(f'#!/bin/sh\nETCD_CLUSTER_VERSION=3.5 exec {shlex.quote(os.path.abspath(PROGRAMS["ours"]))} "$@"\n')
+    os.chmod(f"{folder}/etcd", 0o755)
+    for name in ("etcdctl", "etcdutl"):
         os.symlink(os.path.join(os.path.dirname(os.path.abspath(PROGRAMS["ours"])), name), f"{folder}/{name}")
     os.symlink(PROGRAMS["old"], f"{folder}/etcd-last-release")
     return folder

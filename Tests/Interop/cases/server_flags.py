@@ -52,6 +52,8 @@ ELSEWHERE = {
     **dict.fromkeys(["enable-log-rotation", "log-rotation-config-json"], ("Tests/Server/EtcdServerTests/LogTests.swift", "maxbackups")),
     **dict.fromkeys(["experimental-background-defrag-threshold-megabytes", "experimental-quota-counts-pages-in-use"],
                     ("Tests/Member/MemberTests/DefragmentingTests.swift", "quotaCountsPagesInUse")),
+    **dict.fromkeys(["cluster-version", "max-learners"], ("Tests/Interop/cases/versions.py", "--max-learners=2")),
+    **dict.fromkeys(["downgrade-check-time", "experimental-downgrade-check-time"], ("Tests/Member/MemberTests/VersionTests.swift", "downgradeCheckMilliseconds")),
     "max-client-memory-bytes": ("Tests/Interop/cases/client_memory.py", "--max-client-memory-bytes="),
     **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"], ("Tests/Interop/cases/playground.py", "--wal-file-bytes keeps")),
     "auto-compaction-mode": ("Tests/Member/MemberTests/AutoCompactionTests.swift", ".revisions("),

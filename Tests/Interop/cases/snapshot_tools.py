@@ -483,7 +483,7 @@ def set_version(directory, before, after):
 
 
 def newer():
-    """A directory of etcd 3.6 is rejected like by etcd 3.5, unless the version of its cluster is 3.5. Our tools read it in both cases."""
+    """With --cluster-version=3.5, a directory of etcd 3.6 is rejected like by etcd 3.5, unless the version of its cluster is 3.5. Our tools read it in both cases."""
     directory = folder()
     subprocess.run(["tar", "-C", directory, "-xf", os.path.join(GOLDEN, "..", "etcd-3.6.14-data.tar.gz")], check=True)
     database = os.path.join(directory, "member", "snap", "db")
@@ -506,12 +506,14 @@ def newer():
 
 
 def later():
-    """Snapshots of etcd 3.6 and 3.7 are restored with all keys, leases and users. etcd 3.5.16 also starts with the result."""
+    """Snapshots of etcd 3.6 and 3.7 are restored with all keys, leases and users. After `migrate`, etcd 3.5.16 can start, too."""
     for version, wanted in (("3.6.14", 3375327785), ("3.7.1", 3735259213)):
         path = os.path.join(CHECKOUT, "Tests", "Tools", "OfflineDataTests", "Golden", f"etcd-{version}-saved.db")
         for tool, kind in (("ours", "ours"), ("ours", "real"), (PROGRAMS["real"] + "utl", "ours")):
             directory = os.path.join(folder(), "data")
             must(tool, "snapshot", "restore", path, "--data-dir", directory, "--initial-memory-map-size=20000000000")
+            if kind == "real":
+                must("ours", "migrate", "--data-dir", directory, "--target-version", "3.5")
             server = Server(kind, directory=directory).start()
             channel = server.channel()
 

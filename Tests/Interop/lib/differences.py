@@ -24,7 +24,6 @@ MASKED = {
     ("StatusResponse", "dbSize"): "the number of pages depends on when batches were committed, and so on the clock",
     ("StatusResponse", "dbSizeInUse"): "the same",
     ("LeaseTimeToLiveResponse", "TTL"): "the remaining time depends on the clock",
-    ("HashKVResponse", "hash_revision"): "like 3.6, we report in an additional field up to which revision we hashed",
 }
 #: For a malformed request, the code and the beginning of the message must be equal. The decoder's own explanation may
 #: differ.

@@ -15,7 +15,7 @@ import grpc
 
 from lib.api import METHODS, pb
 from lib.results import Wrong
-from lib.servers import GRPC_OPTIONS, PROGRAMS, Server
+from lib.servers import GRPC_OPTIONS, PROGRAMS, VERSION, Server
 
 #: Time limits are for a busy machine.
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
@@ -196,13 +196,13 @@ class Cluster:
                 raise
         return retry(attempt, name)
 
-    def add(self, kind, learner=False):
+    def add(self, kind, learner=False, version=VERSION):
         """Adds and starts a member. Returns it when it serves (a learner: when it has been started)."""
         member = self.create(kind)
         request = pb.MemberAddRequest(peerURLs=[member.peer_url], isLearner=learner)
         self.ask("MemberAdd", request, already="etcdserver: Peer URLs already exists")
         self.introduce(member, self.members + [member], "existing")
-        member.is_learner = learner
+        member.is_learner, member.version = learner, version
         member.spawn()
         self.members.append(member)
         if not learner:

@@ -8,10 +8,12 @@ advertised URLs and the same token. Only the ports on which they listen differ:
     ours        .build/release/etcd, or ETCD_OURS              the server to test
     real        REFERENCE/etcd                                 etcd 3.5.16, the reference
     old         /usr/bin/etcd, or ETCD_OLD                     etcd 3.4, which a comparison must find to be different
-    newest      $ETCD_DEBIAN/forky/usr/bin/etcd                etcd 3.5.30 or later, to share a cluster with
+    newest      $ETCD_DEBIAN/forky/usr/bin/etcd                etcd 3.5.30 or later, to share a cluster with; or ETCD_NEWEST
     KIND!NAME   that server with a proxy in front of it        the proxy makes the mistake NAME (mutant.py)
 
-Then their IDs and terms are equal, and often even a hash over their whole database.
+Then their IDs and terms are equal, and often even a hash over their whole database. Because Debian's etcd is 3.5, our server runs
+with `--cluster-version=3.5`, unless a test sets `version`, or ETCD_TEST_VERSION names another one. The kinds 3.6 and 3.7 exist if
+ETCD_RELEASES names a folder with the folders 3.6 and 3.7, each with the programs of that etcd.
 
 READ NEXT  ../cases/differential.py. Tests/Runner/groups.txt says what each case shows.
 """
@@ -42,8 +44,12 @@ PROGRAMS = {
     "ours": os.environ.get("ETCD_OURS") or os.path.join(CHECKOUT, ".build", SANITIZE, "release", "etcd"),
     "real": os.path.join(REFERENCE, "etcd"),
     "old": os.environ.get("ETCD_OLD", "/usr/bin/etcd"),
-    "newest": os.path.join(DEBIAN, "forky", "usr", "bin", "etcd"),
+    "newest": os.environ.get("ETCD_NEWEST") or os.path.join(DEBIAN, "forky", "usr", "bin", "etcd"),
 }
+RELEASES = os.environ.get("ETCD_RELEASES")
+PROGRAMS.update({version: os.path.join(RELEASES, version, "etcd") for version in ("3.6", "3.7") if RELEASES})
+#: The version that our server has in these tests. Empty for its default.
+VERSION = os.environ.get("ETCD_TEST_VERSION", "3.5")
 #: The identity of every server, wherever it listens.
 IDENTITY = [
     "--name=default",
@@ -151,6 +157,8 @@ class Server:
         self.proxy = None
         #: A command that runs the server, with its arguments, such as valgrind.
         self.under = []
+        #: The value of --cluster-version for our server. Empty or None to start it without one.
+        self.version = VERSION
         self.port = self.client_port
         atexit.register(self.kill)
 
@@ -164,6 +172,8 @@ class Server:
     def spawn(self):
         """Starts the process without waiting for it."""
         environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
+        if self.kind == "ours" and self.version and not any(flag.startswith("--cluster-version") for flag in self.command()):
+            environment["ETCD_CLUSTER_VERSION"] = self.version
         self.log_file = open(self.log, "ab")
         self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command(), stdin=subprocess.DEVNULL, stdout=self.log_file,
                                         stderr=self.log_file, env=environment)

@@ -164,7 +164,7 @@ struct LeaderCallTests {
         #expect(
             leader.member.membership.version?.description == "3.4.0", "the next question follows after four seconds")
         group.wait(milliseconds: 400)
-        for shell in group.shells.values { #expect(shell.member.membership.version == .ours) }
+        for shell in group.shells.values { #expect(shell.member.membership.version == .v3_5) }
         // The version cannot become higher, so the leader stops asking the members for theirs.
         leader.wantsVersions = false
         for _ in 0..<90 { leader.wait(milliseconds: 100) }
@@ -180,6 +180,6 @@ struct LeaderCallTests {
         #expect(leader.responses() == ["ready"])
         group.isolated = []
         group.wait(milliseconds: 5000)
-        #expect(leader.member.membership.version == .ours)
+        #expect(leader.member.membership.version == .v3_5)
     }
 }

@@ -530,7 +530,7 @@ final class Group {
         shell.wantsVersions = false
         var found: [MemberID: String] = [:]
         for id in shells.keys where !isolated.contains(id) && !isolated.contains(shell.member.id.rawValue) {
-            found[MemberID(rawValue: id)] = versions[id] ?? TestShell.options.serverVersion
+            found[MemberID(rawValue: id)] = versions[id] ?? "3.5.33"
         }
         shell.member.versionsReported(found, into: &shell.output)
     }

@@ -424,7 +424,7 @@ struct FlagTests {
             Issue.record("--version")
             return
         }
-        #expect(ServerVersion.banner.hasPrefix("etcd Version: 3.5."))
+        #expect(ServerVersion.banner.hasPrefix("etcd Version: 3.7."))
         #expect(Usage.flags.contains("--initial-cluster-token 'etcd-cluster'"))
     }
 

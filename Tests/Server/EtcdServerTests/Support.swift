@@ -116,6 +116,8 @@ final class Server {
                 "--advertise-client-urls", endpoint, "--listen-peer-urls", "http://127.0.0.1:\(peerPort)",
                 "--initial-advertise-peer-urls", Self.peerURL, "--initial-cluster", "m1=\(Self.peerURL)",
             ] + more
+            // Many tests compare with etcd 3.5, or pass the directory to it.
+            + (program == Program.ours ? ["--cluster-version", "3.5"] : [])
         if let shell {
             process.executableURL = URL(fileURLWithPath: "/bin/bash")
             process.arguments = ["-c", "\(shell); exec \"$0\" \"$@\"", program] + arguments

@@ -4,6 +4,7 @@
 // its seed. Run it alone to repeat the failure.
 
 import Foundation
+import Member
 import Raft
 import Simulation
 import Testing
@@ -92,6 +93,32 @@ struct RandomFaultTests {
     func raftFlaws(index: Int) async {
         let (flaw, name) = Raft.Flaws.all[index]
         await expectCaught(name) { Chaos(seed: $0, raftFlaws: flaw) }
+    }
+
+    /// These runs are longer, and each ends with a round trip through all versions.
+    @Test("no rule is violated while an operator upgrades, downgrades and cancels")
+    func versions() async {
+        let runs = max(1, Self.seeds / 25)
+        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + runs)) {
+            Chaos(seed: $0, changesVersions: true)
+        }
+        print("versions, \(runs) runs: \(sum)")
+        for (seed, violation) in broken.prefix(5) {
+            Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
+        }
+        guard runs >= 40 else { return }
+        // The round trip alone has two downgrades, and cancels none.
+        #expect(sum[.downgrades] > 2 * Int(runs) && sum[.cancelledDowngrades] > 0)
+    }
+
+    @Test("a deliberate bug with versions is found, with the rule that it violates")
+    func versionFlaws() async {
+        await expectCaught("upgrades unasked", by: .versionsRiseOnRequest) {
+            Chaos(seed: $0, changesVersions: true, memberFlaws: .upgradesUnasked)
+        }
+        await expectCaught("reports its storage version early", by: .storageVersionsAreTrue) {
+            Chaos(seed: $0, changesVersions: true, memberFlaws: .reportsStorageEarly)
+        }
     }
 
     private func expectCaught(

@@ -83,13 +83,13 @@ struct AnnouncementTests {
         var membership = try founded()
         let name = try #require(
             membership.attributesCommand(
-                name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 18_095_359_914_654_028_289))
+                name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 18_095_359_914_654_028_289, as: .v2))
         #expect(
             name.hex == "0881a4af9e81bfe88ffb0112035055541a262f302f6d656d626572732f613365383366336131613134666231662f61"
                 + "747472696275746573"
                 + "22357b226e616d65223a226d31222c22636c69656e7455524c73223a5b22687474703a2f2f313237"
                 + "2e302e302e313a3237313739225d7d2800320038004800500058006000680070007800800100")
-        let version = Membership.versionCommand(.ours, requestID: 18_095_359_914_654_028_292)
+        let version = Membership.versionCommand(.v3_5, requestID: 18_095_359_914_654_028_292, as: .v2)
         #expect(
             version.hex == "0884a4af9e81bfe88ffb0112035055541a0a2f302f76657273696f6e2205332e352e3028003200380048005000"
                 + "58006000680070007800800100")
@@ -97,37 +97,50 @@ struct AnnouncementTests {
             try membership.apply(try V2Request(decoding: command))
         }
         #expect(membership.own?.name == "m1")
-        #expect(membership.version == .ours)
+        #expect(membership.version == .v3_5)
         // The same values are not published again.
         #expect(
-            membership.attributesCommand(name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 1) == nil)
+            membership.attributesCommand(name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 1, as: .v2)
+                == nil)
     }
 
-    @Test("in every cluster version, the entries are requests to the v2 store", arguments: ["3.4.0", "3.5.0"])
-    func beside34(version: String) throws {
-        var membership = try founded()
-        try membership.apply(ClusterVersionSetRequest(ver: version))
-        let command = try #require(membership.attributesCommand(name: "x", clientURLs: [], requestID: 9))
-        #expect(throws: WireError.self, "3.4 would abort on this") { try InternalRaftRequest(decoding: command) }
+    @Test("each version reads what it and its neighbours write")
+    func neighbours() throws {
+        for (older, newer) in zip(Release.all, Release.all.dropFirst()) {
+            #expect(newer.version == older.version.next && ClusterVersion(newer.text) == newer.version)
+            for (reader, writer) in [(older, newer), (newer, older), (newer, newer)] {
+                #expect(reader.reads.contains(writer.writes))
+            }
+        }
+        #expect(Release.all.last?.text == EtcdVersion.text)
     }
 
-    /// The current cluster version, the versions of the other members, and the version to publish.
-    static let decisions: [(String?, [String?], String?)] = [
-        (nil, [], "3.5.0"),
-        (nil, ["3.5.1", "3.4.23"], "3.4.0"),
-        (nil, ["3.5.1", nil], "3.0.0"),
-        (nil, ["3.6.14", "3.7.1"], "3.5.0"),
-        (nil, ["nonsense"], "3.0.0"),
-        ("3.0.0", ["3.5.1", nil], nil),
-        ("3.0.0", ["3.5.1", "3.6.14"], "3.5.0"),
-        ("3.4.0", ["3.4.23", "3.5.1"], nil),
-        ("3.5.0", ["3.4.23", "3.5.1"], nil),
-        ("3.5.0", ["3.6.14"], nil),
+    /// The cluster version, the target of a downgrade, the versions of the members, and the next step.
+    static let decisions: [(String, String, [String], ClusterVersion.Step?)] = [
+        ("", "", ["3.7.1"], .set(.v3_7)),
+        ("", "", ["3.7.1", "3.5.1", "3.4.23"], .set(.v3_4)),
+        ("", "", ["3.5.1", ""], .set(.oldest)),
+        ("", "", ["3.7.1", "nonsense"], .set(.oldest)),
+        ("3.0.0", "", ["3.5.1", ""], nil),
+        ("3.0.0", "3.5.0", ["3.7.1", "3.6.14"], .set(.v3_6)),
+        ("3.4.0", "", ["3.4.23", "3.5.1"], nil),
+        ("3.5.0", "", ["3.4.23", "3.5.1"], nil),
+        ("3.5.0", "", ["3.5.33", "3.6.14"], nil),
+        ("3.5.0", "", ["3.7.1", "3.6.14"], .set(.v3_6)),
+        ("3.7.0", "3.6.0", ["3.7.1", ""], nil),
+        ("3.7.0", "3.6.0", ["3.7.1", "3.7.1"], .set(.v3_6)),
+        ("3.7.0", "3.5.0", ["3.7.1", "3.7.1"], nil),
+        ("3.6.0", "3.5.0", ["3.7.1", "3.7.1"], nil),
+        ("3.6.0", "3.6.0", ["3.7.1", "3.7.1"], nil),
+        ("3.6.0", "3.6.0", ["3.6.14", "3.7.1"], nil),
+        ("3.6.0", "3.6.0", ["3.6.14", "3.6.6"], .endDowngrade),
     ]
 
-    @Test("the cluster version is the lowest of all members, at most 3.5, and never goes down", arguments: decisions)
-    func decision(current: String?, servers: [String?], next: String?) {
-        let found = ClusterVersion.next(after: current.flatMap { ClusterVersion($0) }, servers: servers)
-        #expect(found?.description == next)
+    @Test("the cluster version is the lowest of all members, and only a downgrade lowers it", arguments: decisions)
+    func decision(current: String, target: String, servers: [String], step: ClusterVersion.Step?) {
+        let servers = servers.map { ClusterVersion($0) }
+        #expect(
+            ClusterVersion.step(from: ClusterVersion(current), downgrade: ClusterVersion(target), servers: servers)
+                == step)
     }
 }

@@ -141,14 +141,14 @@ struct JoiningTests {
     }
 
     @Test(
-        "the cluster version must be one that this program supports",
+        "the cluster version must be one that this program and its setting support",
         arguments: [
-            (["3.5.0"], false, true), (["not_decided", "3.4.0"], false, true), ([], false, false),
-            (["not_decided"], false, false), (["3.6.0"], false, false), (["3.5.0", "2.3.0"], false, false),
-            (["3.6.0"], true, true), (["3.5.0"], true, false),
+            (["3.5.0"], "", true), (["not_decided", "3.4.0"], "", true), ([], "", false), (["not_decided"], "", false),
+            (["3.7.0"], "", true), (["3.8.0"], "", false), (["3.5.0"], "3.7", true), (["3.6.0"], "3.6", true),
+            (["3.5.0", "3.6.0"], "3.5", false),
         ])
-    func versions(versions: [String], isDowngrading: Bool, isAllowed: Bool) {
-        let passes = (try? RunningCluster.check(versions: versions, isDowngrading: isDowngrading)) != nil
+    func versions(versions: [String], setting: String, isAllowed: Bool) {
+        let passes = (try? RunningCluster.check(versions: versions, setting: ClusterVersion(setting))) != nil
         #expect(passes == isAllowed)
     }
 

@@ -155,8 +155,8 @@ struct ChangeTests {
                 memberID: 10, memberAttributes: MemberAttributes(name: "a<1", clientURLs: ["http://c:1"])))
         try new.apply(ClusterVersionSetRequest(ver: "3.5.0"))
         #expect(old.peers == new.peers)
-        #expect(old.version == .ours)
-        #expect(new.version == .ours)
+        #expect(old.version == .v3_5)
+        #expect(new.version == .v3_5)
         #expect(old[10]?.name == "a<1")
     }
 
@@ -202,8 +202,8 @@ struct ChangeTests {
 
     @Test("versions can have two or three parts and are compared by number")
     func versions() {
-        #expect(ClusterVersion("3.5.1-rc.0") == .ours)
-        #expect(ClusterVersion("3.5") == .ours)
+        #expect(ClusterVersion("3.5.1-rc.0") == .v3_5)
+        #expect(ClusterVersion("3.5") == .v3_5)
         #expect(ClusterVersion("3.10.0")! > ClusterVersion("3.9.0")!)
         for text in ["", "3", "3.x.0", "-3.5.0", "not_decided"] { #expect(ClusterVersion(text) == nil) }
     }
@@ -245,7 +245,7 @@ struct SavingTests {
             try bucket(.cluster, of: backend) == [
                 "clusterVersion": "3.5.0", "downgrade": #"{"target-version":"3.4.0","enabled":true}"#,
             ])
-        #expect(try Membership.storedVersion(in: backend) == .ours)
+        #expect(try Membership.storedVersion(in: backend) == .v3_5)
     }
 
     @Test("`save` writes nothing if there are no unsaved changes")

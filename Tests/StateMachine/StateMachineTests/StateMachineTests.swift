@@ -127,7 +127,7 @@ struct StateMachineTests {
             }
             if durable == entries.count { try rig.commit() }
             let members = rig.state.membership
-            #expect(members.list.map(\.name) == ["m1", "m2"] && members.version == .ours)
+            #expect(members.list.map(\.name) == ["m1", "m2"] && members.version == .v3_5)
             try rig.reopen()
             #expect(rig.state.backend.applied.index.rawValue == UInt64(durable))
             for entry in entries { _ = try rig.apply(entry) }

@@ -88,14 +88,14 @@ private func golden(_ name: String) -> String {
 
     /// Saved with `etcdctl snapshot save` from clusters of these versions. snapshot_tools.py starts servers with
     /// the restored directories.
-    @Test("snapshots of etcd 3.6 and 3.7 become databases of 3.5", arguments: ["3.6.14", "3.7.1"])
+    @Test("snapshots of etcd 3.6 and 3.7 keep their version", arguments: ["3.6.14", "3.7.1"])
     func newer(version: String) throws {
         let folder = try Folder()
         let source = here.appendingPathComponent("Golden/etcd-\(version)-saved.db").path
         #expect(try Restore(source, to: folder("new")).run().revision == 25)
         let database = try FileSystem().contents(of: folder("new/member/snap/db"), limit: 1 << 20).array
         let text = String(decoding: database.filter { $0 < 128 }, as: UTF8.self)
-        #expect(text.contains("clusterVersion3.5.0"))
+        #expect(text.contains("clusterVersion\(version.prefix(3)).0"))
         let saved = try SavedDatabase(folder("new/member/snap/db"))
         try saved.verify()
         #expect(try saved.status().revision == 25)

@@ -2,7 +2,6 @@
 //
 //     GET /members              the members of the cluster. Sent to all other URLs in --initial-cluster
 //     GET /version              the version that the cluster uses. Only to join a running cluster
-//     GET /downgrade/enabled    whether it is being downgraded. Only to join a running cluster
 //
 // Membership/Joining.swift explains why. Members that start at the same time reject these requests immediately, so a
 // new cluster does not wait for a timeout. ServerSettings/InitialCluster.swift uses the replies.
@@ -33,7 +32,6 @@ extension Peers {
         running.versions = replies(to: "/version", from: members).values.compactMap { _, body in
             (try? JSONValue(parsing: body.view))?["etcdcluster"]?.string
         }
-        running.isDowngrading = replies(to: "/downgrade/enabled", from: members).values.contains { $0.body == "true" }
         return running
     }
 

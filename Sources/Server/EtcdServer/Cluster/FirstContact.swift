@@ -15,7 +15,7 @@
 // LIMIT. etcd lists only the client URLs that it has applied. After a restart, it must first learn that they are
 // committed, and then apply them.
 //
-// READ NEXT  PeerSnapshots.swift
+// READ NEXT  PeerVersions.swift
 // SHOWN BY  Tests/Interop/cases/scenarios/reconfiguration.py
 
 internal import Bytes

@@ -40,6 +40,7 @@ final class PeerMessages: PeersDelegate {
     private let peers: Peers
     private let pages: PeerPages
     let firstContact: FirstContact
+    let versions: PeerVersions
     let snapshots: PeerSnapshots
     /// The names of other members that the trace contains already.
     private var reportedNames: [MemberID: String] = [:]
@@ -50,6 +51,7 @@ final class PeerMessages: PeersDelegate {
         peers = server.peers
         pages = PeerPages(of: server)
         firstContact = FirstContact(of: server)
+        versions = PeerVersions(of: server)
         snapshots = PeerSnapshots(of: server)
     }
 
@@ -65,6 +67,7 @@ final class PeerMessages: PeersDelegate {
 
     /// Connects to new members, and disconnects removed ones.
     func updatePeers() {
+        versions.update()
         for id in server.member.membership.removed { peers.remove(id) }
         for peer in server.member.membership.peers { peers.add(peer.id, at: peer.peerURLs) }
         if server.member.trace.isOn { reportNames() }
@@ -73,7 +76,7 @@ final class PeerMessages: PeersDelegate {
     // MARK: From the peers
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
-        if firstContact.ignores(message.from) { return }
+        if firstContact.ignores(message.from) || versions.refuses(message) { return }
         if message.type == .app { server.v2?.traffic.receivedAppends += 1 }
         server.enter()
         server.member.received(message, as: name ?? unnamed(), into: &server.output)

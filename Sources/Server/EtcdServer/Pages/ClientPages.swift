@@ -6,7 +6,7 @@
 //                                                           with expensive work (Member/Job.swift)
 //     GET /readyz      ok                                   a linearizable read succeeded, too, this member is not a
 //                                                           learner, and the alarm CORRUPT is not active
-//     GET /version     {"etcdserver":"3.5.33","etcdcluster":"3.5.0"}
+//     GET /version     {"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}
 //     GET /metrics     all metrics (Metrics.swift), for Prometheus
 //     GET /debug/vars  the command line, the memory in use and the state of Raft
 //     POST /v3/...     the gRPC calls with JSON (GatewayCall.swift), also over a WebSocket (GatewaySocket.swift)
@@ -83,7 +83,7 @@ final class ClientPages: HTTPService {
         case .metrics: respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", Metrics.text(of: server))
         case .health: health(exchange)
         case .version:
-            respond(exchange, 200, "application/json", ServerVersion.page(cluster: server.member.membership.version))
+            respond(exchange, 200, "application/json", ServerVersion.page(of: server.member.summary))
         case .variables: respond(exchange, 200, "application/json; charset=utf-8", variablesText)
         case .probe(let probe): reply(probe, exchange)
         }

@@ -58,14 +58,15 @@ final class PeerPages {
         switch call {
         case .members: respond(exchange, 200, "application/json", server.member.announcedMembers.peersJSON)
         case .version:
-            let text = ServerVersion.page(cluster: server.member.membership.version)
+            let text = ServerVersion.page(of: server.member.summary)
             respond(exchange, 200, "application/json", ByteSlice(utf8: text), namesCluster: false)
         case .probing:
             let now = Moment.preciseText(SystemClock.wallNanoseconds)
             respond(
                 exchange, 200, Self.plainText, ByteSlice(utf8: "{\"OK\":true,\"Now\":\"\(now)\"}\n"),
                 namesCluster: false)
-        case .isDowngradeEnabled: respond(exchange, 200, "text/plain", server.member.isDowngrading ? "true" : "false")
+        case .isDowngradeEnabled:
+            respond(exchange, 200, "text/plain", server.member.versions.downgrade != nil ? "true" : "false")
         case .promote(let learner): promote(learner, exchange)
         case .hashKV(let body): hash(body, exchange)
         case .keepLeaseAlive(let body): renewLease(body, exchange)
@@ -156,11 +157,13 @@ final class PeerPages {
                 return respond(exchange, 400, Self.plainText, ByteSlice(utf8: text + "\n"), namesCluster: false)
             }
             let revision = response.header?.revision ?? .zero
+            // A leader of 3.6 compares only hashes of the same revision.
+            let hashed = server.member.release.has(.newReplies) ? ",\"hash_revision\":\(response.hashRevision)" : ""
             respond(
                 exchange, 200, "application/json",
                 ByteSlice(
                     utf8: "{\"header\":{\"revision\":\(revision)},\"hash\":\(response.hash),"
-                        + "\"compact_revision\":\(response.compactRevision)}"))
+                        + "\"compact_revision\":\(response.compactRevision)\(hashed)}"))
         }
         let revision = Revision(rawValue: request["revision"]?.integer() ?? 0)
         let message = HashKVRequest(revision: revision).encoded()

@@ -25,6 +25,7 @@ internal import GRPC
 internal import Identifiers
 internal import Member
 internal import MemberStorage
+internal import Membership
 internal import Protobuf
 internal import StorageThreads
 internal import TLS
@@ -64,6 +65,8 @@ final class SnapshotCall: GRPCCallHandler {
     private var copy: DatabaseCopy?
     private var sum: RunningDigestBox? = RunningDigestBox()
     private var remaining = 0
+    /// Empty for a database of 3.5.
+    private var storageVersion = ""
     private var isLoading = false
     private var began: UInt64 = 0
     /// Runs while the client has not read what was sent.
@@ -92,6 +95,9 @@ final class SnapshotCall: GRPCCallHandler {
     private func begin(_ version: FrozenVersion) {
         began = EventLoop.preciseNow
         self.version = version
+        if let cluster = server.member.versions.cluster, Release(cluster).has(.storageVersion) {
+            storageVersion = cluster.description
+        }
         let copy = DatabaseCopy(of: version, in: server.disks.database.mapping)
         remaining = copy.byteCount
         self.copy = copy
@@ -131,10 +137,10 @@ final class SnapshotCall: GRPCCallHandler {
             rest = rest.dropFirst(piece.count)
             remaining -= piece.count
             sum?.update(piece.view)
-            call.send(SnapshotResponse(remainingBytes: UInt64(remaining), blob: piece))
+            call.send(SnapshotResponse(remainingBytes: UInt64(remaining), blob: piece, version: storageVersion))
         }
         guard remaining == 0 else { return server.loop.deadlines.arm(patience, after: 60_000_000_000) }
-        if let sum { call.send(SnapshotResponse(blob: sum.finish())) }
+        if let sum { call.send(SnapshotResponse(blob: sum.finish(), version: storageVersion)) }
         sum = nil
         server.log.info("sent database snapshot to client") { $0.number("total-bytes", copy?.byteCount ?? 0) }
         call.finish(.ok)

@@ -1,0 +1,66 @@
+// Release.swift: everything that differs between the versions of etcd, in one table.
+//
+// Keys, leases, users and Raft's messages are the same from 3.4 to 3.7. What has changed is how a cluster describes
+// itself. Up to 3.5, members announce their names and the cluster version as requests to etcd's old v2 store. 3.5
+// learned to read a second form, 3.6 began to write it, and 3.7 can no longer read the first one. Each version can
+// therefore share a cluster with its neighbours in the table, which is why an upgrade must not skip one.
+//
+// No other code compares version numbers to decide what to write. It looks up a row, in one of two ways:
+//
+//     the row of the cluster version    for what all members must do alike, such as storing a checkpoint
+//     the row that a member announces   for what it proposes and replies (Member/Versions.swift)
+//
+// READ NEXT  Announcements.swift.
+// SHOWN BY  MembershipTests, Tests/Interop/cases/versions.py
+
+/// What one minor version of etcd writes, and what it can read.
+package struct Release: Hashable, Sendable {
+    // swift-format-ignore
+    package static let all = [
+        //      version  announces as  writes  reads       features
+        Release(.v3_4,   "3.4.45",     .v2,    [.v2],      []),
+        Release(.v3_5,   "3.5.33",     .v2,    [.v2, .v3], []),
+        Release(.v3_6,   "3.6.14",     .v3,    [.v2, .v3], [.storageVersion, .checkpoints, .learners, .newReplies]),
+        Release(.v3_7,   "3.7.1",      .v3,    [.v3],      [.storageVersion, .checkpoints, .learners, .newReplies]),
+    ]
+
+    /// The two forms of an announcement (Announcements.swift).
+    package enum Form: Hashable, Sendable { case v2, v3 }
+
+    package enum Feature: Hashable, Sendable {
+        /// The database contains its version, in `meta/storageVersion`. Older programs refuse to open it.
+        case storageVersion
+        /// Every member stores the checkpoints of leases, whatever its flags say.
+        case checkpoints
+        /// `--max-learners` applies. Without this, a cluster has at most one learner.
+        case learners
+        /// Replies report the storage version, the quota, a downgrade, and the revision of a hash.
+        case newReplies
+    }
+
+    package let version: ClusterVersion
+    /// The patch release whose behaviour this server follows.
+    package let text: String
+    package let writes: Form
+    package let reads: [Form]
+    private let features: [Feature]
+
+    private init(_ version: ClusterVersion, _ text: String, _ writes: Form, _ reads: [Form], _ features: [Feature]) {
+        (self.version, self.text, self.writes, self.reads, self.features) = (version, text, writes, reads, features)
+    }
+
+    /// The row of a version. One that is not in the table gets the nearest row.
+    package init(_ version: ClusterVersion) { self = Self.all.last { $0.version <= version } ?? Self.all[0] }
+
+    package func has(_ feature: Feature) -> Bool { features.contains(feature) }
+}
+
+extension ClusterVersion {
+    package static let v3_4 = ClusterVersion(major: 3, minor: 4)
+    package static let v3_5 = ClusterVersion(major: 3, minor: 5)
+    package static let v3_6 = ClusterVersion(major: 3, minor: 6)
+    package static let v3_7 = ClusterVersion(major: 3, minor: 7)
+
+    /// The versions that this server can announce. Beside members of 3.4, it announces 3.5.
+    package static let supported = v3_5...v3_7
+}

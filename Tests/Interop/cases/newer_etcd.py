@@ -1,0 +1,133 @@
+"""newer_etcd.py: clusters of this server with etcd 3.6 and 3.7, under load. Not part of the test command, because no package has them.
+
+    ETCD_RELEASES=FOLDER python3 newer_etcd.py [TEST...]       FOLDER/3.6/etcd and FOLDER/3.7/etcd are the programs
+
+Each test ends with the checks of lib/consistency.py: equal hashes, no lost write, linearizable reads, complete watches. The random
+tests also run with these programs:
+
+    ETCD_RELEASES=FOLDER ETCD_TEST_VERSION=3.7 ETCD_NEWEST=FOLDER/3.7/etcd python3 mixed_agreement.py
+    ETCD_RELEASES=FOLDER ETCD_TEST_VERSION=3.7 python3 data_directories.py --guests ours 3.7
+"""
+import sys
+
+from lib import results
+from lib.api import pb
+from lib.load import SOME, Load
+from lib.members import wait_for
+from lib.results import expect
+from lib.servers import RELEASES
+from lib.versions import downgrade, has_logged, replace, set_up, wait_for_version
+
+
+def join(cluster, load, kind, leader):
+    """Adds a member with an empty directory while `leader` leads, and removes it again."""
+    cluster.move_leader(leader)
+    member = cluster.add(kind, learner=True, version=None)
+    cluster.promote(member)
+    load.wait_for_replies(SOME)
+    cluster.remove(member)
+    return member
+
+
+def rolling(version):
+    with set_up([version] * 3) as cluster:
+        wait_for_version(cluster, version)
+        load = Load(cluster).start()
+        for program in ("ours", version):
+            for member in cluster.members:
+                replace(cluster, load, program, [member])
+                cluster.move_leader(member)
+                load.wait_for_replies(SOME)
+                wait_for_version(cluster, version)
+        return load.finish()
+
+
+def joining(version):
+    with set_up([f"ours@{version}", version, f"ours@{version}"]) as cluster:
+        wait_for_version(cluster, version)
+        load = Load(cluster).start()
+        ours, etcd, _ = cluster.members
+        join(cluster, load, version, ours)
+        join(cluster, load, "ours", etcd)
+        cluster.flags += ["--snapshot-count=20", "--snapshot-catchup-entries=10"]
+        replace(cluster, load, f"ours@{version}", [ours])
+        replace(cluster, load, version, [etcd])
+        load.write_many(500)
+        for kind, leader in ((version, ours), ("ours", etcd)):
+            expect(has_logged(join(cluster, load, kind, leader), "database snapshot"), f"{kind} has not received a snapshot")
+        return load.finish()
+
+
+def round_trip(is_ours, leader):
+    """From 3.5 to 3.7 and back, with a cancelled downgrade. After each step, the other program takes over one directory."""
+    def program(number, version, is_swapped=False):
+        return f"ours@{version}" if is_ours[number] != is_swapped else {"3.5": "newest"}.get(version, version)
+
+    with set_up([program(number, "3.5") for number in range(3)]) as cluster:
+        wait_for_version(cluster, "3.5")
+        load, members = Load(cluster).start(), cluster.members
+        for before, version in (("3.5", "3.6"), ("3.6", "3.7"), ("3.7", "3.6"), ("3.6", "3.5")):
+            if version < before:
+                cluster.move_leader(members[leader])
+                downgrade(cluster, version)
+                cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.CANCEL))
+                wait_for_version(cluster, before)
+                downgrade(cluster, version)
+            # The last member to be replaced completes the step.
+            for number in sorted(range(3), key=lambda number: number != leader):
+                replace(cluster, load, program(number, version), [members[number]])
+                cluster.move_leader(members[leader])
+            wait_for_version(cluster, version)
+            if version == "3.6":
+                # etcd 3.7 panics at the entries of 3.5, and etcd 3.6 drops them only with its next snapshot.
+                for number in range(3):
+                    if not is_ours[number]:
+                        replace(cluster, load, "ours", [members[number]])
+                        wait_for_version(cluster, version)
+                        replace(cluster, load, version, [members[number]])
+            if is_ours[leader]:
+                join(cluster, load, program(leader, version, True), members[leader])
+                replace(cluster, load, program(leader, version, True), [members[leader]])
+                replace(cluster, load, program(leader, version), [members[leader]])
+        return load.finish()
+
+
+def too_new():
+    """etcd 3.7 joins a cluster of 3.5, gets no entries, and works after it was replaced by 3.6."""
+    with set_up(["ours@3.5"]) as cluster:
+        member = cluster.add("3.7", learner=True)
+        wait_for(lambda: has_logged(cluster.members[0], "its version of etcd would panic"), "the refusal")
+        expect(member.is_running, f"etcd has ended:\n{member.tail()}")
+        member.become("3.6")
+        cluster.promote(member)
+
+
+def rolling_3_6():
+    return rolling("3.6")
+
+
+def rolling_3_7():
+    return rolling("3.7")
+
+
+def joining_3_6():
+    return joining("3.6")
+
+
+def joining_3_7():
+    return joining("3.7")
+
+
+def ours_leads():
+    return round_trip([True, False, True], leader=0)
+
+
+def etcd_leads():
+    return round_trip([True, False, False], leader=1)
+
+
+if __name__ == "__main__":
+    if not RELEASES:
+        sys.exit("Set ETCD_RELEASES to a folder with the folders 3.6 and 3.7, each with the program etcd of that version.")
+    results.run_all([rolling_3_6, rolling_3_7, joining_3_6, joining_3_7, ours_leads, etcd_leads, too_new])
+    results.finish()

@@ -1,0 +1,98 @@
+"""peer_recording.py: reads what members of etcd have sent each other, from a file of tcpdump (IPv4 on the loopback interface)."""
+import io
+import lzma
+import struct
+
+from google.protobuf.internal import decoder, encoder
+
+MSG_APP = 3
+
+
+def varint_field(number, value):
+    return encoder._VarintBytes(number << 3) + encoder._VarintBytes(value)
+
+
+def fields_of(message):
+    """Yields the number of each field of a protobuf message, and its value or its length."""
+    place = 0
+    while place < len(message):
+        tag, place = decoder._DecodeVarint(message, place)
+        value, place = decoder._DecodeVarint(message, place)
+        place += value if tag & 7 == 2 else 0
+        yield tag >> 3, value
+
+
+def numbers(message):
+    return dict(fields_of(message))
+
+
+def http_messages(data):
+    """Yields the first line, the header fields and the body of each request or response. The last body may be incomplete."""
+    stream = io.BytesIO(data)
+    while first := stream.readline().decode():
+        lines = iter(lambda: stream.readline().decode().strip(), "")
+        fields = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
+        body = stream.read(int(fields.get("content-length", 0)))
+        while fields.get("transfer-encoding") == "chunked":
+            size = int(stream.readline() or b"0", 16)
+            body += stream.read(size + 2)[:size]
+            if size == 0:
+                break
+        yield first.split(), fields, body
+
+
+def appends(body, sender, receiver):
+    """The messages in a stream of the type msgappv2, which leaves out what follows from the message before."""
+    stream, term, index = io.BytesIO(body), 0, 0
+
+    def number():
+        return int.from_bytes(stream.read(8), "big")
+
+    while kind := stream.read(1):
+        if kind == b"\x02":
+            message = stream.read(number())
+            yield message
+            term = numbers(message)[4]
+            index = numbers(message).get(6, 0) + sum(field == 7 for field, _ in fields_of(message))
+        elif kind == b"\x01":
+            entries = [stream.read(number()) for _ in range(number())]
+            head = [(1, MSG_APP), (2, receiver), (3, sender), (4, term), (5, term), (6, index), (8, number())]
+            yield (b"".join(varint_field(*field) for field in head)
+                   + b"".join(b"\x3a" + encoder._VarintBytes(len(entry)) + entry for entry in entries))
+            index += len(entries)
+
+
+class Recording:
+    def __init__(self, path):
+        with lzma.open(path) as file:
+            data = file.read()
+        link_bytes, place = {1: 14, 113: 16, 276: 20}[struct.unpack_from("<I", data, 20)[0]], 24
+        flows = {}
+        while place < len(data):
+            size, = struct.unpack_from("<I", data, place + 8)
+            packet, place = data[place + 16 + link_bytes:place + 16 + size], place + 16 + size
+            segment = packet[4 * (packet[0] & 15):]
+            source, target, sequence = struct.unpack_from(">HHI", segment)
+            if payload := segment[4 * (segment[12] >> 4):]:
+                flows.setdefault((source, target), {})[sequence] = payload
+        flows = {ports: b"".join(segments.values()) for ports, segments in flows.items()}
+        #: Each request with its response.
+        self.exchanges = [pair for (source, target), sent in flows.items() if sent.startswith((b"GET ", b"POST "))
+                          for pair in zip(http_messages(sent), http_messages(flows.get((target, source), b"")))]
+
+    def last_reply(self, path):
+        """The header fields and the body of the last successful response to this path."""
+        return [(fields, body) for (line, _, _), (status, fields, body) in self.exchanges if line[1] == path and status[1] == "200"][-1]
+
+    def messages_for(self, member):
+        """The snapshot that a member has received, and the entries after it, each as the path and body of a POST request."""
+        snapshots, messages = [], []
+        for (line, fields, sent), (status, _, body) in self.exchanges:
+            if line[1] == "/raft/snapshot" and status[1] == "204":
+                snapshots.append((line[1], sent))
+            elif line[1] == "/raft":
+                messages.append(sent)
+            elif line[1] == f"/raft/stream/msgapp/{member:x}" and status[1] == "200":
+                messages += appends(body, int(fields["x-raft-to"], 16), member)
+        entries = [message for message in messages if (numbers(message).get(1), numbers(message).get(2)) == (MSG_APP, member)]
+        return snapshots + [("/raft", message) for message in sorted(entries, key=lambda one: [numbers(one).get(field, 0) for field in (4, 6, 8)])]
