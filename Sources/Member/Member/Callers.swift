@@ -3,7 +3,7 @@
 // While auth is enabled, the shell passes the client's credentials with each request. The table of calls (EtcdAPI) says
 // who may make each call:
 //
-//     anyone    Authenticate, health checks
+//     anyone    Authenticate, health checks, and AuthStatus in a cluster of 3.7
 //     user      every user who has logged in: the list of members, the status, ...
 //     keys      Range, Put, Watch, ...: users with permissions for the keys (StateMachine/AuthRules.swift)
 //     own       UserGet, RoleGet: users may ask about themselves and their own roles, and root about all
@@ -26,6 +26,7 @@ import Auth
 package import Bytes
 import EtcdAPI
 import Identifiers
+import Membership
 package import Protobuf
 import StateMachine
 import Trace
@@ -161,6 +162,7 @@ extension ServingHalf {
     private func rejection(of method: Method) -> APIError? {
         switch method.permission {
         case .anyone, .keys, .own: nil
+        case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): nil
         case .user: state.auth.rejectionUnlessUser(identity.caller)
         case .root, nil: state.auth.rejectionUnlessRoot(identity.caller)
         }

@@ -85,7 +85,7 @@ extension EtcdServer: TurnParticipant {
         case .piece(let id, let from, let count, let isLast):
             pacedReplies.receive(inFlight.bytes.view[from..<(from + count)], of: id, isLast: isLast)
         case .persist(let place): disks.logWrites.add(inFlight.raft.writes[place])
-        case .reject(let id, let error): fail(id, error.status)
+        case .reject(let id, let error): fail(id, status(of: error))
         case .watch(let stream, let from, let count):
             let message = inFlight.bytes.view[from..<(from + count)]
             metrics.watchResponses.count(message)

@@ -117,7 +117,7 @@ enum FlagTable {
             "A YAML file with the settings. All other flags and environment variables are then ignored."),
         Flag(
             "snapshot-count", .unsigned(\.snapshotCount), "10000",
-            "The number of applied log entries after which a snapshot is saved."),
+            "The number of applied log entries after which a snapshot is saved (100000 with --cluster-version=3.5)."),
         Flag(
             "heartbeat-interval", .unsigned(\.heartbeatMilliseconds), "100",
             "The interval between heartbeats of the leader, in milliseconds."),

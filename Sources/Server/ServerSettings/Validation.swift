@@ -46,6 +46,8 @@ extension Settings {
             throw SettingsError(
                 "--cluster-version=\(versionText): expected a version from \(lowest.short) to \(highest.short)")
         }
+        // The default of etcd 3.5.
+        if version == .v3_5, !named.contains("snapshot-count") { snapshotCount = 100_000 }
         if maxLearners < 1 { throw SettingsError("--max-learners must be >0 (set to \(maxLearners))") }
         if hasV2, v2Deprecation != "not-yet" {
             throw SettingsError("--enable-v2 and --v2-deprecation=\(v2Deprecation) are mutually exclusive")

@@ -21,7 +21,8 @@ package struct Release: Hashable, Sendable {
         Release(.v3_4,   "3.4.45",     .v2,    [.v2],      []),
         Release(.v3_5,   "3.5.33",     .v2,    [.v2, .v3], []),
         Release(.v3_6,   "3.6.14",     .v3,    [.v2, .v3], [.storageVersion, .checkpoints, .learners, .newReplies]),
-        Release(.v3_7,   "3.7.1",      .v3,    [.v3],      [.storageVersion, .checkpoints, .learners, .newReplies]),
+        Release(.v3_7,   "3.7.1",      .v3,    [.v3],      [.storageVersion, .checkpoints, .learners, .newReplies,
+                                                        .openAuthStatus]),
     ]
 
     /// The two forms of an announcement (Announcements.swift).
@@ -34,8 +35,11 @@ package struct Release: Hashable, Sendable {
         case checkpoints
         /// `--max-learners` applies. Without this, a cluster has at most one learner.
         case learners
-        /// Replies report the storage version, the quota, a downgrade, and the revision of a hash.
+        /// Replies report the storage version, the quota, a downgrade, and the revision of a hash. The role root
+        /// lists its permission, and a learner rejects calls with the code FailedPrecondition.
         case newReplies
+        /// A client may ask whether auth is enabled before it has logged in.
+        case openAuthStatus
     }
 
     package let version: ClusterVersion

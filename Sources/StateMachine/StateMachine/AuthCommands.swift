@@ -12,6 +12,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
+import Membership
 import Protobuf
 
 extension StateMachine {
@@ -73,8 +74,11 @@ extension StateMachine {
                 AuthUserGetResponse(header: header, roles: try auth.roles(of: request))
             }
         case .authRoleGet:
+            // The role root may do everything, whatever was granted to it.
+            let everything = clusterHas(.newReplies) ? [AuthPermission(permType: .readwrite, rangeEnd: [0])] : nil
             return try respond(to: command, into: &bytes) { (auth, request: AuthRoleGetRequest) throws(APIError) in
-                AuthRoleGetResponse(header: header, perm: try auth.permissions(of: request))
+                let granted = try auth.permissions(of: request)
+                return AuthRoleGetResponse(header: header, perm: request.role == "root" ? everything ?? granted : granted)
             }
         case .authUserList: AuthUserListResponse(header: header, users: auth.userNames).encode(into: &bytes)
         case .authRoleList: AuthRoleListResponse(header: header, roles: auth.roleNames).encode(into: &bytes)

@@ -8,7 +8,8 @@
 //     transaction                           READ for the keys of all comparisons, and the permissions for all
 //                                           operations of both branches, although only one branch is executed
 //     UserGet, RoleGet                      the role root; but every user may get itself and its own roles
-//     other commands about users and roles  the role root; but nothing for Authenticate, which logs a user in
+//     other commands about users and roles  the role root; but nothing for Authenticate, which logs a user in,
+//                                           and since 3.7 for AuthStatus
 //     everything else                       nothing here: it was checked before it was proposed (Member/Callers.swift)
 //
 // All members decide this when they apply the entry, because users and roles may change after a write was proposed
@@ -27,6 +28,7 @@ package import EtcdAPI
 package import Identifiers
 import Leases
 import MVCC
+package import Membership
 import Protobuf
 
 extension StateMachine {
@@ -50,6 +52,7 @@ extension StateMachine {
         case .authRoleGet:
             let isOwn = auth.has(caller, role: try command.request(AuthRoleGetRequest.self).role)
             return isOwn ? nil : auth.rejectionUnlessRoot(caller)
+        case .authStatus where clusterHas(.openAuthStatus): return nil
         case .authEnable, .authDisable, .authStatus, .authUserAdd, .authUserDelete, .authUserChangePassword,
             .authUserGrantRole, .authUserRevokeRole, .authUserList, .authRoleAdd, .authRoleDelete, .authRoleList,
             .authRoleGrantPermission, .authRoleRevokePermission:
@@ -57,6 +60,8 @@ extension StateMachine {
         default: return nil
         }
     }
+
+    package func clusterHas(_ feature: Release.Feature) -> Bool { Release(membership.version ?? .oldest).has(feature) }
 
     /// The error if the user may not write every key that is attached to one of these leases.
     package func rejection(of caller: Caller, writingKeysOf ids: Set<LeaseID>) -> APIError? {

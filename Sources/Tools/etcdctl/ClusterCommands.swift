@@ -409,7 +409,7 @@ private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
 
 extension StatusResponse {
     /// Whether the etcdctl of this member's version prints the lines and columns that 3.6 has introduced.
-    var hasNewOutput: Bool { ClusterVersion(version).map { $0 >= ClusterVersion(major: 3, minor: 6) } ?? false }
+    var hasNewOutput: Bool { ClusterVersion(version).map { Release($0).has(.newReplies) } ?? false }
 }
 
 private typealias StatusColumn = (title: String, isNew: Bool, cell: String)

@@ -28,7 +28,7 @@ HISTORY = [
 #: Command lines for bash, a pattern for their whole output, and their exit status. They run in this order.
 CHECKS = [
     # what guides write
-    ("etcdctl --version", "etcdctl version: 3.5.*API version: 3.5", 0),
+    ("etcdctl --version", "etcdctl version: 3.7.*API version: 3.7", 0),
     ("etcdctl --api-version=3 put a 1", "OK", 0),
     ("ETCDCTL_API=4 etcdctl get a", "unsupported API version: 4.*Remove the variable", 1),
     ("ETCDCTL_ENDPOINTS=127.0.0.1:1 etcdctl --endpoints=$ETCDCTL_ENDPOINTS get a", "a\n1", 0),

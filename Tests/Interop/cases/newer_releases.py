@@ -6,7 +6,7 @@
 No package has these versions, so the tests cannot run them. A recording contains the output of each line of commands.txt, and the
 names of all flags and metrics. Ours may have more names, but none may be missing.
 
-The last checks need no recording: endpoints of different versions, and the warnings about what etcd has removed.
+The last checks need no recording: endpoints of different versions, the warnings about what etcd has removed, a learner, and a gate.
 """
 import os
 import pathlib
@@ -17,7 +17,9 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import differences, results
-from lib.servers import PROGRAMS, Server, work_directory
+from lib.members import STEADY, wait_for
+from lib.servers import ETCDCTL, PROGRAMS, Server, work_directory
+from lib.versions import set_up, wait_for_version
 from etcdctl_output import WORDS, script
 
 FOLDER = pathlib.Path(__file__).with_suffix("")
@@ -101,6 +103,7 @@ def compare(version):
 
 
 def mixed_and_removed():
+    """The lowest version decides about the columns, and a removed command names its replacement."""
     old, new = Side("ours", "3.5"), Side("ours", "3.7")
     new.run("await sh -c 'curl -s $AT/version | grep storage.:.3'")
     for command, few, many in ("status", 10, 16), ("hashkv", 2, 3):
@@ -123,11 +126,31 @@ def mixed_and_removed():
     results.check(re.search(r"in use(.|\n)*\n[1-9]\d*\n$", waits[1]), "etcdutl --timeout waits for the lock", waits[1], quiet=True)
 
 
+def learner():
+    """Since 3.6, a learner rejects calls with another code. reconfiguration.py checks that of 3.5."""
+    with set_up(["ours@3.7"], STEADY) as cluster:
+        wait_for_version(cluster, "3.7")
+        member = cluster.add("ours", learner=True, version="3.7")
+        wait_for(member.status, "the learner responds")
+        done = subprocess.run([ETCDCTL, f"--endpoints={member.address}", "--command-timeout=60s", "put", "a", "1"], capture_output=True, text=True)
+        results.check("code = FailedPrecondition desc = etcdserver: rpc not supported for learner" in done.stderr, "a learner of 3.7", done.stderr)
+
+
+def local_address():
+    """With the gate, a member connects from its advertised address, which this machine does not have."""
+    server = Server("ours", name="source", flags=[
+        "--feature-gates=SetMemberLocalAddr=true", "--initial-advertise-peer-urls=http://192.0.2.1:2380",
+        "--initial-cluster=default=http://192.0.2.1:2380,b=http://127.0.0.1:1"]).spawn()
+    wait_for(lambda: "address not available" in server.tail(100), "the attempt to connect from 192.0.2.1")
+    server.kill()
+
+
 def main():
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(record if "--record" in sys.argv else compare, ("3.6", "3.7")))
     if "--record" not in sys.argv:
-        mixed_and_removed()
+        for test in (mixed_and_removed, learner, local_address):
+            results.run(test)
         results.finish()
 
 

@@ -70,8 +70,8 @@ struct Services {
                 let isBackup = call.names.method == "Snapshot"
                 let isLasting = call.kind != .unary && !isBackup
                 let begin: (GRPCServerCall) -> any GRPCCallHandler = { [unowned server] in
-                    if server.member.isLearner, !isBackup { return RejectedCall(.notSupportedForLearner) }
-                    if server.lacksLeader($0) { return RejectedCall(.noLeader) }
+                    if server.member.isLearner, !isBackup { return RejectedCall(server.status(of: .notSupportedForLearner)) }
+                    if server.lacksLeader($0) { return RejectedCall(APIError.noLeader.status) }
                     if isLasting { return OpenStream(handler($0), of: $0, on: server) }
                     return Self.logged(handler($0), call, to: server.log)
                 }
@@ -130,9 +130,9 @@ private final class ObservedService: GRPCCallHandler {
 
 /// Ends a call with an error when its first message arrives.
 private final class RejectedCall: GRPCCallHandler {
-    private let error: APIError
+    private let status: GRPCStatus
 
-    init(_ error: APIError) { self.error = error }
+    init(_ status: GRPCStatus) { self.status = status }
 
-    func call(_ call: GRPCServerCall, received message: ByteView) { call.finish(error.status) }
+    func call(_ call: GRPCServerCall, received message: ByteView) { call.finish(status) }
 }

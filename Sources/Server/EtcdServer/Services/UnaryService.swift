@@ -19,6 +19,7 @@ internal import HTTP
 internal import HTTP2Session
 internal import Identifiers
 internal import Member
+internal import Membership
 internal import OpenTelemetry
 internal import Protobuf
 
@@ -47,6 +48,12 @@ extension EtcdServer {
     /// Whether there is no leader although the client requires one.
     func lacksLeader(_ call: GRPCServerCall) -> Bool {
         member.leader == .none && call.metadata["hasleader"]?.equals("true") ?? false
+    }
+
+    /// An error with the code that it has in this member's version.
+    func status(of error: APIError) -> GRPCStatus {
+        guard error == .notSupportedForLearner, member.release.has(.newReplies) else { return error.status }
+        return GRPCStatus(.failedPrecondition, error.text)
     }
 
     /// Call this when a call has ended. If the member has not replied yet, its work for the call is cancelled.

@@ -168,7 +168,7 @@ extension LeaseRevokeResponse {
     }
 }
 
-/// Since 3.4. The remaining time of a lease. With the flag `--experimental-enable-lease-checkpoint`, the leader writes
+/// Since 3.4. The remaining time of a lease. With the feature gate `LeaseCheckpoint`, the leader writes
 /// it to the log every five minutes, so that a new leader does not have to restart the full TTL.
 package struct LeaseCheckpoint: WireMessage {
     /// The ID of the lease.
