@@ -251,9 +251,12 @@ extension ServingHalf {
                     try RangeRequest.View(decoding: message.view), id, isStream: read.method == .rangeStream,
                     name: name, because: read.waitEvent, into: &output)
             case .txn:
-                serveTxn(
-                    try TxnRequest.View(decoding: message.view), message.view, id, name: name,
-                    because: read.waitEvent, into: &output)
+                let txn = try TxnRequest.View(decoding: message.view)
+                if RequestCheck.isReadOnly(txn) {
+                    serveTxn(txn, message.view, id, name: name, because: read.waitEvent, into: &output)
+                } else {
+                    try proposeDisputed(txn, message.view, id, name, into: &output)
+                }
             case .downgrade:
                 serveDowngrade(try DowngradeRequest(decoding: message.view), id, name: name, into: &output)
             case .command: logIn(try AuthenticateRequest(decoding: message.view), id, name: name, into: &output)

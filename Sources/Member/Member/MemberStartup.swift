@@ -118,18 +118,25 @@ extension ServingHalf {
         defragment(above: options.defragmentsAtStartAbove)
     }
 
-    /// Once those entries are applied, corrects the database, and starts a campaign if this member is the only voter.
+    /// Once those entries are applied, completes a new database, and starts a campaign if this member is the only voter.
     mutating func finishStart(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard let last = lastOfStart, applied >= last else { return }
         lastOfStart = nil
-        if updateVersions() { output.effects.append(.membership) }
-        do throws(StopReason) {
-            try state.prepare()
-            // The members in memory are the newest only if the log was applied up to the database's applied index.
-            if applied >= state.backend.applied.index, !state.membership.peers.isEmpty { try state.repairMembers() }
-        } catch {
-            return fail(error.description, into: &output)
-        }
+        do throws(StopReason) { try state.prepare() } catch { return fail(error.description, into: &output) }
         if raft.isOnlyVoter { consensus.step(.campaign, into: &output) }
+    }
+
+    /// Whether all entries that the database already contained at the start have been applied again. Only then are the
+    /// members in memory the newest ones.
+    var hasReplayed: Bool { applied >= state.backend.applied.index }
+
+    /// Once that is so, corrects the members and the storage version in the database.
+    mutating func finishReplay(into output: inout Output) {
+        guard isReplaying, lastOfStart == nil, hasReplayed, !hasFailed else { return }
+        isReplaying = false
+        do throws(StopReason) {
+            if !state.membership.peers.isEmpty { try state.repairMembers() }
+        } catch { return fail(error.description, into: &output) }
+        if updateVersions() { output.effects.append(.membership) }
     }
 }

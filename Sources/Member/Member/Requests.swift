@@ -22,7 +22,7 @@
 // that is then taken writes nothing.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/key.go checks a request, and server/etcdserver/v3_server.go serves it.
-// READ NEXT  ProposalBatches.swift
+// READ NEXT  DisputedWrites.swift
 
 import Alarms
 import Auth
@@ -245,7 +245,13 @@ extension ServingHalf {
             // See "A forbidden read" in StateMachine/AuthRules.swift.
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil
             let error = lacksSpace ? .noSpace : denied
-            try propose(.txn, message, id, name, unless: error, into: &output)
+            if error != nil || !isDisputed(request) {
+                try propose(.txn, message, id, name, unless: error, into: &output)
+            } else if isCurrent {
+                try proposeDisputed(request, message, id, name, into: &output)
+            } else {
+                waitForReadIndex(.txn, message, id, name, into: &output)
+            }
         }
     }
 

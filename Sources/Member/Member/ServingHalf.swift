@@ -55,6 +55,8 @@ struct ServingHalf: ~Copyable {
     var applied: LogIndex
     /// The last entry to apply before the start is complete. Nil when it is.
     var lastOfStart: LogIndex?
+    /// Whether `finishReplay` has yet to run. After a long log, that is later than the end of the start.
+    var isReplaying = true
     /// Whether this member is a learner. Learners reject writes and linearizable reads.
     private(set) var isLearner: Bool
     /// Whether an entry has removed this member from the cluster.

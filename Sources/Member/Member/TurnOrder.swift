@@ -48,7 +48,9 @@ extension ServingHalf {
         for step in TurnStep.inOrder where !hasFailed && !consensus.hasFailed {
             switch step {
             case .applyEntries: reactToRaft(&consensus, into: &output)
-            case .finishStart: finishStart(&consensus, into: &output)
+            case .finishStart:
+                finishStart(&consensus, into: &output)
+                finishReplay(into: &output)
             case .earlyRequests: continueEarlyRequests(into: &output)
             case .publish: publish(consensus, into: &output)
             case .leaderCalls: serveLeaderCalls(&consensus, into: &output)

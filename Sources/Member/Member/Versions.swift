@@ -82,6 +82,12 @@ package struct Versions: Sendable {
         return mayHaveOldMembers ? .v2 : announced.writes
     }
 
+    /// Whether the setting makes this member write old announcements that etcd of this version cannot read. It must not
+    /// even follow such a leader, which would commit them.
+    package func excludes(_ version: ClusterVersion) -> Bool {
+        setting != nil && announced.writes == .v2 && !Release(version).reads.contains(.v2)
+    }
+
     /// Whether etcd of this version would panic at an entry after `index`, or at this member's next announcement.
     package func hasUnreadableEntries(for version: ClusterVersion, after index: LogIndex) -> Bool {
         let release = Release(version)
@@ -137,9 +143,6 @@ extension Command.Kind {
 }
 
 extension ServingHalf {
-    /// Whether all entries that the database already contained at the start have been replayed.
-    var hasReplayed: Bool { applied >= state.backend.applied.index }
-
     /// Call this when the membership may have changed, and when the replay ends. Returns whether the cluster version
     /// has changed.
     @discardableResult

@@ -53,6 +53,32 @@ extension Store {
         return result
     }
 
+    /// The error that executing the transaction would have now. Changes no key.
+    package mutating func rejection(
+        of request: TxnRequest.View, in backend: borrowing Backend, hasLease: (LeaseID) -> Bool
+    ) -> APIError? {
+        do throws(StoreError) {
+            let branch = try choose(request, from: backend)
+            try checkPuts(of: branch, hasLease)
+            try checkRanges(of: branch)
+        } catch { if case .rejected(let rejection) = error { return rejection } }
+        return nil
+    }
+
+    /// Whether a get in any branch names a revision that is compacted or in the future.
+    package func readsMissingRevision(_ request: TxnRequest.View) -> Bool {
+        [request.success, request.failure].contains { branch in
+            branch.contains { operation in
+                switch operation.request {
+                case .requestRange(let get):
+                    get.revision != .zero && (get.revision > revision || get.revision < compacted)
+                case .requestTxn(let nested): readsMissingRevision(nested)
+                case .requestPut, .requestDeleteRange, nil: false
+                }
+            }
+        }
+    }
+
     // MARK: 1. Choose
 
     private mutating func choose(_ request: TxnRequest.View, from backend: borrowing Backend) throws(StoreError)

@@ -34,6 +34,11 @@ extension StateMachine {
         return try store.txn(request, in: &backend, hasLease: { _ in false })
     }
 
+    /// The error that the store would have for a transaction if it were the next entry.
+    package mutating func rejection(ofTxn request: TxnRequest.View) -> APIError? {
+        store.rejection(of: request, in: backend) { leases.contains($0) }
+    }
+
     package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
         try store.step(cursor, from: backend, &budget)
     }

@@ -102,6 +102,16 @@ def too_new():
         cluster.promote(member)
 
 
+def too_new_founder():
+    """The same for one of the first members."""
+    with set_up(["ours@3.5", "ours@3.5", "3.7"], starts=False) as cluster:
+        for member in [member.spawn() for member in cluster.members][:2]:
+            member.wait_until_ready()
+        wait_for(lambda: any(has_logged(member, "its version of etcd would panic") for member in cluster.members), "the refusal")
+        expect(cluster.members[2].is_running, f"etcd has ended:\n{cluster.members[2].tail()}")
+        cluster.members[2].become("3.6").wait_until_ready()
+
+
 def rolling_3_6():
     return rolling("3.6")
 
@@ -129,5 +139,5 @@ def etcd_leads():
 if __name__ == "__main__":
     if not RELEASES:
         sys.exit("Set ETCD_RELEASES to a folder with the folders 3.6 and 3.7, each with the program etcd of that version.")
-    results.run_all([rolling_3_6, rolling_3_7, joining_3_6, joining_3_7, ours_leads, etcd_leads, too_new])
+    results.run_all([rolling_3_6, rolling_3_7, joining_3_6, joining_3_7, ours_leads, etcd_leads, too_new, too_new_founder])
     results.finish()

@@ -50,6 +50,16 @@ def new_cluster():
             cluster.ask("Put", pb.PutRequest(key=b"a"))
 
 
+def late_founder():
+    """etcd 3.4 starts after the others have announced themselves in the form of 3.7, and never receives those entries."""
+    with set_up(["ours", "ours", "old"], starts=False) as cluster:
+        for member in [member.spawn() for member in cluster.members[:2]]:
+            member.wait_until_ready()
+        cluster.members[2].start()
+        wait_for_version(cluster, "3.4")
+        cluster.members[2].ask("Put", pb.PutRequest(key=b"a"), PATIENCE)
+
+
 def status():
     """Status, HashKV and /version have the fields of the announced version."""
     for program, wanted in (("ours", ("3.7.1", "3.7.0", 2 << 30, True, 2)), ("ours@3.5", ("3.5.33", "", 0, False, 0))):
@@ -227,5 +237,5 @@ def accepts_messages(member):
 
 
 if __name__ == "__main__":
-    results.run_all([round_trip, new_cluster, status, directories, refusals, learners, skipped_version, conversations], at_once=2)
+    results.run_all([round_trip, new_cluster, late_founder, status, directories, refusals, learners, skipped_version, conversations], at_once=2)
     results.finish()

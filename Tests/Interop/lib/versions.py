@@ -35,7 +35,9 @@ def set_up(programs, flags=(), starts=True):
 def replace(cluster, load, program, members=None):
     """Another program continues with the directory of each member, one after the other."""
     for member in members or cluster.members:
-        member.stop()
+        # etcd 3.5 needs seconds to stop while it has watchers.
+        if member.kind != "newest":
+            member.stop()
         member.become(choose(member, program)).wait_until_ready()
         if load:
             load.wait_for_replies(SOME)

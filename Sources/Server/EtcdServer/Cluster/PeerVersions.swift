@@ -74,11 +74,15 @@ final class PeerVersions {
         }
     }
 
-    /// Whether to ignore a message, because the leader would respond with entries that its sender cannot read.
+    /// Whether to ignore a message, because it could lead to entries that its sender cannot read.
     func refuses(_ message: Message) -> Bool {
-        guard message.type == .appResp, case .etcd(let text)? = server.peers.program(of: message.from),
-            let version = ClusterVersion(text), let versions = reported,
-            versions.hasUnreadableEntries(for: version, after: server.member.raft.log.base.index)
+        guard case .etcd(let text)? = server.peers.program(of: message.from), let version = ClusterVersion(text),
+            let versions = reported
+        else { return false }
+        let isReply = message.type == .appResp || message.type == .heartbeatResp
+        guard
+            versions.excludes(version)
+                || isReply && versions.hasUnreadableEntries(for: version, after: server.member.raft.log.base.index)
         else { return false }
         if refused.updateValue(version, forKey: message.from) != version {
             server.log.warn("sending no entries to a member, because its version of etcd would panic at them") {
@@ -87,8 +91,8 @@ final class PeerVersions {
                 $0.text("cluster-version", versions.cluster?.short ?? "not_decided")
                 $0.text(
                     "advice",
-                    "Start that member with etcd \((versions.cluster ?? versions.announced.version).short). "
-                        + "Upgrade all members by one minor version before any goes on to the next")
+                    "Start that member with the version of the cluster. The versions of its members may differ by one "
+                        + "minor version at most")
             }
         }
         return true

@@ -1,0 +1,128 @@
+// VersionTests.swift: what a member does when its version changes, and when it replays such a change.
+
+import Backend
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import Membership
+import MemoryShell
+import Protobuf
+import Raft
+import RaftMessages
+import StateMachine
+import Testing
+
+@Suite("Versions")
+struct VersionTests {
+    /// Starts the only member of a cluster, and lets it write everything to its disks.
+    private func start(
+        _ disks: MemoryDisks, _ version: ClusterVersion?, _ change: (inout Member.Options) -> Void = { _ in }
+    ) throws -> TestShell {
+        var options = TestShell.options
+        options.version = version
+        change(&options)
+        let shell = try TestShell(disks, options: options, seed: UInt64(disks.entries.count + 1) * 1000)
+        settle(shell)
+        return shell
+    }
+
+    private func settle(_ shell: TestShell) {
+        for _ in 0..<5 {
+            shell.runUntilIdle()
+            shell.wait(milliseconds: 100)
+        }
+        _ = shell.responses()
+    }
+
+    /// Appends an entry that another member could have proposed.
+    private func append(_ data: ByteSlice, as type: EntryType = .normal, to disks: MemoryDisks) throws {
+        let last = try #require(disks.entries.last)
+        disks.entries.append(Entry(type: type, term: last.term, index: last.index.next, data: data))
+    }
+
+    @Test("only the setting raises the version, one step at a time, and the old announcements leave the log")
+    func upgrade() throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        _ = try start(disks, .v3_5)
+        let lastOld = try #require(disks.entries.last { (try? Command($0).kind) == .v2 }).index
+        let kept = try start(disks, nil).member.versions
+        #expect(kept.announced.version == .v3_5 && kept.cluster == .v3_5)
+        let shell = try start(disks, .v3_7)
+        let (storage, log) = (shell.member.versions.storage, shell.member.raft.log)
+        #expect(storage == .v3_7 && disks.snapshot.metadata.index >= lastOld && log.base.index == lastOld)
+        let steps = log.entries.compactMap { entry -> String? in
+            guard case .clusterVersionSet(let request)? = try? InternalRaftRequest(decoding: entry.data).command else {
+                return nil
+            }
+            return request.ver
+        }
+        #expect(steps == ["3.6.0", "3.7.0"])
+    }
+
+    @Test("a downgrade ends after a restart, unless the check is switched off")
+    func downgrade() throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        let first = try start(disks, nil)
+        first.send(.downgrade, DowngradeRequest(action: .enable, version: "3.6"))
+        settle(first)
+        let enabled = first.member.versions
+        #expect(enabled.announced.version == .v3_7 && enabled.storage == .v3_6 && enabled.downgrade == .v3_6)
+        #expect(try Membership.storageVersion(in: disks.openDatabase()) == .v3_6)
+        let unchecked = try start(disks, nil) { $0.downgradeCheckMilliseconds = 0 }.member.versions
+        #expect(unchecked.announced.version == .v3_6 && unchecked.downgrade == .v3_6)
+        let ended = try start(disks, nil).member.versions
+        #expect(ended.cluster == .v3_6 && ended.downgrade == nil)
+    }
+
+    @Test("from 3.6 on, a checkpoint is stored without a flag", arguments: [ClusterVersion.v3_5, .v3_6, .v3_7])
+    func checkpoint(version: ClusterVersion) throws {
+        let (disks, lease) = (MemoryDisks(initialMembers: 1), LeaseID(rawValue: 1))
+        func stored() throws -> [UInt8]? {
+            let backend = try disks.openDatabase()
+            let key = ByteSlice([0, 0, 0, 0, 0, 0, 0, 1])
+            return try backend.get(key.view, in: .lease)?.array
+        }
+        let shell = try start(disks, version)
+        shell.send(.leaseGrant, LeaseGrantRequest(ttl: 1000, id: lease))
+        settle(shell)
+        let before = try #require(try stored())
+        let request = LeaseCheckpointRequest(checkpoints: [LeaseCheckpoint(id: lease, remainingTTL: 700)])
+        try append(
+            InternalRaftRequest(command: .leaseCheckpoint(request), header: RequestHeader(id: 7)).encoded(), to: disks)
+        _ = try start(disks, version)
+        #expect(try (stored() != before) == (version > .v3_5))
+    }
+
+    @Test("a write that reads a missing revision gets no entry, unless its comparisons choose another branch")
+    func disputed() throws {
+        let group = try Group(3)
+        let leader = try group.elect()
+        let follower = try #require(group.shells.values.first { $0 !== leader })
+        let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
+        let get = RequestOp(request: .requestRange(RangeRequest(key: "a", revision: Revision(rawValue: 99))))
+        let last = leader.member.lastEntry
+        let rejected = follower.send(.txn, TxnRequest(success: [put, get]))
+        group.wait(milliseconds: 200)
+        _ = follower.responses()
+        #expect(follower.errors[rejected] == .futureRevision && leader.member.lastEntry == last)
+        follower.send(.txn, TxnRequest(success: [put], failure: [get]))
+        group.wait(milliseconds: 200)
+        #expect(leader.member.revision == Revision(rawValue: 2))
+    }
+
+    @Test("a learner that was rejected stays rejected when the log is replayed with a higher limit")
+    func rejectedLearner() throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        _ = try start(disks, nil)
+        for number: UInt64 in [2, 3] {
+            let peer = ClusterPeer(id: MemberID(rawValue: number), peerURLs: ["http://a:\(number)"], isLearner: true)
+            let change = ConfChange(type: .addLearnerNode, nodeID: peer.id, context: peer.json)
+            try append(change.encoded(), as: .confChange, to: disks)
+        }
+        for limit in [1, 2] {
+            let learners = try start(disks, nil) { $0.maxLearners = limit }.member.membership.learners
+            #expect(learners == [MemberID(rawValue: 2)], "with the limit \(limit)")
+        }
+    }
+}
