@@ -9,6 +9,7 @@ import Backend
 package import Bytes
 package import EtcdAPI
 package import Identifiers
+import Leases
 package import MVCC
 import Protobuf
 package import Work
