@@ -64,7 +64,7 @@ class Side:
         listed = "".join(re.findall(r"(?im)^[\w -]*commands:?\n((?:[ \t].*\n)+)", text[0]))
         below = set(re.findall(r"(?m)^\s+([a-z][a-z-]+)\s", listed)) - {"help", "completion"}
         own = re.split(r"(?i)global (?:options|flags):", text[0] + text[1])[0]
-        flags = set(re.findall(r"(?m)^\s+(?:-\w, )?(--[a-z0-9-]+)", own)) - {"--help"}
+        flags = set(re.findall(r"(?m)^\s+(?:-\w, )?(--[a-z][a-z0-9-]*)", own)) - {"--help"}
         return {command, *(f"{command} {flag}" for flag in flags)}.union(*(self.tool_names(f"{command} {name}") for name in below))
 
     def names(self):

@@ -14,7 +14,7 @@ HINTS = [
     "A snapshot comes from one member: `etcdctl --endpoints $M1 snapshot save before.db`.",
 ]
 MEMBERS = ["m1", "m2", "m3"]
-SHOP = "while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo $key; done"
+SHOP = "trap exit TERM; while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo $key; done"
 DOWN = "-"
 
 
@@ -30,7 +30,7 @@ def start(lab, choose):
         lab.start_member(name)
     labs.wait_for(lambda: not lab.process(broken), f"{broken} has ended")
     # Not the etcdctl in bin, which would record these commands as the student's.
-    lab.start_program("shop", ["sh", "-c", SHOP], PATH=f"{os.path.dirname(labs.program('etcdctl'))}:{os.environ['PATH']}")
+    lab.start_program("client", ["sh", "-c", SHOP], PATH=f"{os.path.dirname(labs.program('etcdctl'))}:{os.environ['PATH']}")
     lab.write("bin/versions", f"#!/bin/sh\nexec '{sys.executable}' '{__file__}' '{lab.directory}'\n", executable=True)
     lab.write("answers.txt", "# Which version does the cluster have, now that one member runs 3.7?\nprediction:\n")
 
@@ -59,7 +59,7 @@ def check(lab):
         raise Mistake("a member was not upgraded", f"""The cluster has the lowest version of its members, so it stays at 3.6 until you have
             restarted {' and '.join(old)} with --cluster-version=3.7.""", picture(lab.directory, f"waits for {', '.join(old)}"))
     labs.wait_for(lambda: all(lab.status_of(name).get("storageVersion") == "3.7.0" for name in MEMBERS), "the cluster has version 3.7")
-    confirmed = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/shop.log"))
+    confirmed = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
     if missing := set(confirmed) - set(lab.keys("/orders/")):
         raise Mistake("orders were lost", f"""{len(missing)} confirmed orders are missing. A rollback needs no restore, and the members keep their
             directories. Begin again with `labs reset`.""", picture(lab.directory))

@@ -11,6 +11,7 @@ restart "$BROKEN" 3.6
 restart "$FIRST" 3.6
 etcdctl --endpoints "$M1" snapshot save before.db
 for name in m1 m2 m3; do restart $name 3.7; done
+until versions | grep -q '3.7   3.7   3.7   3.7'; do sleep 0.2; done
 versions
 
 # Think further: once all members run 3.7, the leader raises the cluster version, and a member of 3.6 refuses to start. Run `etcdctl
