@@ -95,7 +95,7 @@ package enum APIError: String, Error, Hashable, Sendable, CaseIterable {
     case notEnoughStartedMembers = "etcdserver: re-configuration failed due to not enough started members"
     /// The request was meant for another cluster.
     case clusterIDMismatch = "etcdserver: cluster ID mismatch"
-    /// A learner serves only serializable reads, `Status` and `Snapshot`.
+    /// A learner serves only serializable reads, `Status` and `Snapshot`. Since 3.6, the code is FailedPrecondition.
     case notSupportedForLearner = "etcdserver: rpc not supported for learner"
     /// The member that should become the leader is unknown or a learner.
     case badLeaderTransferee = "etcdserver: bad leader transferee"
