@@ -5,7 +5,7 @@
 //                                        cluster version    members announce    who acts
 //     etcdctl downgrade enable 3.6       3.7                3.7  3.7  3.7       any member proposes the target
 //                                        3.6                3.7  3.7  3.7       the leader (Publishing.swift)
-//     "ready to downgrade"               3.6                3.7  3.7  3.7       each saves a snapshot (Versions.swift)
+//     "ready to downgrade"               3.6                3.7  3.7  3.7       each member saves a snapshot
 //     restarts, one after the other      3.6                3.6  3.6  3.7       the operator
 //     "the cluster has been downgraded"  3.6                3.6  3.6  3.6       the leader removes the target
 //

@@ -67,7 +67,7 @@ extension Member {
         package var storesLeaseCheckpoints = false
         /// The limits for watchers. The size of a fragment follows from `requestLimitBytes`.
         package var watches = WatchHub.Limits()
-        /// The version of etcd to be. Nil to keep to that of the cluster (Versions.swift).
+        /// The version of etcd to be. Nil to keep to that of the cluster (MemberVersions.swift).
         package var version: ClusterVersion? = .v3_5
         /// How often the leader checks whether a downgrade is complete; 0 means never.
         package var downgradeCheckMilliseconds: Int64 = 5000

@@ -118,7 +118,7 @@ extension ServingHalf {
         defragment(above: options.defragmentsAtStartAbove)
     }
 
-    /// Once those entries are applied, completes a new database, and starts a campaign if this member is the only voter.
+    /// Once those entries are applied, completes a new database, and campaigns if this member is the only voter.
     mutating func finishStart(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard let last = lastOfStart, applied >= last else { return }
         lastOfStart = nil

@@ -19,7 +19,7 @@
 // after an entry of a leader is on its disk. The list also contains URLs from entries that are not applied yet: a
 // member that has restarted may not know that these entries are committed.
 //
-// READ NEXT  Versions.swift
+// READ NEXT  MemberVersions.swift
 
 import Backend
 import Bytes

@@ -118,7 +118,7 @@ extension ServingHalf {
 
     /// Whether some members may run etcd 3.4, which does not know all commands and fields of 3.5. (The version 3.0 only
     /// means that some members have not replied yet.)
-    var hasOlderMembers: Bool { state.membership.version.map { $0 > .oldest && $0 < .v3_5 } ?? false }
+    var hasOlderMembers: Bool { state.membership.version?.decided.map { !Release($0).has(.newAuthCommands) } ?? false }
 
     /// Checks 1 and 2 of the table above.
     func rejection(isSerializable: Bool = false) -> APIError? {

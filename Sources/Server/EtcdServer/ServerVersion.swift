@@ -1,8 +1,8 @@
 // ServerVersion.swift: the etcd version that this server reports.
 //
 // Clients, peers and operators use the version to decide what a server supports. `--version` prints the newest version
-// of etcd that this program implements. A running member reports the one that it has chosen (Member/Versions.swift): in
-// `/version`, in the response of Maintenance/Status and in messages to peers.
+// of etcd that this program implements. A running member reports the one that it has chosen: in `/version`, in the
+// response of Maintenance/Status and in messages to peers (Member/MemberVersions.swift).
 //
 // READ NEXT  Listeners.swift
 
@@ -53,8 +53,8 @@ package enum ServerVersion {
     /// The text of the page `/version`.
     static func page(of member: Member.Summary) -> String {
         let (release, cluster) = (member.versions.announced, member.membership.version?.description ?? "not_decided")
-        let storage = ",\"storage\":\"\(member.versions.storage?.description ?? "unknown")\""
-        return
-            "{\"etcdserver\":\"\(release.text)\",\"etcdcluster\":\"\(cluster)\"\(release.has(.newReplies) ? storage : "")}"
+        var fields = #""etcdserver":"\#(release.text)","etcdcluster":"\#(cluster)""#
+        if release.has(.newReplies) { fields += #","storage":"\#(member.versions.storage?.description ?? "unknown")""# }
+        return "{\(fields)}"
     }
 }

@@ -100,11 +100,12 @@ final class VersionOperator {
         for _ in 0..<60 where cluster.broken == nil {
             if let leader = cluster.leader { request(leader) }
             cluster.run(for: 500)
-            found = cluster.configuration.allMembers.map { cluster.member($0).member?.versions }
+            found = cluster.configuration.allMembers.map { cluster.member($0).member?.summary.versions }
             if found.allSatisfy({ $0?.storage == version && ($0?.downgrade != nil) == isDowngrading }) { return }
         }
+        let reached = found.map { $0?.storage?.short ?? "none" }.joined(separator: ", ")
         cluster.fail(
-            .clusterRecovers, "the members have not reached version \(version), but \(found.map { $0?.storage })")
+            .clusterRecovers, "the members have not reached version \(version), but \(reached)")
     }
 }
 
@@ -147,7 +148,7 @@ extension Cluster {
     /// Checks Simulation-C12 for a member that has just read its files.
     func checkStorage(of member: SimulatedMember) {
         guard let (version, applied) = versions.storage.removeValue(forKey: member.id),
-            var members = member.member?.membership, let log = member.raft?.log, log.base.index <= applied
+            var members = member.member?.summary.membership, let log = member.raft?.log, log.base.index <= applied
         else { return }
         var isReadable = members.version ?? .oldest <= version
         for entry in log.entries where entry.index <= applied {

@@ -5,10 +5,10 @@
 // learned to read a second form, 3.6 began to write it, and 3.7 can no longer read the first one. Each version can
 // therefore share a cluster with its neighbours in the table, which is why an upgrade must not skip one.
 //
-// No other code compares version numbers to decide what to write. It looks up a row, in one of two ways:
+// Code that depends on the version looks up a row, in one of two ways:
 //
 //     the row of the cluster version    for what all members must do alike, such as storing a checkpoint
-//     the row that a member announces   for what it proposes and replies (Member/Versions.swift)
+//     the row that a member announces   for what it proposes and replies (Member/MemberVersions.swift)
 //
 // READ NEXT  Announcements.swift.
 // SHOWN BY  MembershipTests, Tests/Interop/cases/versions.py
@@ -17,18 +17,20 @@
 package struct Release: Hashable, Sendable {
     // swift-format-ignore
     package static let all = [
-        //      version  announces as  writes  reads       features
-        Release(.v3_4,   "3.4.45",     .v2,    [.v2],      []),
-        Release(.v3_5,   "3.5.33",     .v2,    [.v2, .v3], []),
-        Release(.v3_6,   "3.6.14",     .v3,    [.v2, .v3], [.storageVersion, .checkpoints, .learners, .newReplies]),
-        Release(.v3_7,   "3.7.1",      .v3,    [.v3],      [.storageVersion, .checkpoints, .learners, .newReplies,
-                                                        .openAuthStatus]),
+        //      version  release    writes  reads       adds
+        Release(.v3_4,   "3.4.45",  .v2,    [.v2],      []),
+        Release(.v3_5,   "3.5.33",  .v2,    [.v2, .v3], [.newAuthCommands]),
+        Release(.v3_6,   "3.6.14",  .v3,    [.v2, .v3], [.storageVersion, .checkpoints, .learners, .newReplies]),
+        Release(.v3_7,   "3.7.1",   .v3,    [.v3],      [.openAuthStatus]),
     ]
 
     /// The two forms of an announcement (Announcements.swift).
     package enum Form: Hashable, Sendable { case v2, v3 }
 
+    /// A version has those that it adds, and those of all earlier ones.
     package enum Feature: Hashable, Sendable {
+        /// The log may contain the command AuthStatus, and hashes in the place of passwords.
+        case newAuthCommands
         /// The database contains its version, in `meta/storageVersion`. Older programs refuse to open it.
         case storageVersion
         /// Every member stores the checkpoints of leases, whatever its flags say.
@@ -47,16 +49,18 @@ package struct Release: Hashable, Sendable {
     package let text: String
     package let writes: Form
     package let reads: [Form]
-    private let features: [Feature]
+    private let adds: [Feature]
 
-    private init(_ version: ClusterVersion, _ text: String, _ writes: Form, _ reads: [Form], _ features: [Feature]) {
-        (self.version, self.text, self.writes, self.reads, self.features) = (version, text, writes, reads, features)
+    private init(_ version: ClusterVersion, _ text: String, _ writes: Form, _ reads: [Form], _ adds: [Feature]) {
+        (self.version, self.text, self.writes, self.reads, self.adds) = (version, text, writes, reads, adds)
     }
 
     /// The row of a version. One that is not in the table gets the nearest row.
     package init(_ version: ClusterVersion) { self = Self.all.last { $0.version <= version } ?? Self.all[0] }
 
-    package func has(_ feature: Feature) -> Bool { features.contains(feature) }
+    package func has(_ feature: Feature) -> Bool {
+        Self.all.contains { $0.version <= version && $0.adds.contains(feature) }
+    }
 }
 
 extension ClusterVersion {

@@ -1,8 +1,8 @@
-// PeerVersions.swift: tells the operator about upgrades and downgrades, and keeps entries from members that would panic.
+// PeerVersions.swift: reports upgrades and downgrades, and keeps entries from members that would panic at them.
 //
-// The member decides which version it announces (Member/Versions.swift). This file passes that on to the peers, and
-// logs each step of a change. It also knows which peers run etcd, and in which version, from the header fields of their
-// requests. That answers two questions:
+// The member decides which version it announces (Member/MemberVersions.swift). This file passes that on to the peers,
+// and logs each step of a change. It also knows which peers run etcd, and in which version, from the header fields of
+// their requests. That answers two questions:
 //
 //     could the cluster be upgraded?    yes, if each peer runs a newer etcd, or this server
 //     may a peer receive the log?       not if it runs an etcd that cannot read it, such as 3.7 in a cluster of 3.5

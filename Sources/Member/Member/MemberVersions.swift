@@ -1,4 +1,4 @@
-// Versions.swift: which version of etcd this member is.
+// MemberVersions.swift: which version of etcd this member is.
 //
 // An operator upgrades etcd by replacing its program. This server is one program for three versions, so it has to
 // choose what to announce. The choice matters: once all members announce a higher version, the leader raises the
@@ -13,9 +13,9 @@
 // Like a program, a running member never goes back to a lower version. A downgrade therefore lowers only the cluster
 // version, and can be cancelled until the first member has been restarted (Downgrades.swift).
 //
-// OLD ENTRIES outlive a change of the version. etcd 3.7 panics at an announcement of 3.5, and etcd 3.6 at the entry that
-// once raised the cluster to 3.7, even if it only replays them. After a change, the member saves a snapshot and drops
-// such entries, so that neither a program that takes over its directory nor a new follower reads them.
+// OLD ENTRIES outlive a change of the version. etcd 3.7 panics at an announcement of 3.5, and etcd 3.6 at the entry
+// that once raised the cluster to 3.7, even if it only replays them. After a change, the member saves a snapshot and
+// drops such entries, so that neither a program that takes over its directory nor a new follower reads them.
 //
 // RULES    Member-V1  without the setting, a member announces no version that its cluster has not had.
 //          Member-V2  when it reports a storage version, etcd of that version can start from its directory.
