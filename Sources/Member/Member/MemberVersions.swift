@@ -63,6 +63,11 @@ package struct Versions: Sendable {
         isMember = members.after(Array(log.prefix { $0.term.rawValue == 1 })).own != nil
         downgrade = try Membership.storedDowngrade(in: backend)
         replayed = members.version
+        guard found == nil else { return }
+        // After a crash, the first announcements may be in the log only.
+        var logged = members.after(log)
+        for entry in log where logged.readAnnouncement(entry) == .v2 { hasV2Entries = true }
+        if logged.own != nil { found = logged.version?.decided }
     }
 
     /// The version that clients and peers see.

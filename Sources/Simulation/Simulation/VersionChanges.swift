@@ -72,7 +72,9 @@ final class VersionOperator {
 
     private func restart(_ id: MemberID, with setting: ClusterVersion?) {
         cluster.versions.settings.updateValue(setting, forKey: id)
-        cluster.versions.highestChoice = max(cluster.versions.highestChoice, setting ?? .oldest)
+        // To start a new cluster without the setting is to choose the newest version.
+        let choice = setting ?? (cluster.versions.version == nil ? .v3_7 : .oldest)
+        cluster.versions.highestChoice = max(cluster.versions.highestChoice, choice)
         cluster.crash(id, cluster.anySurvival())
         cluster.start(id)
     }

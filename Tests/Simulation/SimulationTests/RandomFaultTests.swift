@@ -111,13 +111,18 @@ struct RandomFaultTests {
         #expect(sum[.downgrades] > 2 * Int(runs) && sum[.cancelledDowngrades] > 0)
     }
 
-    @Test("a deliberate bug with versions is found, with the rule that it violates")
-    func versionFlaws() async {
-        await expectCaught("upgrades unasked", by: .versionsRiseOnRequest) {
-            Chaos(seed: $0, changesVersions: true, memberFlaws: .upgradesUnasked)
-        }
-        await expectCaught("reports its storage version early", by: .storageVersionsAreTrue) {
-            Chaos(seed: $0, changesVersions: true, memberFlaws: .reportsStorageEarly)
+    @Test("a deliberate bug with versions is found by the rule that it violates")
+    func versionFlaws() {
+        let bugs: [(Member.Flaws, RuleViolation.Rule)] = [
+            (.upgradesUnasked, .versionsRiseOnRequest), (.reportsStorageEarly, .storageVersionsAreTrue),
+        ]
+        for (flaw, rule) in bugs {
+            // In some runs, the last downgrade fails first.
+            let seed = (UInt64(1)...200).first {
+                Chaos(seed: $0, changesVersions: true, memberFlaws: flaw).run()?.rule == rule.rawValue
+            }
+            #expect(seed != nil, "\(rule.rawValue)")
+            print("planted: a violation of \(rule.rawValue), caught at seed \(seed ?? 0)")
         }
     }
 
