@@ -183,7 +183,8 @@ extension ServingHalf {
             return false
         }
         let found = state.leases[call.lease]
-        if found == nil || call.wantsKeys != nil, !knowsAllEntries(before: &call) { return false }
+        let needsAllEntries = found == nil || call.wantsKeys != nil || !options.renewsBeforeApplying
+        if needsAllEntries, !knowsAllEntries(before: &call) { return false }
         guard let lease = found else {
             reply(to: call, nil, into: &output)
             return true

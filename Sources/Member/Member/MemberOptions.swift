@@ -12,6 +12,7 @@
 package import Bytes
 import Leases
 import MVCC
+package import Membership
 package import Raft
 package import Watch
 package import Work
@@ -31,6 +32,10 @@ extension Member {
         package var keptEntries = 5_000
         /// How many committed entries may wait to be applied before new writes are rejected.
         package var backlogEntries = threshold(5_000, atLeast: 4)
+        /// Whether twice as many may wait before the revocation of a lease is rejected.
+        package var prefersRevocations = false
+        /// Whether a leader renews a known lease before it has applied all committed entries.
+        package var renewsBeforeApplying = true
         /// How many requests of one kind may wait, for example without a leader, before more of them are rejected.
         package var waitingRequests = threshold(100_000, atLeast: 4)
         /// How much memory all reads in slices may hold together (LongReads.swift).
@@ -62,8 +67,12 @@ extension Member {
         package var storesLeaseCheckpoints = false
         /// The limits for watchers. The size of a fragment follows from `requestLimitBytes`.
         package var watches = WatchHub.Limits()
-        /// The version that clients and peers see.
-        package var serverVersion = "3.5.33"
+        /// The version of etcd to be. Nil to keep to that of the cluster (MemberVersions.swift).
+        package var version: ClusterVersion? = .v3_5
+        /// How often the leader checks whether a downgrade is complete; 0 means never.
+        package var downgradeCheckMilliseconds: Int64 = 5000
+        /// How many learners the cluster may have (Membership/LearnerLimit.swift).
+        package var maxLearners = 1
         /// This member's name, published to the cluster.
         package var name = "default"
         /// This member's addresses for clients, published to the cluster.

@@ -46,7 +46,12 @@ extension Member {
         backend: consuming Backend, membership: Membership, requestSeed: UInt64, trace: Tracer = .off,
         progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
-        trace.emit(MemberStarted(name: options.name, cluster: cluster, version: options.serverVersion))
+        let versions: Versions
+        let setting = options.version ?? (options.flaws.contains(.upgradesUnasked) ? .v3_7 : nil)
+        do { versions = try Versions(setting: setting, membership, backend, log: memory.entries) } catch {
+            throw StopReason("the database cannot be read: \(error)")
+        }
+        trace.emit(MemberStarted(name: options.name, cluster: cluster, version: versions.announced.text))
         try Self.checkFit(memory, backend.applied)
         // The log may not know yet that its last entries are committed, because a commit index is not synced. But those
         // in the database are. Without them, this member could not lead followers that need a snapshot: the snapshot
@@ -56,7 +61,8 @@ extension Member {
         var memory = memory
         memory.committed = backend.applied.index
         var state = try StateMachine(
-            restoring: backend, membership: membership, leases: options.leases, seed: options.raft.seed, trace: trace,
+            restoring: backend, membership: membership, leases: options.leases, maxLearners: options.maxLearners,
+            seed: options.raft.seed, trace: trace,
             progress: progress)
         state.auth.hashPassword = options.hashPassword
         state.auth.tokens.lifetimeMilliseconds = options.tokenMilliseconds
@@ -71,6 +77,7 @@ extension Member {
         let consensus = ConsensusHalf(raft, applied: memory.applied, options)
         let serving = ServingHalf(
             id: id, cluster: cluster, options: options, raft: consensus.status, state: state, hub: hub,
+            versions: versions,
             numbers: RequestNumbers(member: id, startedAt: requestSeed), trace: trace)
         self.init(consensus, serving)
     }
@@ -111,17 +118,25 @@ extension ServingHalf {
         defragment(above: options.defragmentsAtStartAbove)
     }
 
-    /// Once those entries are applied, corrects the database, and starts a campaign if this member is the only voter.
+    /// Once those entries are applied, completes a new database, and campaigns if this member is the only voter.
     mutating func finishStart(_ consensus: inout ConsensusHalf, into output: inout Output) {
         guard let last = lastOfStart, applied >= last else { return }
         lastOfStart = nil
-        do throws(StopReason) {
-            try state.prepare()
-            // The members in memory are the newest only if the log was applied up to the database's applied index.
-            if applied >= state.backend.applied.index, !state.membership.peers.isEmpty { try state.repairMembers() }
-        } catch {
-            return fail(error.description, into: &output)
-        }
+        do throws(StopReason) { try state.prepare() } catch { return fail(error.description, into: &output) }
         if raft.isOnlyVoter { consensus.step(.campaign, into: &output) }
+    }
+
+    /// Whether all entries that the database already contained at the start have been applied again. Only then are the
+    /// members in memory the newest ones.
+    var hasReplayed: Bool { applied >= state.backend.applied.index }
+
+    /// Once that is so, corrects the members and the storage version in the database.
+    mutating func finishReplay(into output: inout Output) {
+        guard isReplaying, lastOfStart == nil, hasReplayed, !hasFailed else { return }
+        isReplaying = false
+        do throws(StopReason) {
+            if !state.membership.peers.isEmpty { try state.repairMembers() }
+        } catch { return fail(error.description, into: &output) }
+        if updateVersions() { output.effects.append(.membership) }
     }
 }

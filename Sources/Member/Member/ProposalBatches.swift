@@ -108,6 +108,13 @@ private struct PendingEntries {
         return true
     }
 
+    /// Removes a command of the member itself, if it is still here.
+    mutating func withdraw(_ number: UInt64) {
+        guard let place = origins.firstIndex(where: { $0.number == number }) else { return }
+        byteCount -= entries.remove(at: place).data.count
+        origins.remove(at: place)
+    }
+
     /// Removes the dropped entries.
     mutating func pack(_ waiting: borrowing WaitingRequests) {
         guard droppedCount > 0 else { return }
@@ -151,10 +158,11 @@ struct Proposals {
 
 extension ServingHalf {
     /// The error for new writes while applying lags too far behind committing or too many entries are pending.
-    var backlogRejection: APIError? {
+    func backlogRejection(of kind: Command.Kind) -> APIError? {
         let backlog = raft.committed > applied ? raft.committed - applied : 0
         let isFull = proposals.pending.isFull(limit: options.waitingRequests)
-        return backlog > options.backlogEntries || isFull ? .tooManyRequests : nil
+        let limit = options.backlogEntries * (kind == .leaseRevoke && options.prefersRevocations ? 2 : 1)
+        return backlog > limit || isFull ? .tooManyRequests : nil
     }
 
     // MARK: Requests of clients
@@ -164,7 +172,7 @@ extension ServingHalf {
         _ kind: Command.Kind, _ request: ByteView, _ id: RequestID, _ name: EventSequence,
         unless error: APIError? = nil, for purpose: ProposedEntry.Purpose = .client, into output: inout Output
     ) throws(WireError) {
-        if let error = rejection() ?? error ?? backlogRejection {
+        if let error = rejection() ?? error ?? backlogRejection(of: kind) {
             reject(id, error, name: name, into: &output)
             return
         }
@@ -225,6 +233,9 @@ extension ServingHalf {
     mutating func propose(_ data: ByteSlice, _ number: UInt64) {
         proposals.pending.add(Entry(data: data), number, for: nil)
     }
+
+    /// Makes sure that such a command is not forwarded to another leader.
+    mutating func withdraw(_ number: UInt64) { proposals.pending.withdraw(number) }
 
     /// The entry for a command of this member itself, and its request number.
     mutating func encode(_ command: InternalRaftRequest.Command) -> (data: ByteSlice, number: UInt64) {

@@ -22,7 +22,7 @@
 // that is then taken writes nothing.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/key.go checks a request, and server/etcdserver/v3_server.go serves it.
-// READ NEXT  ProposalBatches.swift
+// READ NEXT  DisputedWrites.swift
 
 import Alarms
 import Auth
@@ -118,7 +118,7 @@ extension ServingHalf {
 
     /// Whether some members may run etcd 3.4, which does not know all commands and fields of 3.5. (The version 3.0 only
     /// means that some members have not replied yet.)
-    var hasOlderMembers: Bool { state.membership.version.map { $0 > .oldest && $0 < .ours } ?? false }
+    var hasOlderMembers: Bool { state.membership.version?.decided.map { !Release($0).has(.newAuthCommands) } ?? false }
 
     /// Checks 1 and 2 of the table above.
     func rejection(isSerializable: Bool = false) -> APIError? {
@@ -202,7 +202,7 @@ extension ServingHalf {
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, .write, request.key) : nil
             return rejectForSpace(id, name, unless: denied, into: &output)
         }
-        if let error = rejection() ?? RequestCheck.check(request) ?? backlogRejection {
+        if let error = rejection() ?? RequestCheck.check(request) ?? backlogRejection(of: .put) {
             reject(id, error, name: name, into: &output)
             return
         }
@@ -245,7 +245,13 @@ extension ServingHalf {
             // See "A forbidden read" in StateMachine/AuthRules.swift.
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil
             let error = lacksSpace ? .noSpace : denied
-            try propose(.txn, message, id, name, unless: error, into: &output)
+            if error != nil || !isDisputed(request) {
+                try propose(.txn, message, id, name, unless: error, into: &output)
+            } else if isCurrent {
+                try proposeDisputed(request, message, id, name, into: &output)
+            } else {
+                waitForReadIndex(.txn, message, id, name, into: &output)
+            }
         }
     }
 

@@ -56,6 +56,7 @@ final class PeerAddress {
         self.url = url
         client = HTTPClient(to: endpoint, tls: isTLS ? peers.tls : nil, on: peers.loop)
         client.connectTimeout = peers.options.connectTimeout
+        client.source = peers.options.source
     }
 }
 
@@ -80,6 +81,8 @@ final class Peer {
     private var problems: Set<String> = []
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
+    /// According to its last request.
+    var program: PeerProgram?
 
     init(_ id: MemberID, at urls: [String], isRemote: Bool, of owner: Peers) {
         self.id = id

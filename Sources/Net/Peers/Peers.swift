@@ -104,6 +104,8 @@ package final class Peers {
         package var queuedPosts = threshold(64, atLeast: 2)
         /// How many POST requests are in progress at the same time.
         package var parallelPosts = 4
+        /// The address from which this member connects to others. Nil lets the system choose.
+        package var source: SocketAddress?
 
         /// etcd's values.
         package init() {}
@@ -158,6 +160,9 @@ package final class Peers {
     package var members: [MemberID] { peers.keys.sorted() }
 
     subscript(_ member: MemberID) -> Peer? { peers[member] }
+
+    /// Nil until the peer has opened a stream or posted a message.
+    package func program(of member: MemberID) -> PeerProgram? { peers[member]?.program }
 
     /// Adds a member of the cluster and begins to open streams to it. If it is known already, only its URLs change.
     /// Ignores this member itself and members that were removed.

@@ -9,6 +9,7 @@ import Backend
 package import Bytes
 package import EtcdAPI
 package import Identifiers
+import Leases
 package import MVCC
 import Protobuf
 package import Work
@@ -32,6 +33,11 @@ extension StateMachine {
     package mutating func readTxn(_ request: TxnRequest.View) throws(StoreError) -> OperationResult {
         precondition(RequestCheck.isReadOnly(request), "StateMachine-1: only an entry may change the database")
         return try store.txn(request, in: &backend, hasLease: { _ in false })
+    }
+
+    /// The error that the store would have for a transaction if it were the next entry.
+    package mutating func rejection(ofTxn request: TxnRequest.View) -> APIError? {
+        store.rejection(of: request, in: backend) { leases.contains($0) }
     }
 
     package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Completion {

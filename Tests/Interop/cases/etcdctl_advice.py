@@ -28,7 +28,7 @@ HISTORY = [
 #: Command lines for bash, a pattern for their whole output, and their exit status. They run in this order.
 CHECKS = [
     # what guides write
-    ("etcdctl --version", "etcdctl version: 3.5.*API version: 3.5", 0),
+    ("etcdctl --version", "etcdctl version: 3.7.*API version: 3.7", 0),
     ("etcdctl --api-version=3 put a 1", "OK", 0),
     ("ETCDCTL_API=4 etcdctl get a", "unsupported API version: 4.*Remove the variable", 1),
     ("ETCDCTL_ENDPOINTS=127.0.0.1:1 etcdctl --endpoints=$ETCDCTL_ENDPOINTS get a", "a\n1", 0),
@@ -205,7 +205,8 @@ def mistakes(shell):
 def untested(shell):
     """All commands and flags of the help that no test uses."""
     tests = ""
-    for name in ("etcdctl_output.txt", "client_tls.txt", "etcdctl_advice.py", "tool_commands.py", "discovery.py", "snapshot_tools.py"):
+    for name in ("etcdctl_output.txt", "client_tls.txt", "etcdctl_advice.py", "tool_commands.py", "discovery.py", "snapshot_tools.py",
+                 "newer_releases.py", "newer_releases/commands.txt"):
         with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), name)) as file:
             tests += re.sub(r'"\n +"', "", file.read())
     help_text, _ = shell.run("etcdctl --help")

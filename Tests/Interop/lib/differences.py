@@ -24,7 +24,6 @@ MASKED = {
     ("StatusResponse", "dbSize"): "the number of pages depends on when batches were committed, and so on the clock",
     ("StatusResponse", "dbSizeInUse"): "the same",
     ("LeaseTimeToLiveResponse", "TTL"): "the remaining time depends on the clock",
-    ("HashKVResponse", "hash_revision"): "like 3.6, we report in an additional field up to which revision we hashed",
 }
 #: For a malformed request, the code and the beginning of the message must be equal. The decoder's own explanation may
 #: differ.
@@ -239,7 +238,7 @@ OUTPUT = [
     ("", r"\d{4}-\d\d-\d\dT[0-9:.]+(Z|[+-]\d{4})", "TIME", "the same, in the other format of logs"),
     ("", r'"target":"[^"]*"', '"target":"TARGET"', "contains a memory address of etcdctl"),
     ("", r'endpoint://client-[0-9a-f-]+', "endpoint://client-ID", "a random ID of etcdctl"),
-    ("", r"\b(etcd[cu]tl version: 3\.5)\.\d+", r"\1.N", "each program prints its own version"),
+    ("", r"\b((?:etcd[cu]tl|API) version: 3)\.[5-7](\.\d+)?", r"\1.N", "each program prints its own version"),
     ("", r"took( = |\"?:\"?)[0-9.]+[mµun]?s", r"took\1DURATION", "how long something took"),
     ("page", r"date: .*", "date: NOW", "the time of day"),
     ("web ", r"date: .*", "date: NOW", "the time of day"),
@@ -337,10 +336,16 @@ def own_skips(command):
     return "etcdctl" in command and not has_table and any(re.search(line, command) for line, _, _ in OWN_TOOLS)
 
 
+def without_removals(text):
+    """Removes the warnings of our tools that a later etcd no longer has a command. newer_releases.py checks them."""
+    return re.sub(r"(?m)^Warning: etcd 3\.\d has removed .*\n", "", text)
+
+
 def only_errors(text):
     """Removes what only one of the programs prints. The original logs each request that failed and each step of a snapshot,
     it recommends etcdutl, and it warns that `del` will be slower in later versions. Ours says how to start a restored member, and what
     to do after an error."""
     text = re.sub(r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n', "", text, flags=re.MULTILINE)
+    text = without_removals(text)
     text = re.sub(r"^(Restored revision|The copy has the identity|finished defragmenting) .*", "", text, flags=re.MULTILINE | re.DOTALL)
     return re.sub(r"^(Error: .*\n)(?:(?!Error: ).*\n)*", r"\1", text, flags=re.MULTILINE)

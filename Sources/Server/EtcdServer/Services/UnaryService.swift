@@ -19,6 +19,7 @@ internal import HTTP
 internal import HTTP2Session
 internal import Identifiers
 internal import Member
+internal import Membership
 internal import OpenTelemetry
 internal import Protobuf
 
@@ -49,6 +50,12 @@ extension EtcdServer {
         member.leader == .none && call.metadata["hasleader"]?.equals("true") ?? false
     }
 
+    /// An error with the code that it has in this member's version.
+    func status(of error: APIError) -> GRPCStatus {
+        guard error == .notSupportedForLearner, member.release.has(.newReplies) else { return error.status }
+        return GRPCStatus(.failedPrecondition, error.text)
+    }
+
     /// Call this when a call has ended. If the member has not replied yet, its work for the call is cancelled.
     func forget(_ call: GRPCServerCall) {
         guard call.tag != 0 else { return }
@@ -66,8 +73,10 @@ final class UnaryService: GRPCCallHandler {
     /// exits. An `unowned` reference would cost two reference-count updates per request.
     private let server: EtcdServer
     private let handlers: Handlers
+    private let durations: RequestDurations?
 
-    init(_ method: Member.Method, of server: EtcdServer) {
+    init(_ method: Member.Method, of server: EtcdServer, counting durations: RequestDurations?) {
+        self.durations = durations
         self.method = method
         self.server = server
         handlers = server.handlers
@@ -86,6 +95,7 @@ final class UnaryService: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)] = nil }
+        durations?.add(server.loop.now &- call.startedAt, succeeded: status.code == .ok)
         server.forget(call)
     }
 }
