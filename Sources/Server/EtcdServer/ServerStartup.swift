@@ -319,11 +319,13 @@ extension ServerLog {
             $0.number("heartbeat-interval-ms", settings.heartbeatMilliseconds)
             $0.number("election-timeout-ms", settings.electionMilliseconds)
             $0.number("snapshot-count", settings.snapshotCount)
+            $0.number("snapshot-catchup-entries", settings.keptEntries)
             $0.texts("initial-advertise-peer-urls", settings.advertisePeers.map(\.description))
             $0.texts("listen-peer-urls", settings.listenPeers.map(\.description))
             $0.texts("advertise-client-urls", settings.advertiseClients.map(\.description))
             $0.texts("listen-client-urls", settings.listenClients.map(\.description))
             $0.number("quota-backend-bytes", settings.quotaBytes)
+            $0.texts("feature-gates", FeatureGate.allCases.filter(settings.isOn).map(\.rawValue))
         }
     }
 }

@@ -44,7 +44,7 @@ package struct Leases {
         fileprivate var firstKey = Leases.none
     }
 
-    /// What `--experimental-enable-lease-checkpoint-persist` and the election timeout determine.
+    /// What the gate `LeaseCheckpointPersist` and the election timeout determine.
     package struct Options: Sendable {
         /// Shorter TTLs are increased to this number of seconds, because no lease may expire during an election.
         package var minimumTTL: Int64 = 2

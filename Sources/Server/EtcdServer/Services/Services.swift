@@ -70,7 +70,9 @@ struct Services {
                 let isBackup = call.names.method == "Snapshot"
                 let isLasting = call.kind != .unary && !isBackup
                 let begin: (GRPCServerCall) -> any GRPCCallHandler = { [unowned server] in
-                    if server.member.isLearner, !isBackup { return RejectedCall(server.status(of: .notSupportedForLearner)) }
+                    if server.member.isLearner, !isBackup {
+                        return RejectedCall(server.status(of: .notSupportedForLearner))
+                    }
                     if server.lacksLeader($0) { return RejectedCall(APIError.noLeader.status) }
                     if isLasting { return OpenStream(handler($0), of: $0, on: server) }
                     return Self.logged(handler($0), call, to: server.log)
