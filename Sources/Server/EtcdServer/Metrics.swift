@@ -13,7 +13,7 @@
 //
 // TO ADD A METRIC, add a row to `Metric.all`. If etcd has no such metric, GatewayTests must know its name.
 //
-// READ NEXT  Durations.swift
+// READ NEXT  ResponseDurations.swift
 // SHOWN BY  GatewayTests, which compare the page with that of etcd
 
 internal import Alarms

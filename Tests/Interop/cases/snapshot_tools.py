@@ -127,8 +127,9 @@ def crossing():
 
 
 def status():
-    """`snapshot status` prints the same and ends with the same code."""
-    files = [os.path.join(GOLDEN, name) for name in sorted(os.listdir(GOLDEN)) if name.endswith(".db")] + [saved("ours")[0]]
+    """`snapshot status` prints the same and ends with the same code. For files of 3.6 and later, see newer_releases.py."""
+    names = [name for name in sorted(os.listdir(GOLDEN)) if name.endswith(".db") and not name.startswith(("etcd-3.6", "etcd-3.7"))]
+    files = [os.path.join(GOLDEN, name) for name in names] + [saved("ours")[0]]
     lines = [["snapshot", "status", path, "-w", form] for path in files for form in ("simple", "fields", "json", "table")]
     lines += [["snapshot", "status", files[0], "-w", "protobuf"], ["snapshot", "status", files[0], "--write-out=x"],
               ["snapshot", "status"], ["snapshot", "status", files[0], files[0]], ["snapshot", "status", "missing"]]

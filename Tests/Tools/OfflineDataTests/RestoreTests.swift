@@ -32,11 +32,11 @@ private func golden(_ name: String) -> String {
 
 @Suite struct RestoreTests {
     @Test(
-        "the status that the real etcdutl 3.5.1 prints",
+        "the status that etcdutl 3.5.1 prints, or 3.6.14 for a file of that version",
         arguments: [
             ("etcd-3.4.23", 3_703_893_506, 536, 356, 212_992), ("etcd-3.5.1", 3_297_924_639, 530, 346, 233_472),
             ("etcd-3.5.1-saved", 3_297_924_639, 530, 346, 233_472),
-            ("etcd-3.6.14", 1_114_038_557, 539, 343, 245_760),
+            ("etcd-3.6.14", 1_114_038_557, 539, 228, 245_760),
         ] as [(String, UInt32, Int64, Int, Int)])
     func status(name: String, hash: UInt32, revision: Int64, keys: Int, bytes: Int) throws {
         let status = try SavedDatabase(golden(name)).status()

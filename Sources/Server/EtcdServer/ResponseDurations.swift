@@ -1,4 +1,4 @@
-// Durations.swift: how long requests and responses to watchers took, for the metrics.
+// ResponseDurations.swift: how long requests and responses to watchers took, for the metrics.
 //
 // etcd reads the clock before and after each of them. Here that would cost about one percent of a put, so these
 // histograms use times that the event loop has measured anyway.
