@@ -313,8 +313,8 @@ extension ServingHalf {
 
     /// Proposes an entry with the next checkpoints.
     ///
-    /// Without checkpoints, a lease of one hour starts again after each election, and may never expire. With
-    /// the gate `LeaseCheckpoint`, the leader writes the remaining time of long leases to the log every
+    /// Without checkpoints, a lease of one hour starts again after each election, and may never expire. With the
+    /// feature gate `LeaseCheckpoint`, the leader writes the remaining time of long leases to the log every
     /// five minutes, and a new leader continues from there. A renewal of such a lease must first delete its checkpoint,
     /// because the next leader would otherwise continue from the time before the renewal. If checkpoints were proposed
     /// but are not applied yet, renewals wait for them.

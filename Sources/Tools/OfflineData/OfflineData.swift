@@ -7,8 +7,8 @@
 //                          +--> SavedDatabase --> status             is this file complete? what does it contain?
 //     member/snap/db ------+                  --> Restore            a data directory for a new cluster
 //
-// The formats are those of etcd, so the files can come from etcd 3.0 to 3.5, and any etcd 3.5 can start from the
-// result.
+// The formats are those of etcd, so the files can come from etcd 3.0 to 3.7. The result keeps their version, or has
+// 3.5 if they are older.
 //
 // RULES    OfflineData-F1  A command that reads changes nothing.
 //          OfflineData-F2  A command that writes locks the files first, as a server does. It checks everything that it
