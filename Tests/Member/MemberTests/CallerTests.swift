@@ -14,6 +14,11 @@ struct CallerTests {
     /// A member with auth. Alice may read and write the key "b", and carol has no permissions.
     static func guarded() throws -> TestShell {
         let shell = try FirstStepsTests.ready(TestShell.options)
+        addUsers(at: shell, shell.runUntilIdle)
+        return shell
+    }
+
+    private static func addUsers(at shell: TestShell, _ run: () -> Void) {
         func send(_ kind: Command.Kind, _ message: some WireMessage) { shell.send(.command(kind), message) }
         for name in ["root", "alice", "carol"] {
             send(.authUserAdd, AuthUserAddRequest(name: name, password: "pw-\(name)"))
@@ -25,11 +30,10 @@ struct CallerTests {
         send(.authRoleGrantPermission, AuthRoleGrantPermissionRequest(name: "web", perm: permission))
         send(.authUserGrantRole, AuthUserGrantRoleRequest(user: "alice", role: "web"))
         send(.authEnable, AuthEnableRequest())
-        shell.runUntilIdle()
+        run()
         #expect(!shell.responses().contains { $0.contains("rejected") })
         let isGuarded = shell.member.checksUsers
         #expect(isGuarded)
-        return shell
     }
 
     /// The error of a call, or an empty text.
@@ -255,6 +259,58 @@ struct CallerTests {
         shell.wait(milliseconds: 7100)
         _ = shell.responses()
         #expect(shell.errors[early] == .invalidAuthToken)
+    }
+
+    @Test("a token ends with a snapshot that contains a new password, but with no other one", arguments: [false, true])
+    func tokenAfterSnapshot(changesPassword: Bool) throws {
+        var options = TestShell.options
+        (options.snapshotCount, options.keptEntries) = (10, 1)
+        let (group, leader, follower) = try ReadTests.three(options)
+        Self.addUsers(at: leader, group.runUntilIdle)
+        leader.send(.command(.authenticate), AuthenticateRequest(name: "alice", password: "pw-alice"))
+        group.runUntilIdle()
+        leader.finishPasswords()
+        group.runUntilIdle()
+        let token = ByteSlice(utf8: String(try #require(leader.responses().last?.split(separator: " ").last)))
+        let read = { Self.outcome(follower, .range, RangeRequest(key: "b", serializable: true), .token(token)) }
+        #expect(read() == "")
+
+        group.isolated = [follower.member.id.rawValue]
+        if changesPassword {
+            let change = AuthUserChangePasswordRequest(name: "alice", password: "new")
+            leader.send(.command(.authUserChangePassword), change, from: .server)
+            leader.finishPasswords()
+        }
+        for _ in 0..<40 {
+            leader.send(.put, PutRequest(key: "a"), from: .server)
+            group.wait(milliseconds: 100)
+        }
+        group.isolated = []
+        #expect(group.catchUp(follower, from: leader) > 0)
+        #expect(read() == (changesPassword ? "\(APIError.invalidAuthToken.text)" : ""))
+    }
+
+    @Test("a follower checks the permission for each key in the leader's long list of a lease")
+    func forwardedKeys() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        Self.addUsers(at: leader, group.runUntilIdle)
+        leader.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 1), from: .server)
+        group.runUntilIdle()
+        let id = follower.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 1, keys: true), from: .certificate("alice"))
+        follower.runUntilIdle()
+        let lease = LeaseTimeToLiveResponse(
+            id: 1, ttl: 99, keys: ["b", ByteSlice([UInt8](repeating: 99, count: 70_000))])
+        let body = LeaseInternalResponse(leaseTimeToLiveResponse: lease).encoded()
+        follower.member.leaseForwarded(id, status: 200, body: body, into: &follower.output)
+        follower.runUntilIdle()
+        #expect(follower.errors[id] == .permissionDenied)
+    }
+
+    @Test("only root may use the pages for debugging")
+    func pages() throws {
+        let shell = try Self.guarded()
+        let errors = ["root", "alice"].map { shell.member.rejectionUnlessRoot(.certificate(ByteSlice(utf8: $0))) }
+        #expect(errors == [nil, .permissionDenied])
     }
 
     @Test("a watcher does not overtake another one of its stream that waits for a login")

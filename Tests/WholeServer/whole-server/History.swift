@@ -38,6 +38,7 @@ final class History {
     var raft = Raft.ClusterChecker()
     /// The members that the first member to apply an entry had afterwards.
     var members: [LogIndex: [MemberID]] = [:]
+    private(set) var leaders: [Term: MemberID] = [:]
     /// The hashes that members have reported, by their compacted and their last revision.
     var hashes: [[Revision]: UInt32] = [:]
     /// The logs of all members, also of those that were replaced.
@@ -63,6 +64,7 @@ final class History {
     // MARK: The log
 
     func follow(_ raft: Raft) {
+        if raft.role == .leader { leaders[raft.term] = raft.id }
         while case let next = LogIndex(rawValue: UInt64(steps.count)), next <= raft.log.committed {
             require(next >= raft.log.first, "entry \(next) was deleted before the simulator saw it")
             let entry = raft.log[next]

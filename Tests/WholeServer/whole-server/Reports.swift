@@ -24,6 +24,10 @@ extension Client {
         let start = start
         guard let status = call(StatusRequest()) else { return }
         let (applied, committed) = (Int(status.raftAppliedIndex.rawValue), Int(status.raftIndex.rawValue))
+        let hasLeader = !status.errors.contains("\(APIError.noLeader.text)")
+        if status.leader != (hasLeader ? history.leaders[status.raftTerm] : MemberID.none) {
+            fail(.readsAreCorrect, "a member names the wrong leader: \(status)")
+        }
         // After a restart, the database can be ahead of the entries that the member knows to be committed.
         let revisions = applied < history.steps.count ? history.steps[applied...].lazy.map(\.revision) : nil
         guard applied <= committed, committed < history.steps.count, status.dbSizeInUse <= status.dbSize,
