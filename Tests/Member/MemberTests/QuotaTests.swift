@@ -55,6 +55,14 @@ struct QuotaTests {
             ])
     }
 
+    @Test("a transaction that does not fit is rejected before there is an alarm")
+    func transaction() throws {
+        let shell = try FirstStepsTests.ready(Self.small)
+        let id = shell.send(.txn, TxnRequest(success: [RequestOp(request: .requestPut(PutRequest(key: "a")))]))
+        shell.runUntilIdle()
+        #expect(shell.errors[id] == .noSpace)
+    }
+
     @Test("if free pages count as space, the leader clears the alarm of a member that has left")
     func left() throws {
         var options = TestShell.options

@@ -55,7 +55,7 @@ final class Run {
             ["--auto-compaction-mode=revision", "--auto-compaction-retention=\(Server.retention)"],
             ["--auto-compaction-mode=periodic", "--auto-compaction-retention=\(Server.retentionTime / second)s"],
         ]),
-        ["--trace-dir=/traces"],
+        ["--trace-dir=/traces"], ["--cluster-version=3.\(roll(5...6))"],
         ["--experimental-enable-lease-checkpoint"],
         ["--experimental-enable-lease-checkpoint", "--experimental-enable-lease-checkpoint-persist"],
         ["--experimental-corrupt-check-time=1s"], ["--experimental-initial-corrupt-check"],
