@@ -208,7 +208,13 @@ extension EtcdServer {
 
     private static func rejectLaterVersion(_ storage: borrowing MemberStorage<FileSystem>, _ settings: Settings) throws
     {
-        let stored = try Membership.storedVersion(in: storage.database.backend())
+        let backend = try storage.database.backend()
+        if let format = try Membership.storageVersion(in: backend), format > ClusterVersion.supported.upperBound {
+            throw StartFailure(
+                "the database has storage version \(format.short), which this server does not support. Use etcd "
+                    + "\(format.short) to downgrade it")
+        }
+        let stored = try Membership.storedVersion(in: backend)
         guard let stored, let objection = stored.objection(toSetting: settings.version) else { return }
         // A restored database contains the version of the old cluster. The log belongs to a new one, which has no
         // version yet, and may start lower.

@@ -300,7 +300,11 @@ extension Command {
             let result = try attempt { try OldStoreImport(invocation).run() }
             return Printout.write { $0.line(result) }
         }
-        guard let target = ClusterVersion(text), ClusterVersion.supported.contains(target) else {
+        guard let target = ClusterVersion(text), target.short == text else {
+            throw CommandFailure(
+                "wrong target version format, expected \"X.Y\", got \(GoText.quoted(text))", .arguments)
+        }
+        guard ClusterVersion.supported.contains(target) else {
             throw CommandFailure("wrong target version \(GoText.quoted(text)): 3.5 to 3.7 are supported", .arguments)
         }
         let member = try StoppedMember.named(by: invocation)
@@ -308,7 +312,8 @@ extension Command {
         let hasChanged = try member.migrate(to: target, log: log, isForced: invocation.isOn("force"))
         StandardStream.error.write(
             hasChanged
-                ? "\(member.directory) can now be used by etcd \(text).\n" : "storage version up-to-date: \(text)\n")
+                ? "updated storage version: \(member.directory) can now be used by etcd \(text).\n"
+                : "storage version up-to-date: \(text)\n")
     }
 
     /// `withV3` is the default of the flag with this name.

@@ -123,7 +123,7 @@ def refusals():
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
         member.stop()
-        expect(migrate(member, "3.7") == (0, f"{member.directory} can now be used by etcd 3.7.\n"), "a migration from 3.6 to 3.7")
+        expect(migrate(member, "3.7") == (0, f"updated storage version: {member.directory} can now be used by etcd 3.7.\n"), "a migration from 3.6 to 3.7")
         expect("etcdctl downgrade enable 3.5" in migrate(member, "3.5")[1], "a migration below the cluster version")
         member.version = "3.5"
         refuses_to_start(member.spawn(), "etcdctl downgrade enable 3.5")

@@ -129,7 +129,9 @@ final class History {
             }
             if client.usesProxy, entries.count == 1, let version = entries[0].written { proxyWrites.append(version) }
         case .failure(let error) where Self.refusals.contains(error) || Self.verdicts.contains(error):
-            if Self.verdicts.contains(error), !entries.contains(where: { $0.result == result }) {
+            if Self.verdicts.contains(error), !entries.contains(where: { $0.result == result }),
+                !wouldFail(command, with: error, of: client, since: start)
+            {
                 fail(.readsAreCorrect, "\(command) has failed with \(error), not \(entries.map(\.result))")
             }
             require(error != .permissionDenied || client.user != "root", "root may not send \(command)")
@@ -137,6 +139,20 @@ final class History {
                 fail(.requestsAreAppliedOnce, "\(command) has failed with \(error), but was applied")
             }
         case .failure: break
+        }
+    }
+
+    /// Whether a transaction that names a revision would have had this error at some moment of its call. A member
+    /// rejects those without an entry (DisputedWrites.swift).
+    private func wouldFail(_ command: Command, with error: APIError, of client: Client, since start: Start) -> Bool {
+        let namesRevision = command.operation?.all.contains {
+            if case .requestRange(let range) = $0 { range.revision != .zero } else { false }
+        }
+        guard namesRevision == true else { return false }
+        return steps[start.index...].contains { step in
+            var model = step.model
+            return model.apply(command, from: RequestHeader(username: client.user, authRevision: .max))
+                == .failure(error)
         }
     }
 

@@ -12,6 +12,8 @@ struct ModelUsers {
     /// The roles of each user, and the permissions of each role.
     private(set) var users: [String: Set<String>] = [:]
     private(set) var roles: [String: Set<AuthPermission>] = [:]
+    /// The cluster version, such as "3.7.0". Empty for 3.5, whose entries the model does not read.
+    private var version = ""
 
     // MARK: Permissions
 
@@ -30,6 +32,7 @@ struct ModelUsers {
         case .leaseRevoke(let request): try checkKeys(of: [request.id])
         case .authUserGet(let request) where request.name == caller.username: break
         case .authRoleGet(let request) where users[caller.username]?.contains(request.role) == true: break
+        case .authStatus where version >= "3.7": break
         case .authenticate, .compaction, .leaseGrant, .leaseCheckpoint, .alarm: break
         case .v2, .clusterVersionSet, .clusterMemberAttrSet: break
         default: if !isRoot { throw caller.username.isEmpty ? .userEmpty : .permissionDenied }
@@ -75,7 +78,11 @@ struct ModelUsers {
         case .authUserList: return .names(users.keys.sorted())
         case .authRoleList: return .names(roles.keys.sorted())
         case .authUserGet(let request): return .names(try user(request.name).sorted())
-        case .authRoleGet(let request): return .permissions(try role(request.role))
+        case .authRoleGet(let request):
+            let granted = try role(request.role)
+            let hasEverything = request.role == "root" && version >= "3.6"
+            return .permissions(hasEverything ? [AuthPermission(permType: .readwrite, rangeEnd: [0])] : granted)
+        case .clusterVersionSet(let request): version = request.ver
         case .authEnable: isEnabled = true
         default: if try change(command) { revision += 1 }
         }
