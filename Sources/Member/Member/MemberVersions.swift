@@ -83,7 +83,7 @@ package struct Versions: Sendable {
 
     /// The form in which to announce this member. While members of 3.4 may be present, it is the only one they read.
     var form: Release.Form {
-        let mayHaveOldMembers = cluster.map { !Release($0).reads.contains(.v3) } ?? hasV2Entries
+        let mayHaveOldMembers = (cluster ?? found).map { !Release($0).reads.contains(.v3) } ?? hasV2Entries
         return mayHaveOldMembers ? .v2 : announced.writes
     }
 

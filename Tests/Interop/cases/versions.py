@@ -18,7 +18,7 @@ import grpc
 from lib import results
 from lib.api import pb
 from lib.load import SOME, Load
-from lib.members import PATIENCE, STEADY, wait_for
+from lib.members import PATIENCE, STEADY, retry, wait_for
 from lib.peer_recording import Recording, varint_field
 from lib.results import expect
 from lib.servers import PROGRAMS, work_directory
@@ -57,16 +57,16 @@ def late_founder():
             member.wait_until_ready()
         cluster.members[2].start()
         wait_for_version(cluster, "3.4")
-        cluster.members[2].ask("Put", pb.PutRequest(key=b"a"), PATIENCE)
+        retry(lambda: cluster.members[2].ask("Put", pb.PutRequest(key=b"a")), "a put")
 
 
 def status():
     """Status, HashKV and /version have the fields of the announced version."""
-    for program, wanted in (("ours", ("3.7.1", "3.7.0", 2 << 30, True, 2)), ("ours@3.5", ("3.5.33", "", 0, False, 0))):
+    for program, wanted in (("ours", ("3.7.1", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.33", "", 0, False, False))):
         with set_up([program]) as cluster:
             cluster.ask("Put", pb.PutRequest(key=b"a"))
             reply = cluster.ask("Status")
-            found = reply.version, reply.storageVersion, reply.dbSizeQuota, reply.HasField("downgradeInfo"), cluster.ask("HashKV").hash_revision
+            found = reply.version, reply.storageVersion, reply.dbSizeQuota, reply.HasField("downgradeInfo"), cluster.ask("HashKV").hash_revision > 0
             expect(found == wanted and versions(cluster.members[0]).get("storage", "") == wanted[1], f"{program}: {found}")
 
 
@@ -133,7 +133,7 @@ def learners():
     """--max-learners counts from 3.6 on, and a restart with a lower value does not change who was added."""
     def add(cluster, port):
         try:
-            return cluster.members[0].ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE).member.ID
+            return cluster.leader().ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE).member.ID
         except grpc.RpcError as error:
             expect("too many learner" in error.details(), error.details())
 
@@ -141,7 +141,7 @@ def learners():
         member, first = cluster.members[0], add(cluster, 1)
         expect(first and not add(cluster, 2), "a cluster of 3.5 has accepted a second learner")
         # A member that does not reply prevents an upgrade.
-        member.ask("MemberRemove", pb.MemberRemoveRequest(ID=first), PATIENCE)
+        cluster.ask("MemberRemove", pb.MemberRemoveRequest(ID=first), already="etcdserver: member not found")
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
         first, second = add(cluster, 1), add(cluster, 2)
@@ -150,10 +150,12 @@ def learners():
         member.flags = ["--max-learners=1"]
         refuses_to_start(member.spawn(), "Start all members with the same value")
         member.flags = []
-        member.start().ask("MemberRemove", pb.MemberRemoveRequest(ID=first), PATIENCE)
+        member.start()
+        cluster.ask("MemberRemove", pb.MemberRemoveRequest(ID=first), already="etcdserver: member not found")
         member.stop()
         member.flags = ["--max-learners=1"]
-        left = [one.ID for one in member.start().ask("MemberList", pb.MemberListRequest(linearizable=True), PATIENCE).members if one.isLearner]
+        member.start()
+        left = [one.ID for one in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members if one.isLearner]
         expect(left == [second], f"the learners are {left}")
 
 

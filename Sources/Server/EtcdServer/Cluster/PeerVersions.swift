@@ -22,7 +22,7 @@ internal import RaftMessages
 
 final class PeerVersions {
     private unowned let server: EtcdServer
-    /// What the log has said so far.
+    /// The state at the last update.
     private var reported: Versions?
     private var possibleUpgrade: ClusterVersion?
     private var refused: [MemberID: ClusterVersion] = [:]
