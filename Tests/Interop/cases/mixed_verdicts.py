@@ -79,16 +79,16 @@ RULES = [
 ]
 #: Requests without a row are sent by root, to prepare the next rows.
 DISAGREEMENTS = [
-    Row("a transaction that may write one key, but not read another", "alice", txn(put(b"a3"), get(b"x1")), b"a3", "follower"),
+    Row("a transaction that may write one key, but not read another", "alice", txn(put(b"a3"), get(b"x1")), b"a3", "follower", until=(3, 7)),
     Row("the same, received by this server", "alice", txn(put(b"a4"), get(b"x1")), b"a4", "none", is_ours=True),
-    Row("a transaction that writes, and reads a future revision", "root", txn(put(b"x3"), get(b"x1", revision=1 << 40)), b"x3", "follower"),
+    Row("a transaction that writes, and reads a future revision", "root", txn(put(b"x3"), get(b"x1", revision=1 << 40)), b"x3", "follower", until=(3, 7)),
     Row("the same, received by this server", "root", txn(put(b"x9"), get(b"x1", revision=1 << 40)), b"x9", "none", is_ours=True),
     alarm(RAISE, NOSPACE),
     Row("a put during the alarm NOSPACE", "root", pb.PutRequest(key=b"x4"), b"x4", "none"),
     Row("a nested put during NOSPACE", "root", nested(put(b"x5")), b"x5", "etcd", until=(3, 5, 33)),
     Row("a deletion without permission during NOSPACE", "alice", pb.DeleteRangeRequest(key=b"x6"), b"x6", "etcd", until=(3, 5, 36)),
     alarm(RAISE, CORRUPT), alarm(CLEAR, CORRUPT),
-    Row("a put during NOSPACE, after CORRUPT was raised and cleared", "root", pb.PutRequest(key=b"x7"), b"x7", "etcd"),
+    Row("a put during NOSPACE, after CORRUPT was raised and cleared", "root", pb.PutRequest(key=b"x7"), b"x7", "etcd", until=(3, 6)),
 ]
 
 
