@@ -1,13 +1,15 @@
 """newer_etcd.py: clusters of this server with etcd 3.6 and 3.7, under load. Not part of the test command, because no package has them.
 
-    ETCD_RELEASES=FOLDER python3 newer_etcd.py [TEST...]       FOLDER/3.6/etcd and FOLDER/3.7/etcd are the programs
+    ETCD_RELEASES=FOLDER python3 newer_etcd.py [TEST...]       FOLDER/3.6 and FOLDER/3.7 have etcd, etcdctl and etcdutl
 
 Each test ends with the checks of lib/consistency.py: equal hashes, no lost write, linearizable reads, complete watches. The random
-tests also run with these programs:
+test of mixed clusters also runs with these programs:
 
-    ETCD_RELEASES=FOLDER ETCD_TEST_VERSION=3.7 ETCD_NEWEST=FOLDER/3.7/etcd python3 mixed_agreement.py
-    ETCD_RELEASES=FOLDER ETCD_TEST_VERSION=3.7 python3 data_directories.py --guests ours 3.7
+    ETCD_TEST_VERSION=3.7 ETCD_NEWEST=FOLDER/3.7/etcd python3 mixed_agreement.py
 """
+import itertools
+import os
+import subprocess
 import sys
 
 from lib import results
@@ -15,7 +17,7 @@ from lib.api import pb
 from lib.load import SOME, Load
 from lib.members import wait_for
 from lib.results import expect
-from lib.servers import RELEASES
+from lib.servers import PROGRAMS, RELEASES, work_directory
 from lib.versions import downgrade, has_logged, replace, set_up, wait_for_version
 
 
@@ -92,6 +94,26 @@ def round_trip(is_ours, leader):
         return load.finish()
 
 
+def snapshots():
+    """A snapshot of either server, restored by either tool, starts with the other server, at its version and with its hash."""
+    for version, saver, tool in itertools.product(("3.6", "3.7"), ("ours", "etcd"), ("ours", "etcd")):
+        first, second = (f"ours@{version}", version) if saver == "ours" else (version, "ours")
+        path = os.path.join(work_directory(), f"{version}-{saver}-{tool}.db")
+        with set_up([first]) as cluster:
+            wait_for_version(cluster, version)
+            cluster.ask("Put", pb.PutRequest(key=b"a", value=path.encode()))
+            before = cluster.ask("HashKV").hash
+            subprocess.run([PROGRAMS[version] + "ctl", f"--endpoints={cluster.members[0].address}", "snapshot", "save", path],
+                           env={}, check=True, capture_output=True)
+        with set_up([second], starts=False) as cluster:
+            member = cluster.members[0]
+            subprocess.run([PROGRAMS["ours" if tool == "ours" else version] + "utl", "snapshot", "restore", path, f"--data-dir={member.directory}",
+                            f"--name={member.name}", member.initial[0], f"--initial-advertise-peer-urls={member.peer_url}"],
+                           env={}, check=True, capture_output=True)
+            wait_for_version(cluster.start(), version)
+            expect(cluster.ask("HashKV").hash == before, f"{path} has another hash")
+
+
 def too_new():
     """etcd 3.7 joins a cluster of 3.5, gets no entries, and works after it was replaced by 3.6."""
     with set_up(["ours@3.5"]) as cluster:
@@ -138,6 +160,6 @@ def etcd_leads():
 
 if __name__ == "__main__":
     if not RELEASES:
-        sys.exit("Set ETCD_RELEASES to a folder with the folders 3.6 and 3.7, each with the program etcd of that version.")
-    results.run_all([rolling_3_6, rolling_3_7, joining_3_6, joining_3_7, ours_leads, etcd_leads, too_new, too_new_founder])
+        sys.exit("Set ETCD_RELEASES to a folder with the folders 3.6 and 3.7, each with the programs of that version.")
+    results.run_all([rolling_3_6, rolling_3_7, joining_3_6, joining_3_7, ours_leads, etcd_leads, snapshots, too_new, too_new_founder])
     results.finish()
