@@ -49,6 +49,8 @@ CORRECTIONS = [
     (r"return proc\.ProcessError\(\)", "return nil"),
     # etcdctl prints the newest version that it supports.
     (r"cx\.envMap, version\.Version\)", 'cx.envMap, "etcdctl version: 3.")'),
+    # The output of `set` follows a warning that etcd 3.6 has removed the command.
+    (r'(err := etcdctl\.Set\("a", "1"\)\s+)assert\.NoError\(t, err\)', r'\1assert.ErrorContains(t, err, `VALUE\\n1", expected "1"`)'),
     # The time for a whole test of etcdctl, usually 15 s.
     (r"timeout = (2\*cx\.dialTimeout \+ |30 \* )time\.Second", "timeout = 150 * time.Second"),
     (r"withTestTimeout\(20\*time\.Second\)", "withTestTimeout(150*time.Second)"),

@@ -575,7 +575,7 @@ def groups(program):
 
 def another(default):
     """A valid value that is not the default."""
-    return {"false": "true", "true": "false"}.get(default) or ("7s" if re.match(r"\d+m?s$", default) else "7")
+    return {"false": "true", "true": "false"}.get(default) or ("7s" if re.match(r"[\dm]+s$", default) else "7")
 
 
 def classify(flag, title, default):

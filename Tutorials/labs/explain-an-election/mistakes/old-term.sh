@@ -1,4 +1,4 @@
 # Tutorials/labs/explain-an-election/mistakes/old-term.sh: believes that the term remains the same.
-# The picture shows: becomes candidate in term 3 ... becomes leader in term 3 ... answers.txt: term: 2
+# The picture shows: becomes candidate in term ... becomes leader in term ... answers.txt: term:
 source "$FOLDER/crash.sh"
 answer term $((term - 1))
