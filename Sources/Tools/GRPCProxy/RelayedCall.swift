@@ -171,7 +171,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     }
 
     private func succeeded(_ reply: ByteSlice) {
-        guard schema.path.hasPrefix("/etcdserverpb.KV/") else { return answer(reply) }
+        // The revocation of a lease deletes keys, too.
+        guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.served == .replicated else { return answer(reply) }
         // Each reply begins with the same header, and this message has nothing else.
         let revision = (try? CompactionResponse(decoding: reply))?.header?.revision ?? .zero
         let isRange = schema.path == RangeRequest.path
