@@ -63,7 +63,6 @@ package final class GRPCServerCall {
     private var messages = 0
     /// The memory that is held for the request, or for the incomplete message of a stream.
     private var requestBytes = 0
-    /// On the event loop's clock.
     /// On the clock of the event loop, `EventLoop.now`.
     package let startedAt: UInt64
     private var alarm: Deadline?

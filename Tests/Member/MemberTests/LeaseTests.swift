@@ -264,7 +264,7 @@ struct LeaseTests {
         old.get("a")
         group.runUntilIdle()
         _ = old.responses()
-        // Its clock stands still, so its last contact with a majority seems recent.
+        // Its clock is stopped, so its last contact with a majority seems recent.
         let id = old.member.id.rawValue
         group.shells[id] = nil
         grant(try group.elect(), 7, ttl: 60)

@@ -1,6 +1,6 @@
 // Reports.swift: checks what a member says about itself: its status, its hash, the members, and its backups.
 //
-// Operators act on these reports. A wrong hash makes them replace a healthy member, and nobody opens a backup until the
+// Operators act on these reports. A wrong hash makes them replace a healthy member, and they open a backup only when the
 // cluster is lost. Each backup is therefore restored at once, and compared with the model like a running member.
 //
 // READ NEXT  Watchers.swift
