@@ -93,6 +93,10 @@ def plant(mistakes, folders):
                 file.write(content)
         if os.path.exists(os.path.join(seeds.CHECKOUT, path)):
             shutil.copymode(os.path.join(seeds.CHECKOUT, path), target)
+    for path in listed.split("\0"):
+        original, target = os.path.join(seeds.CHECKOUT, path), os.path.join(COPY, path)
+        if os.path.islink(original) and not os.path.lexists(target):
+            os.symlink(os.readlink(original), target)
 
 
 def build(candidates, count, folders):
