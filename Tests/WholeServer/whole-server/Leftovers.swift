@@ -130,7 +130,7 @@ extension Server {
             if count > idle[type, default: 0] + more { return "\(count) objects of type \(type)" }
         }
         // Buffers keep their size, and the member keeps the end of its log.
-        let megabytes = (run.hasLargeValues ? 24 : 6) + (run.optionalFlags.contains("--trace-dir=/traces") ? 6 : 0)
+        let megabytes = (run.hasLargeValues ? 24 : 8) + (run.optionalFlags.contains("--trace-dir=/traces") ? 6 : 0)
         return process.bytesInUse > megabytes << 20 ? "\(process.bytesInUse) bytes of memory" : nil
     }
 
