@@ -158,6 +158,27 @@ struct JobTests {
         #expect(try follower.member.keyspaceHash() == leader.member.keyspaceHash())
     }
 
+    @Test("a snapshot ends a read in slices, which would otherwise mix two databases")
+    func snapshotDuringRead() throws {
+        var options = TestShell.options
+        (options.snapshotCount, options.keptEntries, options.work.slice) = (10, 1, 2)
+        let (group, leader, follower) = try ReadTests.three(options)
+        for number in 0..<60 {
+            if number == 20 { group.isolated = [follower.member.id.rawValue] }
+            leader.put("k\(number % 20)", "\(number)")
+            group.wait(milliseconds: 100)
+        }
+        group.isolated = []
+        group.wait(milliseconds: 500)
+        let offer = try #require(leader.offers.last)
+        follower.member.received(offer.message, into: &follower.output)
+        follower.runUntilIdle()
+        let read = follower.get("k", end: "l", serializable: true)
+        follower.adopt(leader.shell.database(for: offer), try #require(follower.restores.last))
+        follower.runUntilIdle()
+        #expect(follower.errors[read] == .leaderChanged)
+    }
+
     @Test("expensive comparisons of a transaction that only reads need a job, but no entry")
     func comparisons() throws {
         let shell = try FirstStepsTests.ready(Self.options)
