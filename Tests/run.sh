@@ -165,11 +165,12 @@ install_python_packages() {
 }
 
 install_tools() {
-    begin 'mdbook and actionlint, in .build/tools/'
+    begin 'mdbook, actionlint and Kubernetes, in .build/tools/'
     local name
     for name in mdbook actionlint; do
         bash Tutorials/book/tool.sh "$name" >"$logs/tools.log" 2>&1 </dev/null || stop "Could not install $name." "$logs/tools.log"
     done
+    bash Tutorials/kubernetes.sh --yes >"$logs/tools.log" 2>&1 </dev/null || stop 'Could not install Kubernetes.' "$logs/tools.log"
 }
 
 # The tests run the code that we ship, and benchmarks of a debug build mean nothing.
