@@ -572,8 +572,31 @@ def old_store():
     return "3 directories"
 
 
+def erased():
+    """After a compaction, `etcdutl defrag` leaves no trace of a deleted value in the database, and changes nothing else."""
+    server, side = filled("ours")
+    for number in range(300):
+        side.ask("Put", pb.PutRequest(key=b"secret%d" % number, value=b"hunter2" * (1 + number % 7 * 200)))
+        side.ask("Put", pb.PutRequest(key=b"public%d" % number, value=b"x" * 100))
+    side.ask("DeleteRange", pb.DeleteRangeRequest(key=b"secret", range_end=b"secreu"))
+    side.ask("Compact", pb.CompactionRequest(revision=side.ask("Put", pb.PutRequest(key=b"last")).header.revision, physical=True))
+    state = state_of(side)
+    side.close()
+    server.stop()
+    database = Path(server.directory, "member/snap/db")
+    results.expect(b"hunter2" in database.read_bytes(), "the compaction alone has removed the value, so this test shows nothing")
+    must("ours", "defrag", "--data-dir", server.directory)
+    results.expect(b"hunter2" not in database.read_bytes(), "the database still contains the deleted value")
+    for kind in "ours", "real":
+        again = Server(kind, server.directory).start()
+        side = Side(again)
+        results.expect(state_of(side) == state, f"{kind} finds {state_of(side)} instead of {state}")
+        side.close()
+        again.stop()
+
+
 CASES = [
-    crossing, status, raised, cluster, recover, elsewhere, mistakes, interrupted, mixed, lost, unfinished, unmounted, inside, misplaced,
+    erased, crossing, status, raised, cluster, recover, elsewhere, mistakes, interrupted, mixed, lost, unfinished, unmounted, inside, misplaced,
     unwritable, online, views, newer, later, old_store]
 
 
