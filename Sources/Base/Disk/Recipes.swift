@@ -77,7 +77,11 @@ extension Disk {
     package func removeTree(_ path: String) throws(DiskError) {
         for name in try list(path) {
             let inner = joinPath(path, name)
-            if try status(of: inner)?.isDirectory == true { try removeTree(inner) } else { try remove(inner) }
+            // `status` follows a link, so try this first: it removes a link to a directory, and keeps what is in there.
+            do { try remove(inner) } catch {
+                guard try status(of: inner)?.isDirectory == true else { throw error }
+                try removeTree(inner)
+            }
         }
         try removeDirectory(path)
     }

@@ -51,6 +51,18 @@ struct FileSystemTests {
         #expect(try disk.status(of: directory.path + "/p")?.permissions.rawValue == 0o600)
     }
 
+    @Test("removing a tree removes a link, and keeps the directory that it points to")
+    func linksInTrees() throws {
+        let directory = try TemporaryDirectory()
+        let (tree, kept) = (directory.path + "/tree", directory.path + "/kept")
+        try disk.createDirectories(tree + "/inner")
+        try disk.createDirectories(kept + "/inner")
+        _ = try run(["ln", "-s", kept, tree + "/inner/link"])
+        try disk.removeTree(tree)
+        #expect(try disk.list(directory.path) == ["kept"])
+        #expect(try disk.list(kept) == ["inner"])
+    }
+
     @Test("child processes do not inherit file descriptors")
     func closeOnExec() throws {
         let directory = try TemporaryDirectory()
