@@ -81,7 +81,7 @@ final class Peer {
     private var problems: Set<String> = []
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
-    /// According to its last request.
+    /// According to its last request, or the last stream that it has accepted.
     var program: PeerProgram?
 
     init(_ id: MemberID, at urls: [String], isRemote: Bool, of owner: Peers) {

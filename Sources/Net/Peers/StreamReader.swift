@@ -113,6 +113,8 @@ final class StreamReader: HTTP1ResponseHandler {
         guard connection === self.connection else { return }
         status = head[":status"]?.decimal ?? 0
         guard status == 200 else { return peer.owner.compareCluster(of: peer.id, head) }
+        // Messages can arrive on this stream before the peer has made a request, and its version decides what it may get.
+        peer.program = PeerProgram(of: head)
         isOpen = true
         connection.makeUrgent()
         receivedAt = peer.owner.loop.now

@@ -41,6 +41,8 @@ final class StreamWriter: HTTPReceiver {
         head.append(":status", number: 200)
         head.append("x-etcd-cluster-id", "\(peer.owner.identity.cluster)")
         head.append("x-server-version", peer.owner.identity.version)
+        // Repeating the number tells another member of this server that we are one, too (`PeerProgram`).
+        if let number = exchange.head.text("x-trace-connection") { head.append("x-trace-connection", number) }
         exchange.start(head)
     }
 

@@ -173,6 +173,9 @@ struct PeersTests {
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { mute.accept($0) }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         #expect(cluster.loop.run { cluster[1].reports.contains(.connected(7)) })
+        // This peer has never made a request, but what it sends on the stream must be judged by its version.
+        #expect(cluster[1].peers.program(of: 7) == .etcd("3.5.1"))
+        #expect(cluster[1].peers.program(of: 2) == .thisServer)
         #expect(cluster.loop.run { cluster[1].reports.contains(.disconnected(7)) })
         #expect(cluster[1].hasLogged("http://\(listener.address): the server sent nothing for 500 ms"))
         #expect(cluster.loop.run { mute.accepted >= 4 })
