@@ -25,26 +25,22 @@ is_complete() { # is_complete FOLDER
     for name in "${programs[@]}"; do [[ -x $1/$name ]] || return 1; done
 }
 
-# The programs in PATH may be in different folders, so links collect them in one.
-link_from_path() {
-    local name path paths=()
-    for name in "${programs[@]}"; do
-        path=$(command -v "$name") || return 1
-        paths+=("$(realpath "$path")")
-    done
-    if is_complete "${paths[0]%/*}" && [[ $(realpath "${programs[@]/#/${paths[0]%/*}/}") == "$(printf '%s\n' "${paths[@]}")" ]]; then
-        echo "${paths[0]%/*}"
-        return
+# If the programs in PATH are in different folders, links collect them in one.
+from_path() {
+    local name path
+    for name in "${programs[@]}"; do path=$(command -v "$name") || return 1; done
+    if ! is_complete "${path%/*}"; then
+        mkdir -p "$folder-in-path"
+        for name in "${programs[@]}"; do ln -sf "$(realpath "$(command -v "$name")")" "$folder-in-path/$name"; done
+        path=$folder-in-path/
     fi
-    mkdir -p "$folder-in-path"
-    for name in "${!programs[@]}"; do ln -sfn "${paths[name]}" "$folder-in-path/${programs[name]}"; done
-    echo "$folder-in-path"
+    echo "${path%/*}"
 }
 
 ask() {
-    [[ -t 0 ]] || fail "the programs of Kubernetes are missing. \`bash ${BASH_SOURCE[0]}\` in a terminal downloads them."
-    local answer
-    read -r -p "Download Kubernetes $version (350 MB) from $site to $folder? [y/N] " answer || true
+    [[ -t 2 ]] || fail "the programs of Kubernetes are missing. \`bash ${BASH_SOURCE[0]}\` in a terminal downloads them."
+    local answer=
+    read -r -p "Download Kubernetes $version (350 MB) from $site to $folder? [y/N] " answer </dev/tty || true
     [[ $answer == [yY]* ]] || fail 'nothing was downloaded.'
 }
 
@@ -73,7 +69,7 @@ from_conda() {
     micromamba create --yes --quiet -p "$folder" -c conda-forge "kubernetes-server=$version" "kubernetes-client=$version" >&2
 }
 
-link_from_path && exit
+from_path && exit
 if ! is_complete "$folder/bin"; then
     case ${1:-} in
         --yes) from_conda || download ;;

@@ -24,15 +24,16 @@ package enum ChildProcess {
     }
 
     /// Starts a program, whose path is the first argument. Its output is appended to the file `log`. With
-    /// `endsWithCaller`, it is killed when the calling thread ends.
-    package static func start(_ arguments: [String], log: String, endsWithCaller: Bool) throws(DiskError) {
+    /// `endsWithCaller`, it is killed when the calling thread ends. Returns its process ID.
+    @discardableResult
+    package static func start(_ arguments: [String], log: String, endsWithCaller: Bool) throws(DiskError) -> Int32 {
         // SAFETY: the path is passed as a C string that is valid until the call returns.
         let output = try retrying(.open, log) { unsafe open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600) }
         defer { close(output) }
         // SAFETY: the copies of the arguments end with nil, and are freed only after the call, which keeps no pointer.
         var copies = unsafe arguments.map { unsafe strdup($0) } + [nil]
         defer { unsafe copies.forEach { unsafe free($0) } }
-        _ = try retrying(.open, arguments[0]) { unsafe files_start_program(&copies, output, endsWithCaller) }
+        return try retrying(.open, arguments[0]) { unsafe files_start_program(&copies, output, endsWithCaller) }
     }
 
     /// Starts a program that writes to the terminal or the pipes of this process, with additional variables in its
@@ -58,6 +59,8 @@ package enum ChildProcess {
         unsafe posix_spawn_file_actions_init(&actions)
         defer { unsafe _ = posix_spawn_file_actions_destroy(&actions) }
         unsafe posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+        // The other `start` lets the system discard exit codes, but the caller will wait for this one.
+        signal(SIGCHLD, SIG_DFL)
         let problem = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, copies, environment)
         guard problem == 0 else { throw DiskError(.open, arguments[0], errno: problem) }
         return id

@@ -9,6 +9,7 @@ struct Arguments {
     private(set) var words: [String] = []
     private(set) var tag: String?
     private(set) var servesPage = false
+    private(set) var runsKubernetes = false
     private(set) var options = Cluster.Options()
     /// The options that only a new cluster can have.
     private(set) var creating: [String] = []
@@ -28,6 +29,7 @@ struct Arguments {
                 options.size = size
             case "--slow-motion": options.isSlow = true
             case "--page": servesPage = true
+            case "--kubernetes": runsKubernetes = true
             case "--tls": options.hasTLS = true
             case "--help", "-h": words = ["help"]
             default:
@@ -39,6 +41,10 @@ struct Arguments {
         words += reader.arguments
         if servesPage, let command = words.first, command != "help" {
             throw Problem("the page ends with the prompt, so --page takes no command. Run `playground --page`")
+        }
+        if runsKubernetes, let command = words.first, command != "help" {
+            throw Problem(
+                "Kubernetes ends with the prompt, so --kubernetes takes no command. Run `playground --kubernetes`")
         }
     }
 
@@ -55,6 +61,7 @@ struct Arguments {
           --slow-motion    heartbeats and elections take five times longer
           --tls            encrypt all connections
           --page           also show the cluster in a browser, with buttons that break it
+          --kubernetes     also start a real Kubernetes that keeps its data in the cluster
 
 
         """

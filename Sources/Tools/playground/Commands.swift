@@ -55,6 +55,9 @@ struct Command: Sendable {
         Command("watch", "KEY", "print each change, until `watch stop`", "watch /config/*", Session.watch(_:)),
         Command("data", "kubernetes|config", "write realistic example keys", "data kubernetes", Session.data),
         Command(
+            "kubectl", "ARGUMENT...", "run kubectl, after `playground --kubernetes`", "kubectl get pods",
+            Session.kubectl),
+        Command(
             "load", "[SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10",
             Session.load(_:)),
     ]

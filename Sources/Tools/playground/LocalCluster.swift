@@ -9,6 +9,7 @@
 //         temporary                  exists if the data is removed when the prompt ends
 //         certificate.pem, key.pem   only with --tls
 //         trace/                     the events of all members, for `draw`
+//         kubernetes/                only with --kubernetes (ControlPlane.swift)
 //         n1/command                 the command line that starts the member n1, one argument per line
 //         n1/log                     what it prints (Logs.swift); this is not the Raft log
 //         n1/data/                   its write-ahead log and its database, as in any etcd

@@ -8,6 +8,8 @@
 //     23700        23701   23702   23703 ...       23751   23752   23753 ...
 //     the range    n1, n2, n3 for clients          n1, n2, n3 for each other
 //
+// With --kubernetes, the API server has the port 23750 of this range.
+//
 // Linux uses the ports from 32,768 on for outgoing connections, so a server cannot rely on them.
 //
 // READ NEXT  Problem.swift

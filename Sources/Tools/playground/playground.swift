@@ -5,6 +5,7 @@
 //     playground start --tag class        starts them in the background, and returns when they serve clients
 //     playground kill leader --tag class  one command, from any terminal
 //     playground --page                   also shows the cluster in a browser
+//     playground --kubernetes             also starts the control plane of Kubernetes on them
 //
 // The members are ordinary servers, each a process with its own ports and its own data. `playground` starts them with
 // the right flags, sends them signals, and is their client. Everything that it does, you can also do by hand;
@@ -120,8 +121,12 @@ enum Playground {
             Keyboard.forgetInterrupt()
             if session.ownsMembers, temporary == nil { cluster.stop() }
         }
+        let kubernetes = arguments.runsKubernetes ? ControlPlane(of: cluster) : nil
+        try kubernetes?.install()
         try session.start([])
         session.introduce()
+        if let kubernetes { try session.startKubernetes(kubernetes) }
+        defer { kubernetes?.stop() }
         let buttons = arguments.servesPage ? Buttons(for: cluster, ownsMembers: session.ownsMembers) : nil
         defer { buttons?.close() }
         if let buttons { session.say("In a browser on this machine:\n  \(try LivePage.start(for: cluster, buttons))") }

@@ -268,7 +268,8 @@ def etcdctl():
 def playground():
     """The prompt accepts each example in the help of the playground, and draws pictures. A load notices a lost write."""
     table = open(f"{CHECKOUT}/Sources/Tools/playground/Commands.swift").read()
-    examples = re.findall(r'"([^"]+)",\s+Session\.', table)
+    # Kubernetes does not run in a browser.
+    examples = re.findall(r'"([^"]+)",\s+Session\.(?!kubectl)', table)
     expect(len(examples) > 20, f"the playground has only the examples {examples}")
     for example in examples:
         film = run([example], rest=500)

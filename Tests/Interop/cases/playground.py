@@ -412,7 +412,7 @@ TYPED = [
     ("status", "leader"), ("put color blue", "ok, revision 2"), ("get color", "color = blue"), ("data config", "keys were written"),
     ("watch pet", "Watching pet"), ("put pet Tom", "watch: pet = Tom"), ("del pet", "1 key deleted"), ("watch stop", "All watches have ended"),
     ("load 1", "confirmed writes are there"), ("load -1", "is not a number of seconds"),
-    ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
+    ("kubectl get pods", "`playground --kubernetes` starts it"), ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
     ("draw write", "what the request waited for"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
     ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
     ("partition follower", "only within these groups"), ("heal", "All faults have ended"),

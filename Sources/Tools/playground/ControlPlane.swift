@@ -1,0 +1,106 @@
+// ControlPlane.swift: a real Kubernetes that keeps its data in the cluster of the playground.
+//
+//     kubectl --> API server --> n1, n2, n3          the controllers, the scheduler and a pretend node use the API server, too
+//
+// The script Tutorials/control-plane starts the programs, and you can run it by hand on any etcd. They keep nothing but
+// certificates and logs, in the folder `kubernetes` of the cluster, so they simply end with the prompt. With the same
+// tag, the next control plane finds all objects in etcd again.
+//
+// READ NEXT  Tutorials/control-plane
+
+import Disk
+import Files
+
+struct ControlPlane {
+    private let cluster: Cluster
+
+    init(of cluster: Cluster) { self.cluster = cluster }
+
+    private var directory: String { joinPath(cluster.directory, "kubernetes") }
+    private var logFile: String { joinPath(directory, "log") }
+    /// Contains the path of the folder with the programs of Kubernetes.
+    private var programsFile: String { joinPath(directory, "programs") }
+    /// No member has this port (Ports.swift).
+    private var port: Int { cluster.port + 50 }
+    private var process: Int32? { ChildProcess.find(["--dir", directory]) }
+
+    /// The command line of `kubectl` for this control plane. Nil if it is not running.
+    var kubectl: [String]? {
+        guard process != nil, let programs = FileSystem().lines(of: programsFile)?.first else { return nil }
+        return [joinPath(programs, "kubectl"), "--kubeconfig=\(joinPath(directory, "kubeconfig"))"]
+    }
+
+    /// Finds the programs of Kubernetes. If they are missing, asks whether to download them.
+    func install() throws(Problem) {
+        let disk = FileSystem()
+        try disk.attempt { () throws(DiskError) in try disk.createDirectories(directory) }
+        let command = ["bash", "-c", #"bash "$0" >"$1""#, try Self.script("kubernetes.sh"), programsFile]
+        guard try Self.run(command) == 0 else { throw Problem("--kubernetes needs the programs of Kubernetes") }
+    }
+
+    /// Returns when a pod could be scheduled.
+    func start() throws(Problem) {
+        guard process == nil else { throw Problem("another prompt already runs Kubernetes on this cluster") }
+        guard Ports.isFree(port) else { throw Problem("another program uses port \(port), which the API server needs") }
+        let disk = FileSystem()
+        let endpoints = cluster.members.map(\.clientURL).joined(separator: ",")
+        let command =
+            [try Self.script("control-plane"), "--dir", directory, "--port", "\(port)", "--endpoints", endpoints]
+            + (cluster.hasTLS ? ["--etcd-cafile", cluster.certificate] : [])
+        try disk.write([], to: logFile)
+        let script = try disk.attempt { () throws(DiskError) in
+            try ChildProcess.start(command, log: logFile, endsWithCaller: true)
+        }
+        var lines: [String] = []
+        // The script has its own time limits.
+        _ = wait(upTo: 3_600_000_000_000, every: 200_000_000) {
+            let hasEnded = ChildProcess.hasEnded(script)
+            lines = disk.lines(of: logFile) ?? []
+            return hasEnded || lines.contains("ready")
+        }
+        if lines.contains("ready") { return }
+        stop()
+        throw Problem((["Kubernetes did not start."] + lines).joined(separator: "\n"))
+    }
+
+    func stop() {
+        guard let process else { return }
+        ChildProcess.send(.terminate, to: process)
+        _ = wait(upTo: 30_000_000_000, endsWithInterrupt: false) { ChildProcess.hasEnded(process) }
+    }
+
+    /// Runs a program that writes to this terminal, and returns its exit code.
+    fileprivate static func run(_ command: [String]) throws(Problem) -> Int32 {
+        try FileSystem().attempt { () throws(DiskError) in
+            ChildProcess.wait(for: try ChildProcess.start(command, adding: [:]))
+        }
+    }
+
+    /// A file of the folder `Tutorials`, which is above this program in a checkout and in an archive.
+    private static func script(_ name: String) throws(Problem) -> String {
+        var folder = ThisProcess.executable
+        while folder != "/" && folder != "." {
+            folder = parentPath(of: folder)
+            let path = joinPath(folder, "Tutorials/\(name)")
+            if FileSystem().contains(path) { return path }
+        }
+        throw Problem("--kubernetes needs Tutorials/\(name). Start `playground` from a checkout or an unpacked archive")
+    }
+}
+
+extension Session {
+    func startKubernetes(_ plane: ControlPlane) throws(Problem) {
+        say("Starting the API server, the controllers and the scheduler of Kubernetes. This takes about 15 seconds.")
+        try plane.start()
+        say("Kubernetes is ready. From another terminal:\n  \((plane.kubectl ?? []).joined(separator: " ")) get nodes")
+        say("Try `kubectl create deployment web --image=nginx --replicas=3` and `draw kubernetes`.")
+    }
+
+    func kubectl(_ words: [String]) throws(Problem) {
+        guard let kubectl = ControlPlane(of: cluster).kubectl else {
+            throw Problem("Kubernetes is not running on this cluster; `playground --kubernetes` starts it")
+        }
+        let code = try ControlPlane.run(kubectl + words)
+        guard code == 0 else { throw Problem("kubectl has ended with code \(code)") }
+    }
+}
