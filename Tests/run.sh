@@ -68,7 +68,7 @@ python3-pip        | installs packages from PyPI
 END
 # name of a Debian release | packages that are unpacked, not installed | what for
 read -r -d '' RELEASES <<'END'
-forky  | etcd-server etcd-client | etcd 3.5.30 or later
+forky  | etcd-server etcd-client docker-compose | etcd 3.5.30 or later, and Docker Compose
 trixie | etcd-server etcd-client golang-1.24-go golang-etcd-server-dev golang-github-stretchr-testify-dev | etcd 3.5.16, its end-to-end tests, and the compiler for them
 END
 # name in PyPI | a file that exists if the package is installed
