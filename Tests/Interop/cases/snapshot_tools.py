@@ -576,8 +576,10 @@ def erased():
     """After a compaction, `etcdutl defrag` leaves no trace of a deleted value in the database, and changes nothing else."""
     server, side = filled("ours")
     for number in range(300):
-        side.ask("Put", pb.PutRequest(key=b"secret%d" % number, value=b"hunter2" * (1 + number % 7 * 200)))
-        side.ask("Put", pb.PutRequest(key=b"public%d" % number, value=b"x" * 100))
+        # These leave holes in pages that are too full to be packed.
+        if number % 10 == 0:
+            side.ask("Put", pb.PutRequest(key=b"secret%d" % number, value=b"hunter2"))
+        side.ask("Put", pb.PutRequest(key=b"public%d" % number, value=b"x" * 200))
     side.ask("DeleteRange", pb.DeleteRangeRequest(key=b"secret", range_end=b"secreu"))
     side.ask("Compact", pb.CompactionRequest(revision=side.ask("Put", pb.PutRequest(key=b"last")).header.revision, physical=True))
     state = state_of(side)
