@@ -1,0 +1,130 @@
+"""cluster.py: the directory that holds the disks of some nodes, and what can be asked about them from outside.
+
+    DIR/cp1/etc, var, opt, srv, root    what the node cp1 sees as /etc, /var, ..., and its home directory
+    DIR/.nodes/cluster.json             the settings
+    DIR/.nodes/cp1.json                 what the kubelet of cp1 runs now
+    DIR/.nodes/bin                      the commands that a shell on a node finds first
+
+Where the system forbids namespaces, there is one node, and it sees the machine as it is. `translate` then replaces the paths and
+addresses in manifests and tasks with some that an ordinary user can have.
+
+READ NEXT  machine.py
+"""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+from namespaces import is_below
+
+HERE = pathlib.Path(__file__).resolve().parent
+PROGRAM = [sys.executable, "-B", str(HERE / "nodes")]
+#: Each node has its own of these. It shares the others, such as /usr, /tmp and /home, with the real machine.
+OWN_DIRECTORIES = ["/etc", "/var", "/opt", "/srv"]
+MANIFESTS = "/etc/kubernetes/manifests"
+#: The name of all API servers together. Real clusters have a load balancer; here, a client tries one address after the other.
+COMMON_NAME = "control-plane"
+PATIENCE_SECONDS = 300 * int(os.environ.get("ETCD_TEST_SLOWER") or 1)
+
+
+class Problem(Exception):
+    """Something that the user can mend. The text says how."""
+
+
+def wait_for(condition, what):
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise Problem(f"Not within {PATIENCE_SECONDS} seconds: {what}.")
+        time.sleep(0.1)
+    return result
+
+
+def write_at_once(path, text):
+    """A reader sees the old text or the new one."""
+    temporary = path.with_name(f".{path.name}.new")
+    temporary.write_text(text)
+    temporary.replace(path)
+
+
+def identify(process):
+    """The ID of a running process and its start time, which tells it from a later one with the same ID. None if it has ended."""
+    with contextlib.suppress(OSError):
+        fields = pathlib.Path(f"/proc/{process}/stat").read_text(errors="replace").rpartition(")")[2].split()
+        return None if fields[0] == "Z" else [process, fields[19]]
+    return None
+
+
+class Cluster:
+    def __init__(self, directory):
+        self.directory = pathlib.Path(directory).resolve()
+        self.private = self.directory / ".nodes"
+        try:
+            self.settings = json.loads((self.private / "cluster.json").read_text())
+        except FileNotFoundError:
+            raise Problem(f"There are no nodes in {self.directory}. `nodes start` creates them.") from None
+        self.has_namespaces = self.settings["loopback"] is None
+        self.nodes = {f"cp{number}": Node(self, number) for number in range(1, self.settings["count"] + 1)}
+        self.first = self.nodes["cp1"]
+
+    def node(self, name):
+        if name not in self.nodes:
+            raise Problem(f"There is no node {name}. The nodes are: {', '.join(self.nodes)}.")
+        return self.nodes[name]
+
+    def translate(self, text):
+        if self.has_namespaces:
+            return text
+        text = re.sub(r"(?<![\w.-])/(?=(etc/kubernetes|var/lib|var/log|opt)\b(?!\S*/cp1/))", lambda _: f"{self.first.disk}/", text)
+        return re.sub(r"(?<!-address=)\b(?:127|10)\.0\.0\.(?=\d)|(?<=bind-address=)127\.0\.0\.", self.settings["loopback"], text)
+
+
+class Node:
+    def __init__(self, cluster, number):
+        self.cluster, self.name, self.address = cluster, f"cp{number}", f"10.0.0.{10 + number}"
+        self.disk = cluster.directory / self.name
+        self.status_file = cluster.private / f"{self.name}.json"
+
+    def path(self, path):
+        """Where a file of this node is, for a process on any node or on none."""
+        path = os.path.normpath(path)
+        is_own = any(is_below(path, own) for own in OWN_DIRECTORIES) and not is_below(path, str(self.cluster.directory))
+        return self.disk / path[1:] if is_own else pathlib.Path(path)
+
+    def read(self, path):
+        """The content of a file, or nothing if it cannot be read."""
+        with contextlib.suppress(OSError):
+            return self.path(path).read_text(errors="replace")
+        return ""
+
+    def status(self):
+        """What the kubelet has reported last (see `Kubelet.publish`), or None if it does not run."""
+        with contextlib.suppress(FileNotFoundError):
+            status = json.loads(self.status_file.read_text())
+            return status if identify(status["kubelet"][0]) == status["kubelet"] else None
+        return None
+
+    def pods(self):
+        return (self.status() or {}).get("pods", {})
+
+    def manifests(self):
+        """The text of each manifest. Like the real kubelet, this includes etcd.bak, but not the short-lived files of sed and vim."""
+        directory = self.path(MANIFESTS)
+        names = sorted(os.listdir(directory)) if directory.is_dir() else []
+        return {name: text for name in names if not re.match(r"\.|\d+$|sed\w{6}$", name) and (text := self.read(f"{MANIFESTS}/{name}"))}
+
+    def run(self, *command, text=""):
+        """Runs a command on this node. Returns its exit status and all that it prints."""
+        done = subprocess.run([*PROGRAM, f"--dir={self.cluster.directory}", "enter", self.name, *map(str, command)], input=text,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", timeout=PATIENCE_SECONDS)
+        return done.returncode, done.stdout
+
+    def must_run(self, *command, text=""):
+        status, output = self.run(*command, text=text)
+        if status != 0:
+            raise Problem(f"`{' '.join(map(str, command))}` failed on {self.name}: {output.strip()[-500:]}")
+        return output

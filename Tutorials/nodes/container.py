@@ -1,0 +1,83 @@
+"""container.py: runs the command of a manifest so that it sees only its program and its volumes.
+
+    in the container                                  on the node
+    /var/lib/etcd            --- volume etcd-data --> /var/lib/etcd, or whatever `hostPath` says
+    /etc/kubernetes/pki/etcd --- volume etcd-certs -> /etc/kubernetes/pki/etcd
+    any other path                                    nowhere: empty at each start, and lost at the end
+
+There are no images. The first word of the command selects a program of this machine, so `etcd` is this project's server.
+The kubelet starts this file as a script, which prepares the mounts and then becomes the program.
+
+READ NEXT  probes.py
+"""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import namespaces
+from manifest import Invalid
+
+
+def start(node, manifest, log):
+    cluster, root = node.cluster, node.cluster.private / "containers" / f"{node.name}-{manifest.name}"
+    name, *arguments = manifest.command
+    if not (program := cluster.settings["programs"].get(os.path.basename(name))):
+        raise Invalid(f"there is no program `{name}`. This kubelet can run {', '.join(cluster.settings['programs'])}")
+    volumes = [(source, mount.inside, mount.read_only) for mount in manifest.mounts if (source := prepare_volume(node, mount))]
+    shutil.rmtree(root, ignore_errors=True)
+    root.mkdir(parents=True)
+    if not cluster.has_namespaces:
+        def translate(found):
+            return str(node.path(host)) if (host := manifest.host_path(found[0])) else f"{root}{found[0]}"
+        arguments = [re.sub(r"(?<==)/.*", translate, argument) for argument in arguments]
+    image = [(path, path, True) for path in cluster.settings["image"] + ["/etc/hosts"]]
+    plan = {"root": str(root), "mounts": image + sorted(volumes, key=lambda volume: volume[1]) if cluster.has_namespaces else None}
+    return subprocess.Popen([sys.executable, "-BS", __file__, json.dumps(plan), program, *arguments], stdin=subprocess.DEVNULL, stdout=log,
+                            stderr=log)
+
+
+def prepare_volume(node, mount):
+    """The path to mount, or None if the container can do without. Nothing is created outside the node's own disk."""
+    path = node.path(mount.host)
+    if mount.kind.endswith("OrCreate") and not path.exists():
+        if not path.resolve().is_relative_to(node.disk):
+            return None
+        (path if mount.kind == "DirectoryOrCreate" else path.parent).mkdir(parents=True, exist_ok=True)
+        if mount.kind == "FileOrCreate":
+            path.touch()
+    if not path.exists():
+        raise Invalid(f"the hostPath {mount.host} does not exist")
+    if mount.kind and path.is_dir() != mount.kind.startswith("Directory"):
+        raise Invalid(f"the hostPath {mount.host} is not of the type {mount.kind}")
+    return str(path)
+
+
+def enter(root, mounts):
+    namespaces.create("mnt")
+    sources = [f"/proc/self/fd/{os.open(source, os.O_PATH)}" for source, _, _ in mounts]
+    namespaces.mount_empty(root)
+    for path in ("/proc", "/dev", "/sys"):
+        namespaces.bind(path, root + path)
+    os.mkdir(f"{root}/tmp")
+    for source, (_, target, read_only) in zip(sources, mounts):
+        namespaces.bind(source, root + target, read_only)
+    os.chroot(root)
+    os.chdir("/")
+
+
+def main(plan, command):
+    namespaces.end_with_parent()
+    try:
+        os.chdir(plan["root"])
+        if plan["mounts"]:
+            enter(plan["root"], plan["mounts"])
+        os.execve(command[0], command, {"PATH": "/usr/bin:/bin"})
+    except OSError as error:
+        sys.exit(f"Error: the container cannot be created: {error.strerror}: {str(error.filename).removeprefix(plan['root'])}")
+
+
+if __name__ == "__main__":
+    main(json.loads(sys.argv[1]), sys.argv[2:])

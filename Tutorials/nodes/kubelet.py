@@ -1,0 +1,157 @@
+"""kubelet.py: the only imitation on these nodes. It keeps one process running for each file in /etc/kubernetes/manifests.
+
+The real kubelet needs a container runtime and images. This one follows the same rules for static pods:
+
+    a manifest appears            start its command (container.py)
+    it changes or disappears      stop the process, and start the new command
+    the process ends              start it again, after a pause that doubles each time
+    a probe fails too often       stop the process (probes.py)
+    a manifest cannot be used     run nothing for it, and say why in the log, which `journalctl -u kubelet` shows
+
+It is less patient than the real one, so that nobody has to wait: it notices a change at once instead of within 20 seconds, kills a
+process 2 seconds after asking it to stop instead of 30, and pauses for at most 16 seconds instead of 5 minutes.
+
+READ NEXT  manifest.py
+"""
+import hashlib
+import json
+import os
+import re
+import secrets
+import subprocess
+import time
+
+import container
+import reports
+from cluster import identify, write_at_once
+from manifest import Invalid, Manifest
+from probes import Prober
+
+LOG = "/var/log/kubelet.log"
+
+
+def digest(manifests):
+    return hashlib.sha256(json.dumps(manifests).encode()).hexdigest()
+
+
+def last_words(log):
+    """The line of a log that most probably says why its program has ended."""
+    lines = [line for line in log[-100_000:].splitlines() if line.strip()]
+    if "Usage:" in lines[1:]:
+        return lines[lines.index("Usage:", 1) - 1]
+    for line in reversed(lines):
+        if re.match(r'\{"level":"(fatal|panic|error)".*\}$', line):
+            entry = json.loads(line)
+            return ": ".join(str(entry[name]) for name in ("msg", "error") if name in entry)
+        if found := re.match(r'(?:[Ee]rror: |F\d{4} .*?\] |E\d{4} .*"command failed" err=)(.*)', line):
+            return found[1].strip('"').replace('\\"', '"')
+    return lines[-1][:300] if lines else "it printed nothing"
+
+
+class Pod:
+    """One manifest, and the process that runs for it."""
+
+    def __init__(self, kubelet, file, text, manifest):
+        self.node, self.say, self.file, self.text, self.manifest = kubelet.node, kubelet.say, file, text, manifest
+        self.log = self.node.path(f"/var/log/pods/kube-system_{manifest.name}-{self.node.name}/{manifest.name}/0.log")
+        self.process = self.prober = self.id = self.problem = None
+        self.starts, self.started, self.pause, self.next_start = 0, 0, 0, 0
+
+    def keep_running(self):
+        if not self.process:
+            if time.monotonic() >= self.next_start:
+                self.start()
+        elif self.prober.failure:
+            self.stop()
+            self.note_failure(f"was stopped, because {self.prober.failure}")
+        elif (status := self.process.poll()) is not None:
+            self.process = None
+            reason = last_words(self.node.read(self.log))
+            self.note_failure(f"has ended with status {status}: {reason}" if status > 0 else "was stopped")
+
+    def start(self):
+        self.id, self.starts, self.started = secrets.token_hex(7)[:13], self.starts + 1, time.time()
+        try:
+            self.log.parent.mkdir(parents=True, exist_ok=True)
+            if self.log.exists():
+                self.log.replace(self.log.with_name("previous.log"))
+            with open(self.log, "ab") as log:
+                self.process = container.start(self.node, self.manifest, log)
+        except (Invalid, OSError, ValueError) as error:
+            self.note_failure(f"cannot start: {error}")
+            return
+        self.prober = Prober(self.manifest.probes, self.process)
+        self.say(f"{self.manifest.name} starts, from {self.file}")
+
+    def note_failure(self, what):
+        self.problem = f"{self.manifest.name} {what}"
+        self.pause = min(2 * self.pause or 0.5, 16) if time.time() - self.started < 60 else 0
+        self.next_start = time.monotonic() + self.pause
+        self.say(self.problem)
+
+    def stop(self):
+        if self.process:
+            self.process.terminate()
+            try:
+                self.process.wait(2)
+            except subprocess.TimeoutExpired:
+                self.process.kill()
+                self.process.wait()
+        self.process = None
+
+    def status(self):
+        """`problem` is the reason why the last process has ended, so it remains while the next one runs."""
+        return {"id": self.id, "file": self.file, "process": self.process and identify(self.process.pid), "starts": self.starts,
+                "ready": bool(self.process and self.prober.is_ready), "started": self.started, "problem": self.problem, "log": str(self.log)}
+
+
+class Kubelet:
+    def __init__(self, node):
+        self.node, self.pods, self.manifests, self.published = node, {}, None, None
+
+    def run(self):
+        reports.start(self)
+        try:
+            while True:
+                if (manifests := self.node.manifests()) != self.manifests:
+                    self.follow(manifests)
+                for pod in self.pods.values():
+                    pod.keep_running()
+                self.publish()
+                time.sleep(0.2)
+        finally:
+            for pod in self.pods.values():
+                if pod.process and pod.manifest.name != "etcd":
+                    pod.process.kill()  # It keeps nothing but what is in etcd.
+                pod.stop()
+
+    def follow(self, manifests):
+        wanted = {}
+        for file, text in manifests.items():
+            try:
+                manifest = Manifest(text)
+                if manifest.name in wanted:
+                    raise Invalid(f"{wanted[manifest.name].file} describes the pod {manifest.name}, too")
+                wanted[manifest.name] = Pod(self, file, text, manifest)
+            except Invalid as error:
+                self.say(f"{file} is ignored: {error}")
+        for name, pod in self.pods.items():
+            if name in wanted and wanted[name].text == pod.text:
+                pod.file, wanted[name] = wanted[name].file, pod
+            else:
+                self.say(f"{name} stops, because {pod.file} has changed or is gone")
+                pod.stop()
+        self.pods, self.manifests = wanted, manifests
+
+    def publish(self):
+        """Writes what `crictl` and the labs read. By `manifests`, they see whether the kubelet has noticed a change yet."""
+        status = {"kubelet": identify(os.getpid()), "manifests": digest(self.manifests),
+                  "pods": {name: pod.status() for name, pod in self.pods.items()}}
+        if status != self.published:
+            write_at_once(self.node.status_file, json.dumps(status))
+            self.published = status
+
+    def say(self, sentence):
+        self.node.path(LOG).parent.mkdir(parents=True, exist_ok=True)
+        with open(self.node.path(LOG), "a", encoding="utf-8") as log:
+            log.write(f"{time.strftime('%H:%M:%S')} {self.node.name} kubelet: {sentence}\n")

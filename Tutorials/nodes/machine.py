@@ -1,0 +1,121 @@
+"""machine.py: turns processes into machines, each with a disk, a name and an address.
+
+                 cp1                  cp2                  cp3
+              10.0.0.11            10.0.0.12            10.0.0.13        a kubelet, in mount, network and UTS namespaces of its own
+                  | eth0               | eth0               | eth0       one end of a virtual cable
+                  +--------------------+--------------------+
+                                the switch, 10.0.0.1                     their parent, in a user and a network namespace
+
+No cable leads to the real machine, so the nodes cannot reach its network or take its ports. Each process ends with its parent.
+
+READ NEXT  kubelet.py
+"""
+import contextlib
+import os
+import shutil
+import signal
+import socket
+import subprocess
+
+import namespaces
+from cluster import COMMON_NAME, OWN_DIRECTORIES, PROGRAM, Problem, identify, write_at_once
+
+#: Where a node sees the /etc of the real machine. Its own /etc has links to the users, the editor's settings and so on.
+REAL_ETC = "/run/machine/etc"
+
+
+def find_ip():
+    return shutil.which("ip", path=f"{os.environ['PATH']}:/usr/sbin:/sbin")
+
+
+def ip(*commands):
+    done = subprocess.run([find_ip(), "-batch", "-"], input="\n".join(commands) + "\n", capture_output=True, text=True)
+    if done.returncode != 0:
+        raise Problem(f"The network of the nodes cannot be created: {done.stderr.strip()}")
+
+
+def create_disk(node):
+    for directory in ("etc/kubernetes/manifests", "var/lib", "var/log", "var/tmp", "opt", "srv", "root"):
+        (node.disk / directory).mkdir(parents=True)
+    if not node.cluster.has_namespaces:
+        return
+    hosts = "".join(f"{other.address} {other.name} {COMMON_NAME}\n" for other in node.cluster.nodes.values())
+    for name, text in {"hosts": f"127.0.0.1 localhost\n{hosts}", "hostname": f"{node.name}\n", "host.conf": "multi on\n"}.items():
+        node.path(f"/etc/{name}").write_text(text)
+    for name in set(os.listdir("/etc")) - set(os.listdir(node.path("/etc"))):
+        node.path(f"/etc/{name}").symlink_to(f"{REAL_ETC}/{name}")
+
+
+def run_switch(cluster):
+    """Starts the kubelets, and runs until a signal ends it or one of them ends."""
+    if cluster.has_namespaces:
+        namespaces.create("user", "net")
+        ip("link add name switch type bridge", "address add 10.0.0.1/24 dev switch", "link set switch up")
+    kubelets = []
+    try:
+        write_at_once(cluster.private / "switch", " ".join(map(str, identify(os.getpid()))))
+        kubelets += (subprocess.Popen([*PROGRAM, f"--dir={cluster.directory}", "kubelet", name]) for name in cluster.nodes)
+        os.wait()
+    finally:
+        for kubelet in kubelets:
+            kubelet.terminate()
+        for kubelet in kubelets:
+            kubelet.wait()
+
+
+def switch_process(cluster):
+    with contextlib.suppress(FileNotFoundError):
+        process, start = (cluster.private / "switch").read_text().split()
+        return int(process) if identify(int(process)) == [int(process), start] else None
+    return None
+
+
+def boot(node):
+    """Makes this process, a child of the switch, the first one of the node."""
+    namespaces.end_with_parent()
+    if not node.cluster.has_namespaces:
+        return
+    switch = os.open("/proc/self/ns/net", os.O_RDONLY)
+    namespaces.create("net", "uts", "mnt")
+    socket.sethostname(node.name)
+    ip("link set lo up", f"link add name eth0 type veth peer name {node.name} netns {os.getppid()}",
+       f"address add {node.address}/24 dev eth0", "link set eth0 up", "route add default via 10.0.0.1")
+    own = os.open("/proc/self/ns/net", os.O_RDONLY)
+    namespaces.call("setns", switch, 0)
+    ip(f"link set {node.name} master switch up")
+    namespaces.call("setns", own, 0)
+    mount_disk(node)
+
+
+def mount_disk(node):
+    """The mounts hide what is at their paths, so everything that is still needed is opened before the first one."""
+    def opened(path):
+        return f"/proc/self/fd/{os.open(path, os.O_PATH)}"
+
+    hidden = [path for path in node.cluster.settings["needed"] if any(namespaces.is_below(path, own) for own in [*OWN_DIRECTORIES, "/run"])]
+    mounts = [(opened("/etc"), REAL_ETC), *((opened(node.path(own)), own) for own in OWN_DIRECTORIES if os.path.isdir(own)),
+              *((opened(path), path) for path in sorted(hidden))]
+    namespaces.mount_empty("/run")  # It has the sockets with which kubeadm would reach the real systemd.
+    for source, target in mounts:
+        namespaces.bind(source, target)
+    for name in ("usr", "lib"):  # for links such as /etc/os-release -> ../usr/lib/os-release
+        os.symlink(f"/{name}", f"{os.path.dirname(REAL_ETC)}/{name}")
+
+
+def enter(node, command):
+    """Replaces this process with a command on the node, or with a shell."""
+    cluster, directory = node.cluster, os.getcwd()
+    if not (status := node.status()):
+        raise Problem(f"{node.name} is switched off. `nodes start` starts it, or `labs start` in a lab.")
+    if cluster.has_namespaces:
+        namespaces.join(status["kubelet"][0])
+        os.chdir(directory if os.path.isdir(directory) else cluster.directory)
+    # With the real home directory, kubeadm's advice to copy admin.conf would overwrite the user's own ~/.kube/config.
+    os.environ.update(NODE=node.name, NODES=str(cluster.directory), HOME=str(node.disk / "root"), PWD=os.getcwd(),
+                      KUBECONFIG=cluster.translate("/etc/kubernetes/admin.conf"), PATH=f"{cluster.private}/bin:{os.environ['PATH']}")
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the command would inherit that.
+    shell = ["bash", "--rcfile", str(cluster.private / "bashrc"), *(["--noediting"] if os.environ.get("TERM") == "dumb" else [])]
+    try:
+        os.execvp((command or shell)[0], command or shell)
+    except OSError as error:
+        raise Problem(f"{(command or shell)[0]}: {error.strerror}.") from None

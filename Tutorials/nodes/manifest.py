@@ -1,0 +1,170 @@
+"""manifest.py: reads the manifest of a static pod, and says in a sentence what is wrong with one.
+
+It reads the part of YAML that kubeadm writes and that people add by hand: mappings and lists, by indentation or in brackets, and
+comments. Every value stays a string.
+
+READ NEXT  container.py
+"""
+import collections
+import re
+
+from namespaces import is_below
+
+Mount = collections.namedtuple("Mount", "inside host kind read_only")
+Line = collections.namedtuple("Line", "number indentation text")
+QUOTED = r""""[^"]*"|'[^']*'"""
+
+
+class Invalid(Exception):
+    """Why the kubelet cannot use a manifest."""
+
+
+class Manifest:
+    """A pod with one container."""
+
+    def __init__(self, text):
+        pod = parse(text)
+        if field(pod, "kind", str) != "Pod":
+            raise Invalid("its `kind` is not Pod")
+        self.metadata, spec = field(pod, "metadata", dict), field(pod, "spec", dict)
+        self.name = field(self.metadata, "name", str)
+        if not re.fullmatch(r"[a-z0-9][a-z0-9.-]{0,200}", self.name):
+            raise Invalid(f"the name `{self.name}` may only contain lowercase letters, digits, dots and dashes")
+        containers = field(spec, "containers", list)
+        if len(containers) != 1:
+            raise Invalid(f"it has {len(containers)} containers, and this kubelet runs pods with one. Check the indentation of each `-`")
+        self.container = containers[0]
+        self.image = field(self.container, "image", str)
+        self.command = field(self.container, "command", list) + field(self.container, "args", list, [])
+        if not self.command or not all(isinstance(word, str) for word in self.command):
+            raise Invalid("each line of `command` must be one word, such as `- --name=value`")
+        volumes = {field(volume, "name", str): volume for volume in field(spec, "volumes", list, [])}
+        self.mounts = [read_mount(mount, volumes) for mount in field(self.container, "volumeMounts", list, [])]
+        self.probes = {kind: self.read_probe(kind) for kind in ("startup", "liveness", "readiness") if f"{kind}Probe" in self.container}
+
+    def flag(self, name):
+        """The value of a flag, or nothing. The last one counts."""
+        return ["", *(word.partition("=")[2] for word in self.command if word.startswith(f"--{name}="))][-1]
+
+    def host_path(self, path):
+        """Where a path of the container is on the node, or None if no volume is mounted there."""
+        for mount in sorted(self.mounts, key=lambda mount: -len(mount.inside)):
+            if is_below(path, mount.inside):
+                return mount.host + path[len(mount.inside):]
+        return None
+
+    def read_probe(self, kind):
+        probe = field(self.container, f"{kind}Probe", dict)
+        request = field(probe, "httpGet", dict)
+        ports = {field(port, "name", str, ""): field(port, "containerPort", str) for port in field(self.container, "ports", list, [])}
+        port = field(request, "port", str)
+        defaults = {"initialDelaySeconds": "0", "periodSeconds": "10", "timeoutSeconds": "1", "failureThreshold": "3"}
+        numbers = {name: field(probe, name, str, default) for name, default in defaults.items()} | {"port": ports.get(port, port)}
+        for name, number in numbers.items():
+            if not re.fullmatch("[0-9]{1,5}", number):
+                raise Invalid(f"`{name}` of its {kind} probe must be a number, and is `{number}`")
+        scheme, host, path = (field(request, *names) for names in (("scheme", str, "HTTP"), ("host", str, "127.0.0.1"), ("path", str, "/")))
+        return {"url": f"{scheme.lower()}://{host}:{numbers['port']}{path}"} | {name: int(number) for name, number in numbers.items()}
+
+
+def read_mount(mount, volumes):
+    name = field(mount, "name", str)
+    if name not in volumes:
+        raise Invalid(f"it mounts the volume `{name}`, which is not listed under `volumes`")
+    host = field(volumes[name], "hostPath", dict)
+    paths = field(mount, "mountPath", str), field(host, "path", str)
+    for path in paths:
+        if not path.startswith("/") or ".." in path.split("/") or not path.strip("/"):
+            raise Invalid(f"the path `{path}` of the volume `{name}` must begin with a slash, and lead down from there")
+    return Mount(*(path.rstrip("/") for path in paths), field(host, "type", str, ""), mount.get("readOnly") == "true")
+
+
+def field(mapping, name, kind, default=None):
+    value = mapping.get(name, default) if isinstance(mapping, dict) else None
+    if not isinstance(value, kind):
+        what = {str: "a word", list: "a list", dict: "a mapping"}[kind]
+        raise Invalid(f"`{name}` is missing, or is not {what}. Check its spelling and its indentation")
+    return value
+
+
+# ---- YAML
+
+def parse(text):
+    lines = collections.deque()
+    for number, line in enumerate(text.splitlines(), 1):
+        if re.match(r" *\t\s*[^#\s]", line):
+            raise Invalid(f"line {number} is indented with a tab, and YAML allows only spaces")
+        line = re.sub(rf"({QUOTED})|(?:^|\s)#.*", lambda found: found[1] or "", line).rstrip()
+        if line and line != "---":
+            lines.append(Line(number, len(line) - len(line.lstrip()), line.lstrip()))
+    try:
+        result = block(lines) if lines else {}
+    except RecursionError:
+        raise Invalid("it is nested too deeply") from None
+    if lines:
+        raise misplaced(lines[0])
+    return result
+
+
+def misplaced(line):
+    return Invalid(f"line {line.number}, `{line.text}`, has the wrong indentation")
+
+
+def is_item(line):
+    return line.text == "-" or line.text.startswith("- ")
+
+
+def block(lines):
+    """Takes the list or the mapping that begins with the first line."""
+    indentation, is_list = lines[0].indentation, is_item(lines[0])
+    entries = []
+    while lines and lines[0].indentation == indentation and is_item(lines[0]) == is_list:
+        entries.append((item if is_list else pair)(lines))
+        if lines and lines[0].indentation > indentation:
+            raise misplaced(lines[0])
+    return entries if is_list else dict(entries)
+
+
+def item(lines):
+    line = lines.popleft()
+    rest = line.text[1:].lstrip()
+    if re.match(r"[\w./-]+:( |$)", rest):  # a mapping that begins on the line of its dash
+        lines.appendleft(Line(line.number, line.indentation + len(line.text) - len(rest), rest))
+        return block(lines)
+    return block(lines) if not rest and lines and lines[0].indentation > line.indentation else value(rest, line)
+
+
+def pair(lines):
+    line = lines.popleft()
+    if not (found := re.fullmatch(r"(\S+):(?: +(.*))?", line.text)):
+        raise Invalid(f"line {line.number}, `{line.text}`, is neither `name: value` nor `- item`")
+    has_block = not found[2] and lines and lines[0].indentation >= line.indentation + (not is_item(lines[0]))
+    return found[1], block(lines) if has_block else value(found[2] or "", line)
+
+
+def value(text, line):
+    if not text.startswith(("{", "[")):
+        return unquoted(text)
+    tokens = collections.deque(re.findall(rf"{QUOTED}|[][{{}},:]|[^][{{}},:\s](?:[^][{{}},:]|:(?=[^\s{{\[]))*", text))
+    try:
+        return bracketed(tokens)
+    except (IndexError, TypeError, ValueError):
+        raise Invalid(f"the brackets in line {line.number} do not contain a list or a mapping that ends in this line") from None
+
+
+def bracketed(tokens):
+    first = tokens.popleft()
+    if first not in ("{", "["):
+        return unquoted(first.strip())
+    values = []
+    while tokens[0] not in ("}", "]"):
+        if tokens[0] in (",", ":"):
+            tokens.popleft()
+        else:
+            values.append(bracketed(tokens))
+    tokens.popleft()
+    return values if first == "[" else dict(zip(values[::2], values[1::2], strict=True))
+
+
+def unquoted(text):
+    return text[1:-1] if re.fullmatch(QUOTED, text) else text

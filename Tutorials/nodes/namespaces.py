@@ -1,0 +1,82 @@
+"""namespaces.py: the system calls that give a process its own files, network and host name.
+
+A namespace is one process's view of a part of the system. Containers are made of them, and so are our nodes:
+
+    user      an ordinary user is root inside it, and may create the others. Outside, this root has only the user's rights
+    mount     which directory is seen at which path
+    network   addresses and ports, so each node has its own 127.0.0.1:2379
+    UTS       the host name
+
+READ NEXT  machine.py
+"""
+import ctypes
+import os
+import signal
+import subprocess
+import sys
+
+KINDS = {"user": 0x10000000, "net": 0x40000000, "uts": 0x04000000, "mnt": 0x00020000}
+READ_ONLY, REMOUNT, BIND, RECURSIVE, PRIVATE = 1, 32, 0x1000, 0x4000, 0x40000
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def call(name, *arguments, subject=""):
+    if getattr(LIBC, name)(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), f"{name}: {os.strerror(ctypes.get_errno())}", subject)
+
+
+def create(*kinds):
+    """Moves this process into new namespaces."""
+    user, group = os.geteuid(), os.getegid()
+    call("unshare", sum(KINDS[kind] for kind in kinds))
+    if "user" in kinds:
+        for name, text in ("setgroups", "deny"), ("uid_map", f"0 {user} 1"), ("gid_map", f"0 {group} 1"):
+            with open(f"/proc/self/{name}", "w", encoding="utf-8") as file:
+                file.write(text)
+    if "mnt" in kinds:
+        mount("none", "/", RECURSIVE | PRIVATE)  # or later mounts would also appear outside
+
+
+def join(process):
+    """Moves this process into the namespaces of another one. The working directory becomes /."""
+    others = [os.open(f"/proc/{process}/ns/{kind}", os.O_RDONLY) for kind in KINDS
+              if not os.path.samefile(f"/proc/{process}/ns/{kind}", f"/proc/self/ns/{kind}")]
+    for other in others:
+        call("setns", other, 0)
+        os.close(other)
+
+
+def are_allowed():
+    """Docker and Ubuntu forbid them by default. Ubuntu lets a process create them, but not use them, so this also tries a mount."""
+    attempt = "import namespaces as n; n.create('user', 'net', 'uts', 'mnt'); n.mount_empty('/run')"
+    return subprocess.run([sys.executable, "-B", "-c", attempt], cwd=os.path.dirname(__file__), capture_output=True).returncode == 0
+
+
+def end_with_parent():
+    call("prctl", 1, signal.SIGKILL)  # PR_SET_PDEATHSIG
+
+
+def mount(source, target, flags, kind=None):
+    call("mount", os.fsencode(source), os.fsencode(target), kind, ctypes.c_ulong(flags), None, subject=target)
+
+
+def mount_empty(target):
+    """Hides a directory below an empty one, which exists only in memory."""
+    mount("none", target, 0, b"tmpfs")
+
+
+def bind(source, target, read_only=False):
+    """Lets a file or a directory also be seen at `target`."""
+    if not os.path.exists(target):
+        os.makedirs(target if os.path.isdir(source) else os.path.dirname(target), exist_ok=True)
+        if not os.path.isdir(source):
+            os.close(os.open(target, os.O_CREAT))
+    mount(source, target, BIND | RECURSIVE)
+    if read_only:
+        # A remount must repeat the restrictions of the original mount.
+        restrictions = os.statvfs(target).f_flag & (os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC)
+        mount("none", target, REMOUNT | BIND | READ_ONLY | restrictions)
+
+
+def is_below(path, directory):
+    return path == directory or path.startswith(directory.rstrip("/") + "/")

@@ -1,0 +1,63 @@
+"""probes.py: asks a container how it is, at the URLs that its manifest names.
+
+    startup     until it succeeds once, the others wait. If that takes too long, the container is restarted
+    readiness   while it fails, the pod is not ready. etcd's is /readyz, which needs a leader
+    liveness    if it fails several times in a row, the container is restarted. etcd's is /livez, which needs no leader, because a
+                restart would not bring the other members back
+
+The real kubelet waits ten seconds before the first probe. This one begins at once, but gives the container as much time in all.
+
+READ NEXT  reports.py
+"""
+import http.client
+import ssl
+import threading
+import time
+import urllib.request
+
+UNVERIFIED = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+UNVERIFIED.check_hostname, UNVERIFIED.verify_mode = False, ssl.CERT_NONE  # as in the real kubelet
+CLIENT = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=UNVERIFIED))
+
+
+def succeeds(probe):
+    try:
+        with CLIENT.open(probe["url"], timeout=probe["timeoutSeconds"]):
+            return True
+    except (OSError, ValueError, http.client.HTTPException):
+        return False
+
+
+class Prober:
+    """Probes one process until it ends. `failure` is a reason to restart it."""
+
+    def __init__(self, probes, process):
+        self.probes, self.process = probes, process
+        self.is_ready, self.failure = False, None
+        threading.Thread(target=self.run, daemon=True).start()
+
+    def run(self):
+        if startup := self.probes.get("startup"):
+            deadline = time.monotonic() + startup["initialDelaySeconds"] + startup["periodSeconds"] * startup["failureThreshold"]
+            while self.is_needed() and not succeeds(startup):
+                if time.monotonic() > deadline:
+                    self.failure = f"its startup probe {startup['url']} has never succeeded"
+                time.sleep(0.25)
+        if "liveness" in self.probes:
+            threading.Thread(target=self.check_liveness, args=[self.probes["liveness"]], daemon=True).start()
+        readiness = self.probes.get("readiness")
+        self.is_ready = not readiness and self.is_needed()
+        while readiness and self.is_needed():
+            self.is_ready = succeeds(readiness)
+            time.sleep(max(readiness["periodSeconds"], 1) if self.is_ready else 0.25)
+
+    def check_liveness(self, probe):
+        failures = 0
+        while self.is_needed():
+            failures = 0 if succeeds(probe) else failures + 1
+            if failures >= max(probe["failureThreshold"], 1):
+                self.failure = f"its liveness probe {probe['url']} has failed {failures} times"
+            time.sleep(max(probe["periodSeconds"], 1))
+
+    def is_needed(self):
+        return self.process.returncode is None and not self.failure

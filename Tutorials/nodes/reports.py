@@ -1,0 +1,97 @@
+"""reports.py: what the kubelet tells the API server and kubeadm.
+
+    the Node, its heartbeat, and "Running" for each pod that the scheduler puts here     as in ../pretend_node.py
+    a mirror pod for each static pod       `kubeadm join` finds the members of etcd in their annotations
+    "ok" at 127.0.0.1:10248/healthz        `kubeadm join` waits for it
+
+A real kubelet that joins exchanges its token for a certificate of its own. This one uses the certificate of the administrator.
+
+READ NEXT  installation.py
+"""
+import hashlib
+import http.server
+import json
+import sys
+import threading
+import time
+
+from cluster import HERE
+
+sys.path.append(str(HERE.parent))
+from pretend_node import APIClient, PretendNode, Unavailable, now
+
+MIRROR = "kubernetes.io/config.mirror"
+PODS = "/api/v1/namespaces/kube-system/pods"
+
+
+def start(kubelet):
+    if kubelet.node.cluster.has_namespaces:
+        threading.Thread(target=http.server.HTTPServer(("127.0.0.1", 10248), Health).serve_forever, daemon=True).start()
+    threading.Thread(target=report, args=[kubelet], daemon=True).start()
+
+
+class Health(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\nok")
+
+
+def report(kubelet):
+    """A node belongs to the cluster while it has the file kubelet.conf, which `kubeadm reset` deletes."""
+    node, reporter = kubelet.node, None
+    credentials = node.cluster.private / "kubelet.conf"
+    configuration, token = (node.path(f"/etc/kubernetes/{name}.conf") for name in ("kubelet", "bootstrap-kubelet"))
+    while True:
+        try:
+            if token.exists() and not configuration.exists():
+                configuration.write_text(credentials.read_text())
+            if configuration.exists() and credentials.exists():
+                if not reporter:
+                    reporter = Reporter(APIClient(credentials), node.name)
+                    reporter.start()
+                reporter.mirror(kubelet.pods)
+        except (Unavailable, OSError):
+            pass
+        time.sleep(1)
+
+
+class Reporter(PretendNode):
+    def handle(self, pod):
+        if MIRROR not in pod["metadata"].get("annotations", {}):
+            super().handle(pod)
+
+    def mirror(self, pods):
+        """Compares with the API server each time, because a restore of etcd can bring back any older state."""
+        if not (self.read() or self.register()):
+            return
+        listed = json.loads(self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}") or '{"items": []}')["items"]
+        mirrors = {pod["metadata"]["name"]: pod for pod in listed if MIRROR in pod["metadata"].get("annotations", {})}
+        wanted = {f"{name}-{self.name}": pod for name, pod in pods.items()}
+        for name, mirror in mirrors.items():
+            metadata = mirror["metadata"]
+            if name not in wanted or metadata["annotations"][MIRROR] != version(wanted[name]) or "deletionTimestamp" in metadata:
+                self.api.call("DELETE", f"{PODS}/{name}", {"gracePeriodSeconds": 0})
+        for name, pod in wanted.items():
+            mirror = mirrors.get(name) or json.loads(self.api.call("POST", PODS, self.mirror_of(name, pod)) or "{}")
+            status = status_of(pod)
+            if mirror and mirror["status"].get("containerStatuses") != status["containerStatuses"]:
+                self.api.call("PATCH", f"{PODS}/{name}/status", {"status": status})
+
+    def mirror_of(self, name, pod):
+        manifest = pod.manifest
+        annotations = given if isinstance(given := manifest.metadata.get("annotations"), dict) else {}
+        return {"metadata": {"name": name, "labels": manifest.metadata.get("labels"), "annotations": annotations | {MIRROR: version(pod)}},
+                "spec": {"nodeName": self.name, "hostNetwork": True, "tolerations": [{"operator": "Exists"}],
+                         "containers": [{"name": manifest.name, "image": manifest.image, "command": manifest.command}]}}
+
+
+def version(pod):
+    return hashlib.sha256(pod.text.encode()).hexdigest()[:32]
+
+
+def status_of(pod):
+    status = pod.status()
+    state = {"running": {"startedAt": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(pod.started))}}
+    container = {"name": pod.manifest.name, "image": pod.manifest.image, "imageID": "", "ready": status["ready"], "lastState": {},
+                 "restartCount": max(pod.starts - 1, 0), "state": state if status["process"] else {"waiting": {"reason": "CrashLoopBackOff"}}}
+    return {"phase": "Running", "containerStatuses": [container],
+            "conditions": [{"type": "Ready", "status": str(status["ready"]), "lastTransitionTime": now()}]}
