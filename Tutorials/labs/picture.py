@@ -150,9 +150,9 @@ def lines_of(lab, name):
     if name.endswith(".crt"):
         text = lab.run("openssl", "x509", "-in", name, "-noout", "-subject", "-issuer", "-ext", "subjectAltName")[1]
         return [*text.splitlines(), "addresses: " + (", ".join(re.findall("IP Address:([0-9.]+)", text)) or "none")]
-    if name.endswith(".log"):
+    if name.endswith(".log") and not name.endswith("kubelet.log"):
         return re.findall(r'"error":"(.*?)(?:\. |")', lab.read(name))
-    text = lab.read(name) or lab.read(f"node/etc/kubernetes/manifests/{name}")
+    text = lab.read(name) or lab.read(f"cp1/etc/kubernetes/manifests/{name}")
     return [line.strip().removeprefix("- ") for line in text.splitlines()]
 
 
@@ -175,7 +175,7 @@ def choose(lab, records, steps):
         pattern, _, remark = step.partition(" <- ")
         if in_file := re.fullmatch(r"([\w./-]+\.\w+): (.*)", pattern):
             lines = [line for line in lines_of(lab, in_file[1]) if re.search(in_file[2], line)]
-            chosen.append((None, "", f"{in_file[1]}: {lines[-1]}", remark) if lines else None)
+            chosen.append((None, "", f"{in_file[1].rpartition('/var/log/')[2]}: {lines[-1]}", remark) if lines else None)
             continue
         last = next((index for index in reversed(range(len(records))) if re.search(pattern, records[index][2])), None)
         chosen.append(None if last is None else (*records[last], remark))

@@ -1,51 +1,58 @@
-"""The second etcd task of the CKA exam: after a move to another machine, the API server has the old address of etcd.
-
-Other loopback addresses (127.0.0.N) stand for the addresses of the old and the new machine.
-"""
+"""Troubleshooting as in the CKA exam: after a move to another machine, the API server has the old address of etcd."""
 import re
 
+node = labs.load("node.py")
+
 HINTS = [
-    "`kubectl` needs the API server. Does `crictl ps` show it? Why does it exit? See logs/kube-apiserver.log.",
+    "`kubectl` needs the API server. Is it ready in `crictl ps -a`? Which address is in `crictl logs kube-apiserver`?",
     "Compare --etcd-servers in kube-apiserver.yaml with --listen-client-urls in etcd.yaml.",
 ]
+TOUR = ["1", "still-the-old-address", "etcd-changed-instead-of-the-API-server", "peer-port-instead-of-client-port", "http-instead-of-https",
+        "no-etcd-at-this-address", "a-broken-manifest", "a-misspelled-flag", "2"]
 
 
 def start(lab, choose):
-    node = labs.load("node.py")
-    old, new = (f"127.0.0.{number}" for number in choose.sample(range(10, 250), 2))
-    lab.values.update(old=old, new=new)
-    node.create(lab, address=new, api_server_uses=f"https://{old}:2379")
-    labs.wait_for(lambda: node.etcdctl(lab, "endpoint", "health")[0] == 0, "etcd is healthy")
-    node.etcdctl(lab, "put", "/registry/deployments/default/shop", str(choose.randrange(2, 9)))
+    cp1 = node.create(lab, only_api_server=True)
+    node.kubectl(cp1, "create", "deployment", "shop", "--image=nginx", f"--replicas={choose.randrange(2, 9)}")
+    lab.values.update(old=cp1.cluster.translate(f"10.0.0.{choose.randrange(20, 250)}"))
+    lab.secrets.update(listens=node.manifest_of(cp1, "etcd").flag("listen-client-urls"))
+    manifest = cp1.path(f"{node.MANIFESTS}/kube-apiserver.yaml")
+    manifest.write_text(re.sub("--etcd-servers=.*", f"--etcd-servers=https://{lab.values['old']}:2379", manifest.read_text()))
+    node.manifest_of(cp1, "kube-apiserver")
     lab.write("answers.txt", "# Which component is configured wrongly? etcd, kube-apiserver or kubelet\ncomponent:\n")
 
 
 def check(lab):
-    Mistake, node = labs.Mistake, labs.load("node.py")
+    Mistake, cp1 = labs.Mistake, node.nodes(lab)["cp1"]
     component, = lab.answers("component")
-    client, peer = lab.values["client"], lab.values["peer"]
-    if node.flags_of(lab, "etcd").get("listen-client-urls") != client:
-        raise Mistake("etcd changed instead of the API server", f"""etcd was right: it listened on {client}, the address of this machine.
-            Set --listen-client-urls in etcd.yaml back to it. A process cannot listen on the address of another machine.""",
-                      [f"etcd.yaml: --listen-client-urls <- was {client}", "kube-apiserver.yaml: --etcd-servers <- had the address of the old machine"])
-    servers = node.flags_of(lab, "kube-apiserver").get("etcd-servers", "")
-    addresses = ["etcd.yaml: --listen-client-urls <- etcd is here", "kube-apiserver.yaml: --etcd-servers <- the API server looks here"]
-    if servers.startswith("http:"):
-        raise Mistake("http instead of https", f"--etcd-servers is {servers}, but this etcd accepts only encrypted connections.", addresses)
-    if servers.rstrip("/") == peer:
-        raise Mistake("peer port instead of client port", f"""{peer} is the address for other members of etcd (--listen-peer-urls). The API
-            server is a client, so it needs the address in --listen-client-urls.""", ["etcd.yaml: --listen-peer-urls <- for members", *addresses])
-    if lab.values["old"] in servers:
-        raise Mistake("still the old address", f"""The API server looks for etcd at {servers}, which was the address of the old machine.
-            logs/kube-apiserver.log shows that it cannot connect.""", addresses)
-    if servers.rstrip("/") != client:
-        raise Mistake("no etcd at this address", f"""--etcd-servers is {servers}, but etcd listens at another address. Compare the protocol, the
-            host and the port with --listen-client-urls in etcd.yaml.""", addresses)
-    try:
-        labs.wait_for(lambda: node.deployments(lab), "kubectl shows the deployment", 10)
-    except Mistake:
-        raise Mistake("the API server does not run", f"""--etcd-servers is right, but the end of logs/kube-apiserver.log is:
-            {lab.read('logs/kube-apiserver.log').rsplit('kube-apiserver: ', 1)[-1]}""") from None
+    etcd = node.manifest_of(cp1, "etcd")
+    if lab.values["old"] in etcd.flag("listen-client-urls"):
+        raise Mistake("etcd changed instead of the API server", f"""etcd was right, and the old address belongs to another machine. Set
+            --listen-client-urls in etcd.yaml back to {lab.secrets['listens']}.""",
+                      ["etcd.yaml: --listen-client-urls <- not this machine", "kube-apiserver.yaml: --etcd-servers <- change this one"])
+    if servers := node.manifest_of(cp1, "kube-apiserver").flag("etcd-servers"):
+        check_address(lab, servers, etcd)
+    node.require_ready(cp1, "etcd")
+    node.require_ready(cp1, "kube-apiserver")
+    if "deployment.apps/shop" not in node.kubectl(cp1, "get", "deployments", "-o", "name").split():
+        raise Mistake("the deployment is gone", "kubectl works, but shows no deployment `shop`. Does etcd still use its old data directory?")
     verdict = "You found the component" if "apiserver" in re.sub(r"\W", "", component) else f"You named `{component}`, but the mistake was in kube-apiserver"
     return f"""The API server uses {servers}. {verdict}. etcd was healthy all the time, which `etcdctl endpoint health` shows without
         Kubernetes."""
+
+
+def check_address(lab, servers, etcd):
+    Mistake = labs.Mistake
+    addresses = ["etcd.yaml: --listen-client-urls <- etcd is here", "kube-apiserver.yaml: --etcd-servers <- the API server looks here"]
+    if lab.values["old"] in servers:
+        raise Mistake("still the old address", f"""The API server looks for etcd at {servers}, which was the address of the old machine.
+            `crictl logs kube-apiserver` shows that it cannot connect.""", addresses)
+    if servers.startswith("http:"):
+        raise Mistake("http instead of https", f"--etcd-servers is {servers}, but this etcd accepts only encrypted connections.", addresses)
+    if servers.rstrip("/").endswith(":2380"):
+        raise Mistake("peer port instead of client port", """Port 2380 is for other members of etcd (--listen-peer-urls). The API server is
+            a client, so it needs an address in --listen-client-urls.""", ["etcd.yaml: --listen-peer-urls <- for members", *addresses])
+    named = re.sub(r"https://|/", "", re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")).split(",")
+    if "0.0.0.0" not in etcd.flag("listen-client-urls") and not {f"https://{name}" for name in named} & set(etcd.flag("listen-client-urls").split(",")):
+        raise Mistake("no etcd at this address", f"""--etcd-servers is {servers}, but etcd listens at other addresses. Compare the host and
+            the port with --listen-client-urls in etcd.yaml.""", addresses)

@@ -1,122 +1,97 @@
-"""The first etcd task of the CKA exam: save a snapshot with the certificates given, and restore an older one.
+"""Save a snapshot with kubeadm's certificates, and restore an older one.
 
-Two sets of deployments show which data is served: those in the older snapshot, and those of today. node.py explains the
-stand-ins for the kubelet and the API server.
+Two sets of deployments show which data is served: those in the older snapshot, and those of today.
 """
 import os
 import re
 
+node = labs.load("node.py")
+
 HINTS = [
-    "etcdctl needs three flags: --cacert, --cert and --key. Their files are those that etcd uses, in node/etc/kubernetes/pki/etcd.",
-    "Restore with `etcdutl snapshot restore node/opt/backup/previous.db --data-dir node/var/lib/etcd-restored`.",
-    "In node/etc/kubernetes/manifests/etcd.yaml, change the hostPath of the volume etcd-data to /var/lib/etcd-restored, and nothing else.",
-    "`crictl ps` shows what runs. After etcd is back, stop the container kube-apiserver. The kubelet starts it again.",
+    "On the node, etcdctl needs --cacert, --cert and --key. Their files are those that etcd uses, in /etc/kubernetes/pki/etcd.",
+    "Restore with `etcdutl snapshot restore /opt/backup/previous.db --data-dir /var/lib/etcd-restored`.",
+    "In /etc/kubernetes/manifests/etcd.yaml, change the hostPath of the volume etcd-data to /var/lib/etcd-restored, and nothing else.",
+    "After etcd is back, run `crictl stop kube-apiserver`. The kubelet starts it again.",
 ]
+TOUR = ["1", "no-certificates", "certificate-flags-taken-from-the-manifest", "2", "not-restored", "3", "API-server-not-restarted",
+        "host-path-without-the-restored-data", "data-dir-changed-instead-of-the-host-path", "3", "4", "a-copy-next-to-the-manifest"]
+PREFIX = "/registry/deployments/default/"
+SAVED = "/opt/backup/etcd-snapshot.db"
 
 
 def start(lab, choose):
-    node = labs.load("node.py")
-    node.create(lab)
-    labs.wait_for(lambda: node.etcdctl(lab, "endpoint", "health")[0] == 0, "etcd is healthy")
-    names = choose.sample(["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"], 5)
-    lab.secrets.update(previous={name: str(choose.randrange(1, 9)) for name in names[:3]}, today=names[3:])
+    cp1 = node.create(lab, only_api_server=True)
+    names = choose.sample(["shop", "payment", "search", "mail", "billing", "reports", "chat", "photos"], 3)
+    lab.secrets.update(previous=sorted(names[:2]), today=sorted(names[1:]), new=names[2])
     lab.values.update(lost=names[0])
-    for name, replicas in lab.secrets["previous"].items():
-        node.etcdctl(lab, "put", f"/registry/deployments/default/{name}", replicas)
-    os.makedirs(lab.path("node/opt/backup"))
-    node.etcdctl(lab, "snapshot", "save", lab.path("node/opt/backup/previous.db"))
-    for name in names[3:]:
-        node.etcdctl(lab, "put", f"/registry/deployments/default/{name}", "1")
-    for name in names[:3]:
-        node.etcdctl(lab, "del", f"/registry/deployments/default/{name}")
-    labs.wait_for(lambda: node.running(lab).get("kube-apiserver"), "the API server runs")
-    os.kill(node.running(lab)["kube-apiserver"], 15)  # so that it reads the deployments of today
-    labs.wait_for(lambda: set(node.deployments(lab) or []) == set(names[3:]), "the API server is ready")
-    lab.write("answers.txt", "# After etcd serves the restored data: will kubectl show it at once? yes or no\nprediction:\n")
+    for name in names[:2]:
+        node.kubectl(cp1, "create", "deployment", name, "--image=nginx")
+    cp1.path("/opt/backup").mkdir()
+    node.must_etcdctl(cp1, "snapshot", "save", cp1.path("/opt/backup/previous.db"))
+    node.kubectl(cp1, "create", "deployment", names[2], "--image=nginx")
+    node.kubectl(cp1, "delete", "deployment", names[0])
+    lab.write("answers.txt", "# After etcd serves the restored data: will kubectl list it at once? yes or no\nprediction:\n")
 
 
 def check(lab):
-    Mistake, node = labs.Mistake, labs.load("node.py")
+    cp1 = node.nodes(lab)["cp1"]
     prediction, = lab.yes_or_no("prediction")
-    check_snapshot(lab)
+    check_snapshot(lab, cp1)
+    check_etcd(lab, cp1)
+    node.require_ready(cp1, "kube-apiserver")
+    status, shown = cp1.run("kubectl", "--request-timeout=60s", "get", "deployments", "-o", "name")
+    if status != 0 or sorted(re.findall(r"deployment.apps/(\S+)", shown)) != lab.secrets["previous"]:
+        raise labs.Mistake("API server not restarted", """etcd serves the restored deployments, but `kubectl get deployments` does not show
+            them. The API server lists them from its memory, which it filled before the restore. Restart it with `crictl stop kube-apiserver`.
+            In a full cluster, also restart the scheduler, the controller manager and the kubelets.""",
+                           f"etcd has:        {' '.join(lab.secrets['previous'])}\nkubectl shows:   {' '.join(shown.split())[:60]}")
+    return f"""etcd and kubectl show the deployments of previous.db. You predicted `{prediction}`. The API server keeps a copy in memory, so
+        kubectl lists them at once only after a restore with --bump-revision and --mark-compacted."""
 
-    command = node.command_of(lab, node.manifest_of(lab, "etcd"))
-    data = next((flag.partition("=")[2] for flag in command if flag.startswith("--data-dir=")), "")  # on this machine
-    if not data or data.startswith(lab.path(".lab/containers")):
+
+def check_etcd(lab, cp1):
+    Mistake, manifest = labs.Mistake, node.manifest_of(cp1, "etcd")
+    if not (data := manifest.host_path(manifest.flag("data-dir"))):
         raise Mistake("data dir changed instead of the host path", """--data-dir in etcd.yaml is a path inside the container, where no volume
             is mounted. So etcd started with an empty directory, which disappears with the container. Set --data-dir back to /var/lib/etcd,
             and change the path under hostPath of the volume etcd-data.""",
-                      [r"\$ .*snapshot restore", "etcd.yaml: --data-dir <- no volume is mounted here",
-                       "etcd.yaml: mountPath: /var/lib <- but here", "etcd.yaml: path: /var/lib <- the volume still has the old data"])
-    if "etcd" not in node.running(lab):
-        raise Mistake("etcd does not run", f"The end of logs/etcd.log: {lab.read('logs/etcd.log')[-400:]}")
-    status, output = node.etcdctl(lab, "get", "--prefix", "/registry/deployments/default/")
-    if status != 0:
-        raise Mistake("etcd does not respond", output)
-    lines = output.splitlines()
-    served = {key.rsplit("/", 1)[1]: value for key, value in zip(lines[::2], lines[1::2])}
-    restore = ([command for status, command in lab.trace() if status == 0 and "snapshot restore" in command] or [""])[-1]
-    restored = re.search(r"--data-dir[ =](\S+)|$", restore)[1] or "default.etcd"
-    is_known = restore and (os.path.isabs(restored) or os.path.isdir(lab.path(restored)))  # not if it was typed in another directory
-    if not served and is_known and not os.path.realpath(lab.path(restored)).startswith(lab.path("node/")):
-        raise Mistake("restored outside the node", f"""The restored data is in {restored} on this machine. The directory `node` stands for the
-            root of the cluster's machine, where etcd.yaml looks for it. So restore into `node/var/lib/...`, and write `/var/lib/...` as the
-            hostPath.""", [r"\$ .*snapshot restore", "etcd.yaml: path: (?!/etc/) <- this is below the directory `node`"])
+                      ["etcd.yaml: --data-dir <- no volume is mounted here", "etcd.yaml: mountPath: .*/var/lib <- but here"])
+    node.require_ready(cp1, "etcd")
+    served = node.must_etcdctl(cp1, "get", "--prefix", "--keys-only", PREFIX).replace(PREFIX, "").split()
+    steps = [r"\$ .*snapshot restore", "etcd.yaml: path: (?!.*/pki|/livez|/readyz) <- etcd uses this directory"]
     if not served:
-        raise Mistake("host path without the restored data", f"""etcd is empty. According to etcd.yaml, its data is in
-            {os.path.relpath(data, lab.directory)}. This directory did not exist, and the type DirectoryOrCreate created it. Compare it with the
-            --data-dir of your restore.""",
-                      [r"\$ .*snapshot restore", "restores term <- an empty database", "etcd.yaml: path: /var/lib <- another directory"])
-    if set(served) == set(lab.secrets["today"]) and "previous.db" in restore and os.path.join(lab.directory, restored) == data:
-        raise Mistake("etcd not restarted", """The restored data is at the right place, but etcd still uses the files that it opened before. You have
-            not changed its manifest, so the kubelet had no reason to restart it. Run `crictl stop etcd`.""",
-                      ["starts <- etcd opens the old files", r"\$ .*snapshot restore <- etcd does not notice"])
-    if set(served) == set(lab.secrets["today"]):
-        raise Mistake("not restored", """etcd still serves the deployments of today. Restore node/opt/backup/previous.db into a new
-            directory, and change the hostPath of the volume etcd-data in etcd.yaml to it.""",
-                      [r"\$ .*snapshot restore", "etcd.yaml: path: /var/lib"])
+        raise Mistake("host path without the restored data", f"""etcd has no deployments. According to etcd.yaml, its data is in {data}. This
+            directory did not exist, and the type DirectoryOrCreate created it. Compare it with the --data-dir of your restore.""", steps)
+    restores = [command for status, command in lab.trace() if status == 0 and "snapshot restore" in command and "previous.db" in command]
+    if served == lab.secrets["today"] and restores and re.search(rf"--data-dir[ =]{re.escape(data)}/?( |$)", restores[-1]):
+        raise Mistake("etcd not restarted", """The restored data is at the right place, but etcd still uses the files that it opened before.
+            You have not changed its manifest, so the kubelet had no reason to restart it. Run `crictl stop etcd`.""", steps)
+    if served == lab.secrets["today"]:
+        raise Mistake("not restored", """etcd still serves the deployments of today. Restore /opt/backup/previous.db into a new directory,
+            and change the hostPath of the volume etcd-data in etcd.yaml to it.""", steps)
     if served != lab.secrets["previous"]:
         raise Mistake("wrong deployments", f"etcd serves {', '.join(served)}, but previous.db contains others.")
-    try:
-        shown = labs.wait_for(lambda: node.deployments(lab), "kubectl shows deployments", 5)  # it may have been stopped just now
-    except Mistake:
-        raise Mistake("the API server does not run", f"The end of logs/kube-apiserver.log: {lab.read('logs/kube-apiserver.log')[-400:]}") from None
-    if shown != served:
-        raise Mistake("API server not restarted", """etcd serves the restored deployments, but kubectl shows the old ones. The API server
-            responds from its memory, which it filled before the restore. Restart it: `crictl stop kube-apiserver`, or move its manifest away
-            and back. In a real cluster, also restart the scheduler, the controller manager and the kubelets.""",
-                      ["request: get /registry/.* --prefix <- the API server fills its memory", "starts <- etcd, with the restored data"])
-    return f"""etcd and kubectl show the {len(served)} deployments of previous.db. You predicted `{prediction}`: kubectl does not show them at
-        once, because the API server keeps a copy in memory."""
 
 
-def check_snapshot(lab):
-    Mistake = labs.Mistake
-    saved = lab.path("node/opt/backup/etcd-snapshot.db")
+def check_snapshot(lab, cp1):
+    Mistake, saved = labs.Mistake, cp1.path(SAVED)
     if os.path.exists(saved):
-        status, output = lab.run("etcdutl", "snapshot", "status", saved)
+        status, output = lab.run("etcdutl", "snapshot", "status", str(saved))
         if status != 0:
             raise Mistake("a damaged snapshot", f"`etcdutl snapshot status` printed: {output}")
-        with open(saved, "rb") as file:
-            if f"/registry/deployments/default/{lab.secrets['today'][0]}".encode() not in file.read():
-                raise Mistake("snapshot after the restore", """etcd-snapshot.db does not contain the deployments of today. Save it before you
-                    restore the older one: a restore that goes wrong must not cost the current data.""")
+        if f"{PREFIX}{lab.secrets['new']}".encode() not in saved.read_bytes():
+            raise Mistake("snapshot after the restore", """etcd-snapshot.db does not contain the deployments of today. Save it before you
+                restore the older one: a restore that goes wrong must not cost the current data.""")
         return
     attempt = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command][-1:]
     explanation = f"You ran `{attempt[0][1]}`. " if attempt else ""
     if attempt and attempt[0][0] == 0:
-        raise Mistake("no snapshot", explanation + "This saved another file than node/opt/backup/etcd-snapshot.db.")
+        raise Mistake("no snapshot", f"{explanation}This saved another file than {SAVED}.")
     if re.search(r"--(cert-file|key-file|trusted-ca-file)", explanation):
         raise Mistake("certificate flags taken from the manifest", explanation + """--cert-file, --key-file and --trusted-ca-file are flags of
             the server. For etcdctl they are --cert, --key and --cacert.""",
                       ["snapshot save <- it failed", "etcd.yaml: --cert-file <- a flag of the server"])
     if attempt and "--cacert" not in explanation:
-        raise Mistake("no certificates", explanation + """This etcd accepts only clients with a certificate. Add --cacert, --cert and --key.""",
+        raise Mistake("no certificates", explanation + "This etcd accepts only clients with a certificate. Add --cacert, --cert and --key.",
                       ["snapshot save <- it failed", "etcd.yaml: --client-cert-auth"])
-    if attempt and "--endpoints" not in explanation:
-        raise Mistake("no endpoint", explanation + f"""Without --endpoints, etcdctl connects to 127.0.0.1:2379. In the exam, etcd is often there.
-            This one is at {lab.values['client']}.""", ["snapshot save <- it failed", "etcd.yaml: --listen-client-urls <- etcd is here"])
-    if re.search(r"[ =]/(etc|opt)/", explanation):
-        raise Mistake("path without node", explanation + """In the exam, this would be right. Here, the directory `node` stands for the root of the
-            machine, so write node/etc and node/opt instead of /etc and /opt.""", ["snapshot save <- it failed"])
-    raise Mistake("no snapshot", explanation + "There is no file node/opt/backup/etcd-snapshot.db yet.")
+    raise Mistake("no snapshot", f"{explanation}There is no file {SAVED} yet. The command must run on the node: `nodes enter cp1`.")

@@ -1,4 +1,3 @@
-# Tutorials/labs/exam-address/mistakes/http-instead-of-https.sh: the right address without encryption.
-# The picture shows: --listen-client-urls=$CLIENT ... --etcd-servers=http://$NEW
-sed -i 's/^component:.*/component: etcd/' answers.txt
-sed -i "s|--etcd-servers=.*|--etcd-servers=http:${CLIENT#https:}|" node/etc/kubernetes/manifests/kube-apiserver.yaml
+# Tutorials/labs/exam-address/mistakes/http-instead-of-https.sh: forgets a letter.
+# The picture shows: --etcd-servers=http://
+sed -i 's|--etcd-servers=.*|--etcd-servers=http://127.0.0.1:2379|' /etc/kubernetes/manifests/kube-apiserver.yaml

@@ -1,4 +1,3 @@
-# Tutorials/labs/exam-address/mistakes/no-etcd-at-this-address.sh: the right machine, but still the old port.
-# The picture shows: --listen-client-urls=$CLIENT ... --etcd-servers=https://$NEW:2379
-sed -i 's/^component:.*/component: kube-apiserver/' answers.txt
-sed -i "s|$OLD|$NEW|" node/etc/kubernetes/manifests/kube-apiserver.yaml
+# Tutorials/labs/exam-address/mistakes/no-etcd-at-this-address.sh: swaps two digits.
+# The picture shows: :2397 <- the API server looks here
+sed -i 's|--etcd-servers=.*|--etcd-servers=https://127.0.0.1:2397|' /etc/kubernetes/manifests/kube-apiserver.yaml

@@ -1,4 +1,3 @@
-# Tutorials/labs/exam-address/mistakes/still-the-old-address.sh: only restarts the API server.
-# The picture shows: --listen-client-urls=$CLIENT ... --etcd-servers=https://$OLD:2379
-sed -i 's/^component:.*/component: etcd/' answers.txt
-crictl stop kube-apiserver || true
+# Tutorials/labs/exam-address/mistakes/still-the-old-address.sh: changes nothing.
+# The picture shows: --etcd-servers=https://$OLD:2379 <- the API server looks here
+true

@@ -1,4 +1,3 @@
-# Tutorials/labs/exam-restore/mistakes/a-copy-next-to-the-manifest.sh: a backup of etcd.yaml in the directory that the kubelet reads.
-# The picture shows: etcd.bak: kind: Pod <- the kubelet runs this, too
-source <(sed '/^etcdutl/,$d' "$FOLDER/solution.sh")
-cp $manifests/etcd.yaml $manifests/etcd.bak
+# Tutorials/labs/exam-restore/mistakes/a-copy-next-to-the-manifest.sh: keeps a backup where the kubelet reads it.
+# The picture shows: etcd.bak: kind: Pod <- the kubelet reads this, too
+cp /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests/etcd.bak

@@ -1,4 +1,3 @@
-# Tutorials/labs/exam-restore/mistakes/no-certificates.sh: `snapshot save` tries to connect until the user ends it.
-# The picture shows: etcdctl --endpoints $CLIENT snapshot save ... <- it failed ... --client-cert-auth=true
-sed -i 's/^prediction:.*/prediction: no/' answers.txt
-timeout -s INT 2 etcdctl --endpoints "$CLIENT" snapshot save node/opt/backup/etcd-snapshot.db || true
+# Tutorials/labs/exam-restore/mistakes/no-certificates.sh: tries to connect until the user ends it.
+# The picture shows: snapshot save ... <- it failed ... --client-cert-auth=true
+timeout -s INT 3 etcdctl --endpoints https://127.0.0.1:2379 snapshot save /opt/backup/etcd-snapshot.db || true

@@ -1,3 +1,0 @@
-    - kube-apiserver
-    - --etcd-servers=https://127.0.0.1:2380
-    - --etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt

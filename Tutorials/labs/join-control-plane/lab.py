@@ -1,0 +1,108 @@
+"""Two joins with the real kubeadm, and the replacement of a member whose log is damaged."""
+import json
+
+node = labs.load("node.py")
+
+HINTS = [
+    "On each node, `crictl ps -a` shows what runs, and `journalctl -u kubelet` says why something has ended.",
+    "A member whose data is damaged cannot come back with its old ID. Remove it on a healthy node, with `etcdctl member remove ID`.",
+    """On the broken node, move etcd.yaml out of the manifests, and delete /var/lib/etcd. Then `kubeadm join phase etcd-join --control-plane`
+    adds a learner, writes a new manifest, and promotes the learner.""",
+]
+TOUR = ["joined-without-the-certificates", "1", "only-two-members", "2", "nothing-has-broken-yet", "3", "the-member-is-still-broken",
+        "data-deleted-but-the-member-not-removed", "4", "removed-but-not-added-again", "5"]
+
+
+def start(lab, choose):
+    node.create(lab, count=3)
+    lab.secrets.update(victim=choose.choice(["cp2", "cp3"]))
+    lab.add_tool("break-a-node", "tool")
+
+
+def members(cp1):
+    """The members of etcd by the names of their nodes. A member that has never started has no name, but has an address."""
+    listed = json.loads(node.must_etcdctl(cp1, "member", "list", "-w", "json"))["members"]
+    return {name: member for member in listed for name, other in cp1.cluster.nodes.items() if f"//{other.address}:" in member["peerURLs"][0]}
+
+
+def tool(lab):
+    """`break-a-node`: overwrites the beginning of a member's log, as a failing disk could."""
+    nodes = node.nodes(lab)
+    listed, victim = members(nodes["cp1"]), nodes[lab.secrets["victim"]]
+    if "broken" in lab.secrets or sum(not member.get("isLearner") for member in listed.values()) < 3:
+        raise SystemExit("break-a-node works once, after all three nodes have joined.")
+    for log in victim.path("/var/lib/etcd/member/wal").glob("*.wal"):
+        with open(log, "r+b") as file:
+            file.write(b"\x55" * 4096)
+    victim.must_run("crictl", "stop", "etcd")
+    lab.secrets.update(broken=listed[victim.name]["ID"])
+    lab.save()
+    print("A disk has failed on one of the nodes.")
+
+
+def check(lab):
+    Mistake, nodes = labs.Mistake, node.nodes(lab)
+    cp1, victim = nodes["cp1"], nodes[lab.secrets["victim"]]
+    node.manifest_of(cp1, "etcd")
+    listed = members(cp1)
+    picture = draw(nodes, listed)
+    for other in nodes.values():
+        check_join(other, cp1, picture)
+    if "broken" in lab.secrets:
+        check_repair(victim, listed.get(victim.name), lab.secrets["broken"], picture)
+    if missing := [name for name in nodes if name not in listed]:
+        raise Mistake("only two members" if len(listed) == 2 else "not joined", f"""etcd has no member on {' and '.join(missing)}. Three members
+            are the fewest that survive the loss of one.""", picture)
+    for name, member in listed.items():
+        if member.get("isLearner"):
+            raise Mistake("a learner was not promoted", f"""The member on {name} does not vote. When it has started, run
+                `etcdctl member promote {member['ID']:x}`.""", picture)
+    if "broken" not in lab.secrets:
+        raise Mistake("nothing has broken yet", "All three nodes have joined. Now run `break-a-node`.", picture)
+    for other in nodes.values():
+        node.require_ready(other, "etcd")
+        if members(other).keys() != listed.keys():
+            raise Mistake("a cluster of its own", f"""The etcd on {other.name} does not belong to the cluster of cp1. It needs an empty data
+                directory, --initial-cluster-state=existing, and all members in --initial-cluster.""", picture)
+        node.require_ready(other, "kube-apiserver")
+    return f"etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a new ID and a new copy of the data."
+
+
+def check_join(other, cp1, picture):
+    authority = f"{node.PKI}/ca.crt"
+    if other.read(authority) not in ("", cp1.read(authority)):
+        raise labs.Mistake("joined without the certificates", f"""Without --certificate-key, kubeadm has created new CAs on {other.name}, which
+            cp1 does not trust. Run `kubeadm reset -f` there, and join with the key.""", picture)
+    if other.read("/etc/kubernetes/kubelet.conf") and not other.read(authority):
+        raise labs.Mistake("joined as a worker", f"""Without --control-plane, {other.name} gets neither etcd nor an API server. Run
+            `kubeadm reset -f` there and `kubectl delete node {other.name}` on cp1, and join again.""", picture)
+
+
+def check_repair(victim, member, broken, picture):
+    Mistake, logs = labs.Mistake, list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
+    is_damaged = any(is_overwritten(log) for log in logs)
+    if not member:
+        raise Mistake("removed but not added again", f"""The cluster has two members now, and needs both. Add a new one on {victim.name}, with
+            an empty data directory.""", picture)
+    if member["ID"] == broken and is_damaged:
+        raise Mistake("the member is still broken", f"""Two members are a majority, so kubectl works, but the next failure would stop the cluster.
+            `journalctl -u kubelet` on {victim.name} says why its etcd does not start.""", picture)
+    if member["ID"] == broken:
+        raise Mistake("data deleted but the member not removed", f"""The others still count on the votes and entries of member {broken:x}, which
+            has forgotten them. Remove it with `etcdctl member remove {broken:x}`, and add a new member.""", picture)
+    if is_damaged and node.manifest_of(victim, "etcd").host_path("/var/lib/etcd") == "/var/lib/etcd":
+        raise Mistake("the damaged data is still there", f"The new member needs an empty directory. Delete /var/lib/etcd/member on {victim.name}.", picture)
+
+
+def is_overwritten(log):
+    with open(log, "rb") as file:
+        return file.read(8) == b"\x55" * 8
+
+
+def draw(nodes, listed):
+    lines = ["node  in the member list        its etcd"]
+    for name, other in nodes.items():
+        member, pod = listed.get(name), other.pods().get("etcd")
+        role = f"{'learner' if member.get('isLearner') else 'voter'} {member['ID']:x}" if member else "no"
+        lines.append(f"{name:6}{role:26}{'no manifest' if not pod else 'ready' if pod['ready'] else 'not ready'}")
+    return "\n".join(lines)
