@@ -30,7 +30,7 @@ let unhurried: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .
 
 /// Files that are neither code nor resources, and the targets that have them.
 let excluded: KeyValuePairs = [
-    "Protos": "EtcdAPI Protobuf RaftMessages Trace", "Generated/Events.md": "Trace",
+    "Protos": "EtcdAPI Protobuf RaftMessages Trace", "Generated/Events.md": "Trace", "list-types": "Kubernetes",
     "Scripts": "RaftTests", "Scenarios": "SimulationTests",
     "Golden": "DiagramsTests EtcdAPITests MVCCTests MembershipTests OfflineDataTests PeersTests RaftMessagesTests",
     "Golden": "StorageThreadsTests WriteAheadLogTests",
@@ -53,6 +53,7 @@ let pure = [
     module("Wire/RaftMessages", "Protobuf", tests: ""),
     module("Wire/EtcdAPI", "JSON Protobuf", tests: "RawClient"),
     module("Wire/V2API", "EtcdAPI GoText Trace"),
+    target("Sources/Wire/Kubernetes", "EtcdAPI GoText Trace", embedding: "Types.txt"),
     module("Consensus/Raft", "RaftMessages RandomGenerator Trace", tests: ""),
     module("Storage/BoltFile", tests: "Simulation"),
     module("Storage/Backend", "BoltFile JSON RaftMessages", tests: "RawClient"),

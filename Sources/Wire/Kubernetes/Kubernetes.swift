@@ -1,0 +1,96 @@
+// Kubernetes.swift: reading the values that Kubernetes stores in etcd. START HERE.
+//
+// To etcd, a value is just bytes, and the server never looks into one. This module is for the tools that show values to
+// people. The API server writes three formats, which their first bytes tell apart:
+//
+//     k8s\0 ...                         a built-in kind, in protobuf  --ObjectDecoder-->  +------------------+
+//     {"apiVersion": ...                a custom resource, in JSON    ----------------->  | KubernetesObject |
+//     k8s:enc:aescbc:v1:key1: ...       one of the two, encrypted                         +------------------+
+//                                                                                            |            |
+//                                                                                      FieldChange    KubectlYAML
+//                                                                            spec.replicas 3 → 5      kind: Pod
+//
+// Both formats become the same tree, the JSON that the API server would send to kubectl. Only `resourceVersion` is
+// missing. Kubernetes does not store it, because it is the revision at which etcd last changed the key.
+//
+// RULES    Kubernetes-V1  Any bytes are a `StoredValue`. What cannot be decoded completely is `other`.
+//          Kubernetes-V2  Text for people (summaries, changes and YAML) has no control characters but line feeds.
+// READ NEXT  KubernetesObject.swift
+// SHOWN BY   Tests/Interop/cases/kubernetes_objects.py with a real API server, and kubernetes_values.py without one
+
+package import Bytes
+internal import GoText
+internal import JSON
+
+package enum StoredValue: Sendable {
+    case object(KubernetesObject)
+    case encrypted(EncryptedValue)
+    /// Written by another program, or damaged.
+    case other
+
+    package init(_ bytes: ByteSlice) {
+        if let encrypted = EncryptedValue(bytes) {
+            self = .encrypted(encrypted)
+        } else if bytes.view.starts(with: "k8s\0") {
+            self = (try? ObjectDecoder.object(bytes.dropFirst(4))).map(Self.object) ?? .other
+        } else if bytes.view.starts(with: "{"), let tree = try? JSONValue(parsing: bytes.view) {
+            self = KubernetesObject(tree).map(Self.object) ?? .other
+        } else {
+            self = .other
+        }
+    }
+
+    package var object: KubernetesObject? {
+        if case .object(let object) = self { object } else { nil }
+    }
+
+    /// One line, such as `Pod default/web` or `encrypted with aescbc, key key1`.
+    package var summary: String? {
+        switch self {
+        case .object(let object): object.summary
+        case .encrypted(let encrypted): encrypted.summary
+        case .other: nil
+        }
+    }
+}
+
+/// `k8s:enc:PROVIDER:VERSION:KEY:`, followed by the encrypted bytes.
+package struct EncryptedValue: Sendable {
+    /// `aescbc`, `aesgcm`, `secretbox` or `kms`.
+    package let provider: String
+    /// The name of the key in the API server's configuration. For `kms`, the name of the plugin.
+    package let keyName: String
+    /// Everything after the version. The name of a key may contain colons, so only a reader that knows the names can
+    /// tell for sure where the encrypted bytes begin.
+    package let nameAndData: ByteSlice
+
+    init?(_ bytes: ByteSlice) {
+        guard bytes.view.starts(with: "k8s:enc:") else { return nil }
+        let head = bytes.prefix(min(bytes.count, 300)).array
+        let parts = head.split(separator: UInt8(ascii: ":"), maxSplits: 5, omittingEmptySubsequences: false)
+        guard parts.count == 6 else { return nil }
+        provider = String(decoding: parts[2], as: UTF8.self)
+        keyName = String(decoding: parts[4], as: UTF8.self)
+        nameAndData = bytes.dropFirst(parts[4].startIndex)
+    }
+
+    package var summary: String { "encrypted with \(provider.exact.printable), key \(keyName.exact.printable)" }
+}
+
+extension ByteSlice {
+    /// The bytes themselves if they are text for one line of a terminal. Otherwise in quotes, with escapes.
+    package var printable: String {
+        guard let text = utf8Text, text.unicodeScalars.allSatisfy(\.isPrintable) else { return GoText.quoted(view) }
+        return text
+    }
+}
+
+extension Unicode.Scalar {
+    /// False for control characters, and for those that break the line or change the direction of writing.
+    fileprivate var isPrintable: Bool {
+        switch value {
+        case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069: false
+        default: true
+        }
+    }
+}

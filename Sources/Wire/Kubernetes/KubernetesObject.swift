@@ -1,0 +1,100 @@
+// KubernetesObject.swift: one object, such as a Pod, and the fields that all kinds have.
+//
+//     apiVersion: apps/v1
+//     kind: ReplicaSet
+//     metadata:
+//       name: web-5c6f
+//       ownerReferences: ...       the Deployment that it belongs to
+//       managedFields: ...         which program has written which fields; kubectl hides them
+//     spec: ...                    what should be
+//     status: ...                  what is
+//
+// Names and other texts are returned as they are stored. Use `printable` before writing one to a terminal.
+//
+// READ NEXT  TypeTable.swift
+
+internal import Bytes
+package import Identifiers
+package import JSON
+
+package struct KubernetesObject: Sendable {
+    package private(set) var tree: JSONValue
+
+    /// Nil unless the tree has a version, a kind and metadata.
+    package init?(_ tree: JSONValue) {
+        guard tree["apiVersion"]?.string != nil, tree["kind"]?.string != nil, tree["metadata"]?.members != nil else {
+            return nil
+        }
+        self.tree = tree
+    }
+
+    /// The field at a path: `object["spec", "replicas"]`.
+    package subscript(path: String...) -> JSONValue? { path.reduce(tree) { (node: JSONValue?, name) in node?[name] } }
+
+    package var apiVersion: String { self["apiVersion"]?.string ?? "" }
+    package var kind: String { self["kind"]?.string ?? "" }
+    package var name: String { self["metadata", "name"]?.string ?? "" }
+    /// Empty for an object of the whole cluster, such as a Node.
+    package var namespace: String { self["metadata", "namespace"]?.string ?? "" }
+    package var uid: String { self["metadata", "uid"]?.string ?? "" }
+
+    /// `Pod default/web`, or `Node cp1`.
+    package var summary: String {
+        let path = [namespace, name].filter { !$0.isEmpty }.joined(separator: "/")
+        return [kind, path].filter { !$0.isEmpty }.map(\.exact.printable).joined(separator: " ")
+    }
+
+    package struct Owner: Hashable, Sendable {
+        package let kind: String
+        package let name: String
+        package let uid: String
+    }
+
+    package var owners: [Owner] {
+        (self["metadata", "ownerReferences"]?.elements ?? []).map {
+            Owner(kind: $0["kind"]?.string ?? "", name: $0["name"]?.string ?? "", uid: $0["uid"]?.string ?? "")
+        }
+    }
+
+    /// An entry of `managedFields`: a program, and the fields whose current values it has written.
+    package struct Writer: Hashable, Sendable {
+        /// Such as `kubectl-create` or `kube-controller-manager`.
+        package let name: String
+        /// `status`, `scale`, or empty for the object itself.
+        package let subresource: String
+        /// Of its last change, in whole seconds. Empty if the entry has none.
+        package let time: String
+        /// A tree of names, such as `{"f:spec": {"f:replicas": {}}}`.
+        package let fields: JSONValue
+    }
+
+    package var writers: [Writer] {
+        (self["metadata", "managedFields"]?.elements ?? []).map {
+            Writer(
+                name: $0["manager"]?.string ?? "", subresource: $0["subresource"]?.string ?? "",
+                time: $0["time"]?.string ?? "", fields: $0["fieldsV1"] ?? .null)
+        }
+    }
+
+    /// The tree that `kubectl get` prints, given the `mod_revision` of the key.
+    package func shown(at revision: Revision) -> JSONValue {
+        var shown = tree
+        shown.set(["metadata", "managedFields"], to: nil)
+        shown.set(["metadata", "resourceVersion"], to: .string("\(revision)"))
+        return shown
+    }
+}
+
+extension JSONValue {
+    /// Replaces the field at a path, or removes it. Does nothing if the path leads through a missing object.
+    mutating func set(_ path: [String], to value: JSONValue?) {
+        guard var members, let name = path.first else { return }
+        var new = value
+        if path.count > 1 {
+            new = self[name]
+            new?.set(Array(path.dropFirst()), to: value)
+        }
+        members.removeAll { $0.name == name }
+        self = .object(members + (new.map { [Member(name, $0)] } ?? []))
+    }
+}
