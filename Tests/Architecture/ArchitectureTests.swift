@@ -57,6 +57,20 @@ struct ArchitectureTests {
         report(wrong)
     }
 
+    @Test("the server cannot reach the module that decodes values, not even through other modules")
+    func valuesAreBytes() throws {
+        let table = try ModuleTable(page: Checkout.text("Tutorials/modules.md"))
+        func reached(from name: String) -> Set<String> {
+            var (seen, waiting): (Set<String>, [String]) = ([], [name])
+            while let next = waiting.popLast() {
+                if seen.insert(next).inserted { waiting += table.modules[next]?.imports ?? [] }
+            }
+            return seen
+        }
+        #expect(reached(from: "etcdctl").contains("Kubernetes"))
+        #expect(!reached(from: "etcd").contains("Kubernetes"))
+    }
+
     @Test("the root folder contains only the expected files and folders")
     func topLevel() throws {
         let wrong = PackageRules.strangers(among: try Checkout.topLevel())

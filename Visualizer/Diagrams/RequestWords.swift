@@ -5,7 +5,7 @@
 // Readers can type the same command to repeat the request. A range that etcdctl has no option for is shown with its
 // two ends, `a … c`. The first key belongs to the range, the last one does not.
 //
-// READ NEXT  KeyNames.swift
+// READ NEXT  KubernetesWords.swift
 
 import Bytes
 import Identifiers
@@ -51,6 +51,9 @@ enum RequestWords {
 
     /// A trace has only the beginning of a long value. Leaving out the middle of that would show a false end.
     private static func value(_ beginning: TraceBytes, of sizeBytes: Int, limit: Int) -> String {
+        if let words = KubernetesWords.value(beginning.slice) {
+            return Lettering.shortened(words, limit: max(limit, 24))
+        }
         guard sizeBytes > beginning.count else { return Lettering.printable(beginning, limit: limit) }
         return Lettering.printable(beginning, limit: .max).prefix(limit - 1) + "…"
     }

@@ -67,7 +67,7 @@ package struct Command: Sendable {
         details = ""
         example = ""
         self.flags = flags
-        formats = OutputFormat.allCases
+        formats = OutputFormat.ofEtcd
         self.subcommands = subcommands
         action = nil
     }

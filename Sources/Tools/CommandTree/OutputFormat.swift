@@ -5,6 +5,7 @@
 //     json       the message with the names of its fields, on one line
 //     protobuf   the bytes of the message
 //     table      only for lists of keys, members, endpoints and similar
+//     yaml       only for `get`: objects of Kubernetes as kubectl prints them
 //
 // A command collects its output in a `Printout`, which is then written with one call.
 //
@@ -14,13 +15,15 @@ package import Bytes
 internal import Files
 internal import GoText
 
-package enum OutputFormat: String, Sendable, CaseIterable {
-    case simple, fields, json, protobuf, table
+package enum OutputFormat: String, Sendable {
+    case simple, fields, json, protobuf, table, yaml
 
-    static let list = "simple, fields, json, protobuf, table"
+    package static let ofEtcd: [OutputFormat] = [.simple, .fields, .json, .protobuf, .table]
+
+    static let list = "simple, fields, json, protobuf, table, yaml"
     static let flag = Flag(
         "write-out", short: "w", .text, initial: "simple",
-        "set the output format (fields, json, protobuf, simple, table)")
+        "set the output format (fields, json, protobuf, simple, table, yaml)")
 }
 
 package struct Printout: ~Copyable {

@@ -114,7 +114,7 @@ extension Command {
     package static func defragment(online: @escaping Action) -> Command {
         Command(
             "defrag", "Makes databases as small as their content", flags: [dataDirectory],
-            formats: OutputFormat.allCases, example: "etcdutl defrag --data-dir s1.etcd",
+            formats: OutputFormat.ofEtcd, example: "etcdutl defrag --data-dir s1.etcd",
             details: "With --endpoints instead of --data-dir, it does the same for running servers."
         ) { (invocation) throws(CommandFailure) in
             let isOnline = invocation["data-dir"].isEmpty && invocation.isGiven("endpoints")
@@ -168,7 +168,7 @@ extension Command {
                 output.line(
                     "{\"hash\":\(hash.hash),\"hashRevision\":\(hash.revision),\"compactRevision\":\(hash.compacted)}")
             case .table: output.table(["hash", "hash revision", "compact revision"], [cells])
-            case .simple, .protobuf: output.line(cells.joined(separator: ", "))
+            case .simple, .protobuf, .yaml: output.line(cells.joined(separator: ", "))
             }
         }
     }
@@ -325,7 +325,7 @@ extension Command {
                 Flag("backup-dir", .text, "the directory to create"),
                 Flag("backup-wal-dir", .text, "another directory for the log of the copy"),
                 Flag("with-v3", .boolean, initial: "\(withV3)", "false keeps only the keys of the old API, version 2"),
-            ], formats: OutputFormat.allCases, example: "etcdutl backup --data-dir s1.etcd --backup-dir copy.etcd",
+            ], formats: OutputFormat.ofEtcd, example: "etcdutl backup --data-dir s1.etcd --backup-dir copy.etcd",
             details: "A snapshot is smaller, and can be saved while the server is running: etcdctl snapshot save FILE"
         ) { (invocation) throws(CommandFailure) in
             let target = invocation["backup-dir"]

@@ -15,6 +15,7 @@ internal import EtcdAPI
 internal import Files
 internal import GoText
 internal import Identifiers
+internal import Kubernetes
 internal import Protobuf
 package import RaftMessages
 internal import WriteAheadLog
@@ -84,14 +85,14 @@ extension Entry {
     package var summary: String {
         if type != .normal {
             guard let change = try? ConfChange(decoding: data) else { return "a membership change of a later version" }
-            return "\(change.type) \(change.nodeID) \(change.context.lossyText)"
+            return "\(change.type) \(change.nodeID) \(change.context.printable)"
         }
         if data.isEmpty { return "a new leader begins its term" }
         if let request = try? InternalRaftRequest(decoding: data), let command = request.command {
             return command.summary
         }
         guard let request = try? V2Request(decoding: data) else { return "unknown, \(data.count) bytes" }
-        return "\(request.method) \(request.path) \(request.val)"
+        return "\(request.method) \(request.path) \(request.val)".exact.printable
     }
 }
 

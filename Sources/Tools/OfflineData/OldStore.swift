@@ -25,7 +25,7 @@ extension Command {
         "v2store", "Checks whether a data directory has keys of the old API, version 2",
         flags: [
             dataDirectory, Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
-        ], formats: OutputFormat.allCases, example: "etcdutl check v2store --data-dir s1.etcd"
+        ], formats: OutputFormat.ofEtcd, example: "etcdutl check v2store --data-dir s1.etcd"
     ) { (invocation) throws(CommandFailure) in
         let member = try StoppedMember.named(by: invocation)
         let other = invocation["wal-dir"]

@@ -45,7 +45,7 @@ extension Command {
             Flag("bump-revision", .integer, "how much to raise the revision, so that no client has seen a later one"),
             Flag("mark-compacted", "tell watchers to start again; required for --bump-revision"),
             Flag("initial-memory-map-size", .integer, "how much address space to reserve for the database, in bytes"),
-        ], formats: OutputFormat.allCases,
+        ], formats: OutputFormat.ofEtcd,
         example: "etcdutl snapshot restore backup.db --data-dir restored.etcd",
         details: """
             The file is a saved snapshot, or the file member/snap/db of a member that is not running.
@@ -73,7 +73,7 @@ extension SnapshotStatus {
         case .table:
             let titles = ["hash", "revision", "total keys", "total size", "version"]
             output.table(Array(titles.prefix(cells.count)), [cells])
-        case .simple, .protobuf: output.line(cells.joined(separator: ", "))
+        case .simple, .protobuf, .yaml: output.line(cells.joined(separator: ", "))
         }
     }
 

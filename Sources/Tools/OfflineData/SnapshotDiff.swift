@@ -8,7 +8,7 @@
 // revisions of two clusters cannot be compared.
 //
 // COST     The names and revisions of all keys of both files are in memory.
-// READ NEXT  LostQuorum.swift
+// READ NEXT  LastVersion.swift
 
 internal import BoltFile
 internal import Bytes

@@ -26,10 +26,10 @@ let checkCommands = Command(
         Command(
             "perf", "Check the performance of the etcd cluster",
             flags: flags("/etcdctl-check-perf/") + [Flag("duration", .duration, initial: "60s", "how long to write")],
-            formats: OutputFormat.allCases, example: "etcdctl check perf --load=s", run: checkSpeed),
+            formats: OutputFormat.ofEtcd, example: "etcdctl check perf --load=s", run: checkSpeed),
         Command(
             "datascale", "Check the memory usage of holding data for different workloads on a given server endpoint.",
-            flags: flags("/etcdctl-check-datascale/"), formats: OutputFormat.allCases,
+            flags: flags("/etcdctl-check-datascale/"), formats: OutputFormat.ofEtcd,
             example: "etcdctl check datascale --load=s", run: checkMemory),
     ])
 

@@ -47,7 +47,7 @@ let clusterCommands =
                     example: "etcdctl member promote 8e9e05c52164694d", run: promoteMember),
                 Command(
                     "list", "Lists all members in the cluster", flags: [consistencyFlag],
-                    formats: OutputFormat.allCases, example: "etcdctl member list -w table", run: listMembers),
+                    formats: OutputFormat.ofEtcd, example: "etcdctl member list -w table", run: listMembers),
             ]),
         Command(
             group: "endpoint", "Endpoint related commands",
@@ -334,7 +334,7 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
                 text.key("error")
                 text.string(row.problem)
             }
-        case .simple, .protobuf:
+        case .simple, .protobuf, .yaml:
             for row in rows where row.problem.isEmpty {
                 output.line("\(row.endpoint) is healthy: successfully committed proposal: took = \(row.took)")
             }
@@ -391,7 +391,7 @@ private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     }
     Printout.write { output in
         switch invocation.format {
-        case .simple, .table, .protobuf:
+        case .simple, .table, .protobuf, .yaml:
             let titles = columns("", StatusResponse()).map(\.title)
             output.rows(titles, found.map { columns($0.endpoint, $0.reply).map(\.cell) }, invocation)
         case .fields: for (endpoint, status) in found { output.fields(of: status, endpoint, isNew: isNew) }
@@ -469,7 +469,7 @@ private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let isNew = !found.isEmpty && found.allSatisfy { $0.reply.hashRevision != .zero }
     Printout.write { output in
         switch invocation.format {
-        case .simple, .table, .protobuf:
+        case .simple, .table, .protobuf, .yaml:
             let rows = found.map { [$0.endpoint, "\($0.reply.hash)"] + (isNew ? ["\($0.reply.hashRevision)"] : []) }
             output.rows(["endpoint", "hash"] + (isNew ? ["hash revision"] : []), rows, invocation)
         case .fields:

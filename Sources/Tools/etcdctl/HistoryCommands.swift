@@ -8,7 +8,7 @@
 //     tree /config/                  the keys as a tree of directories
 //     top                            which keys are written most, live
 //
-// READ NEXT  LeaseCommands.swift
+// READ NEXT  ReadableValues.swift
 
 internal import Bytes
 internal import CommandTree
@@ -19,6 +19,7 @@ internal import Files
 internal import GRPC
 internal import GoText
 internal import Identifiers
+internal import Kubernetes
 internal import ToolConnection
 
 let historyCommands = [
@@ -56,13 +57,15 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
         throw CommandFailure("the key has no history since the last compaction")
     }
     Printout.write { output in
-        if let first { output.line("revision \(first.modRevision)  put\n" + indented(first.value)) }
+        if let first {
+            output.bytes.append("revision \(first.modRevision)  put" + differences(from: nil, to: first.value))
+        }
         var before = first?.value
         for event in events {
             let value = event.type == .delete ? nil : event.kv?.value
             let verb = value == nil ? "deleted" : event.kv?.version == 1 ? "created" : "changed"
-            output.line("revision \(event.kv?.modRevision ?? .zero)  \(verb)")
-            if let value { output.bytes.append(differences(from: before, to: value)) }
+            output.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)")
+            output.bytes.append(value.map { differences(from: before, to: $0) } ?? "\n")
             before = value
         }
     }
@@ -144,23 +147,6 @@ private func watch(
     }
 }
 
-private func lines(_ value: ByteSlice) -> [Substring] {
-    value.lossyText.split(separator: "\n", omittingEmptySubsequences: false)
-}
-
-private func indented(_ value: ByteSlice) -> String { lines(value).map { "    \($0)" }.joined(separator: "\n") }
-
-/// The whole value if it is short or new, otherwise only the lines that were removed and added.
-private func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
-    guard let old, lines(new).count > 1 else { return indented(new) + "\n" }
-    return lines(new).difference(from: lines(old)).map { change in
-        switch change {
-        case .remove(_, let line, _): "  - \(line)\n"
-        case .insert(_, let line, _): "  + \(line)\n"
-        }
-    }.joined()
-}
-
 // MARK: - undelete
 
 private func undelete(_ invocation: Invocation) throws(CommandFailure) {
@@ -184,7 +170,7 @@ private func undelete(_ invocation: Invocation) throws(CommandFailure) {
             guard try connection.call(TxnRequest(compare: [isMissing], success: [put])).succeeded else { continue }
         }
         count += 1
-        Printout.write { $0.line(entry.key) }
+        Printout.write { $0.line(entry.key.printable) }
     }
     StandardStream.error.write("\(count) keys \(invocation.isOn("dry-run") ? "would be" : "were") restored\n")
 }
@@ -213,7 +199,7 @@ private func write(_ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ 
         let group = rest.prefix { $0.first == first }
         rest = rest.dropFirst(group.count)
         let below = group.map { $0.dropFirst() }.filter { !$0.isEmpty }
-        let name = String(decoding: first, as: UTF8.self)
+        let name = ByteSlice(Array(first)).printable
         if below.count < group.count { output.line(indent + name) }
         guard !below.isEmpty else { continue }
         output.line("\(indent)\(name)/  (\(below.count) \(below.count == 1 ? "key" : "keys"))")
@@ -255,7 +241,7 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
                 if StandardStream.output.isTerminal { output.bytes.append("\u{1B}[H\u{1B}[2J") }
                 output.table(
                     ["keys", "writes/s", "bytes/s"],
-                    rows.map { [$0.key.lossyText, "\($0.value.writes)", GoText.size(Int64($0.value.bytes))] })
+                    rows.map { [$0.key.printable, "\($0.value.writes)", GoText.size(Int64($0.value.bytes))] })
             }
             groups = [:]
             remaining -= 1

@@ -90,8 +90,11 @@ let getCommand = Command(
         Flag("max-create-rev", .integer, "maximum revision at which a key was created"),
         Flag("min-mod-rev", .integer, "minimum revision at which a key was modified"),
         Flag("max-mod-rev", .integer, "maximum revision at which a key was modified"),
-    ], formats: OutputFormat.allCases, example: "etcdctl get color",
-    details: "With range_end, it gets all keys from <key> up to range_end, but not range_end itself."
+    ], formats: OutputFormat.ofEtcd + [.yaml], example: "etcdctl get color",
+    details: """
+        With range_end, it gets all keys from <key> up to range_end, but not range_end itself.
+        With -w yaml, it prints objects of Kubernetes as kubectl does.
+        """
 ) { (invocation) throws(CommandFailure) in
     let request = try rangeRequest(invocation)
     guard !request.countOnly || invocation.format == .fields else {
@@ -109,6 +112,8 @@ let getCommand = Command(
     } simple: {
         if invocation.format == .table {
             style.writeTable(reply.kvs, hasValues: !request.keysOnly, to: &$0)
+        } else if invocation.format == .yaml {
+            $0.yaml(of: reply.kvs, isRange: !request.rangeEnd.isEmpty, hasValues: !request.keysOnly)
         } else {
             style.write(reply, to: &$0)
         }
@@ -238,7 +243,7 @@ func deleteRequest(_ invocation: Invocation) throws(CommandFailure) -> DeleteRan
 let compactionCommand = Command(
     "compaction", taking: "<revision>", "Compacts the event history in etcd",
     flags: [Flag("physical", "wait until all old revisions were physically removed")],
-    formats: OutputFormat.allCases, example: "etcdctl compaction 1000"
+    formats: OutputFormat.ofEtcd, example: "etcdctl compaction 1000"
 ) { (invocation) throws(CommandFailure) in
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("compaction command needs 1 argument", .arguments)

@@ -25,7 +25,7 @@ let maintenanceCommands = [
     Command(
         "defrag", "Defragments the storage of the etcd members with given endpoints",
         flags: [Flag("cluster", "use all endpoints from the cluster member list"), Command.dataDirectory],
-        formats: OutputFormat.allCases,
+        formats: OutputFormat.ofEtcd,
         example: "etcdctl defrag --endpoints=10.0.0.1:2379",
         details: """
             Endpoints are defragmented one after another, because a member of the original etcd does not reply to other

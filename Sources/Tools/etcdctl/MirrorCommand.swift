@@ -33,7 +33,7 @@ let mirrorCommand = Command(
         Flag("dest-user", .text, "username[:password] for the destination"),
         Flag("dest-password", .text, "password for the destination"),
         Flag("dest-insecure-transport", .boolean, initial: "true", "disable transport security for the destination"),
-    ], formats: OutputFormat.allCases, example: "etcdctl make-mirror --prefix=/config/ 10.1.0.1:2379"
+    ], formats: OutputFormat.ofEtcd, example: "etcdctl make-mirror --prefix=/config/ 10.1.0.1:2379"
 ) { (invocation) throws(CommandFailure) in
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("make-mirror takes one destination argument", .arguments)

@@ -13,6 +13,7 @@ internal import EtcdAPI
 internal import GoText
 internal import Identifiers
 internal import JSON
+internal import Kubernetes
 internal import Protobuf
 
 extension Invocation {
@@ -23,7 +24,7 @@ extension Invocation {
     ) {
         Printout.write { output in
             switch format {
-            case .simple, .table: simple(&output)
+            case .simple, .table, .yaml: simple(&output)
             case .fields:
                 output.header(header)
                 fields(&output)
@@ -116,16 +117,13 @@ struct KeyStyle {
         bytes.array.map { "\\x" + hex(UInt32($0), width: 2) }.joined()
     }
 
-    /// A row for each key. Text that would break the lines of the table is written with escapes.
+    /// A row for each key. Text that would break the lines of the table is written with escapes, and
+    /// an object of Kubernetes as its kind and name.
     func writeTable(_ entries: [KeyValue], hasValues: Bool, to output: inout Printout) {
-        func cell(_ bytes: ByteSlice) -> String {
-            if isHex { return hexText(bytes) }
-            let text = bytes.lossyText
-            let isPlain = text.unicodeScalars.allSatisfy { $0.value >= 0x20 && $0.value != 0x7F && $0 != "\u{FFFD}" }
-            return isPlain ? text : GoText.quoted(bytes.view)
-        }
+        func cell(_ bytes: ByteSlice) -> String { isHex ? hexText(bytes) : bytes.printable }
+        func content(_ value: ByteSlice) -> String { (isHex ? nil : StoredValue(value).summary) ?? cell(value) }
         let rows = entries.map { entry in
-            [cell(entry.key)] + (hasValues ? [cell(entry.value)] : []) + [
+            [cell(entry.key)] + (hasValues ? [content(entry.value)] : []) + [
                 "\(entry.createRevision)", "\(entry.modRevision)", "\(entry.version)",
                 entry.lease == .none ? "" : entry.lease.padded,
             ]

@@ -24,7 +24,7 @@ let snapshotCommands = Command(
     [
         Command(
             "save", taking: "<filename>", "Stores an etcd node backend snapshot to a given file",
-            formats: OutputFormat.allCases, example: "etcdctl snapshot save backup.db", run: save),
+            formats: OutputFormat.ofEtcd, example: "etcdctl snapshot save backup.db", run: save),
         .snapshotStatus.removed(in: "3.6", use: "etcdutl snapshot status"),
         .snapshotRestore.removed(in: "3.6", use: "etcdutl snapshot restore"),
     ])

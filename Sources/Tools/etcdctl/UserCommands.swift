@@ -13,10 +13,10 @@ let userCommands = [
         group: "auth", "Enable or disable authentication",
         [
             Command(
-                "enable", "Enables authentication", formats: OutputFormat.allCases,
+                "enable", "Enables authentication", formats: OutputFormat.ofEtcd,
                 example: "etcdctl auth enable --user=root:PASSWORD", run: enable),
             Command(
-                "disable", "Disables authentication", formats: OutputFormat.allCases,
+                "disable", "Disables authentication", formats: OutputFormat.ofEtcd,
                 example: "etcdctl auth disable --user=root:PASSWORD"
             ) { (invocation) throws(CommandFailure) in
                 try rejectArguments(invocation, "auth disable command does not accept any arguments")

@@ -65,11 +65,11 @@ enum Etcdctl {
     }
 
     private static let optionsCommand = Command(
-        "options", "Prints the flags that all commands have", formats: OutputFormat.allCases, example: "etcdctl options"
+        "options", "Prints the flags that all commands have", formats: OutputFormat.ofEtcd, example: "etcdctl options"
     ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.options) } }
 
     private static let versionCommand = Command(
-        "version", "Prints the version of etcdctl", formats: OutputFormat.allCases, example: "etcdctl version"
+        "version", "Prints the version of etcdctl", formats: OutputFormat.ofEtcd, example: "etcdctl version"
     ) { (invocation) throws(CommandFailure) in
         Printout.write { output in
             output.line("etcdctl version: \(EtcdVersion.text)")

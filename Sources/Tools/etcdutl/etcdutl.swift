@@ -3,14 +3,15 @@
 // `etcdctl` talks to servers. `etcdutl` works on files, so it also helps when no server can start:
 //
 //     snapshot status|restore|diff     backups
+//     snapshot object                  one object of Kubernetes from a backup
 //     recover, backup                  what to do after members were lost
 //     defrag, migrate, hashkv          maintenance
 //     check v2store                    whether later versions can read a directory
 //     wal dump, db                     what is in the files
 //
-// These commands are in the module OfflineData. This file lists them.
+// Most of these commands are in the module OfflineData. This file lists them.
 //
-// READ NEXT  OnlineCommands.swift
+// READ NEXT  ObjectCommand.swift
 
 internal import Bytes
 internal import CommandTree
@@ -30,14 +31,14 @@ enum Etcdutl {
         commands: [
             Command(
                 group: "snapshot", "Checks, restores and compares snapshots",
-                [.snapshotStatus, .snapshotRestore, .snapshotDiff]),
+                [.snapshotStatus, .snapshotRestore, .snapshotDiff, .snapshotObject]),
             .recover, .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
             .defragment(online: OnlineCommands.defragment), .migrate, .hashKeys,
             Command(group: "wal", "Shows the log of a member", [.dumpLog]), .database,
         ] + OnlineCommands.all + [
             .completion(of: "etcdutl"),
             Command(
-                "version", "Prints the version of etcdutl", formats: OutputFormat.allCases,
+                "version", "Prints the version of etcdutl", formats: OutputFormat.ofEtcd,
                 example: "etcdutl version"
             ) { (_) throws(CommandFailure) in Printout.write { $0.bytes.append(version) } },
         ],

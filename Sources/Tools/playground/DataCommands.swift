@@ -10,6 +10,7 @@ import Bytes
 import EtcdAPI
 import EtcdCaller
 import Identifiers
+import Kubernetes
 import Prompts
 
 extension Session {
@@ -24,7 +25,9 @@ extension Session {
         let (key, end) = Self.range(words[0])
         let reply = try callLeader(RangeRequest(key: key, rangeEnd: end, limit: 50))
         if reply.kvs.isEmpty { return say("no such key") }
-        for entry in reply.kvs { say("\(entry.key.lossyText) = \(entry.value.lossyText)") }
+        for entry in reply.kvs {
+            say("\(entry.key.printable) = \(StoredValue(entry.value).summary ?? entry.value.printable)")
+        }
         if reply.more { say("... and \(reply.count - Int64(reply.kvs.count)) more") }
     }
 

@@ -40,11 +40,8 @@ package struct FieldChange: Sendable, CustomStringConvertible {
 extension KubernetesObject {
     /// Leaves out `managedFields`, which only records who made these changes.
     package func changes(since earlier: KubernetesObject) -> [FieldChange] {
-        var (old, new) = (earlier.tree, tree)
-        old.set(["metadata", "managedFields"], to: nil)
-        new.set(["metadata", "managedFields"], to: nil)
         var changes: [FieldChange] = []
-        compare(old, new, at: "", into: &changes)
+        compare(earlier.withoutWriters, withoutWriters, at: "", into: &changes)
         return changes
     }
 }

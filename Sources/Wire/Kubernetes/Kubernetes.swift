@@ -34,7 +34,7 @@ package enum StoredValue: Sendable {
         } else if bytes.view.starts(with: "k8s\0") {
             self = (try? ObjectDecoder.object(bytes.dropFirst(4))).map(Self.object) ?? .other
         } else if bytes.view.starts(with: "{"), let tree = try? JSONValue(parsing: bytes.view) {
-            self = KubernetesObject(tree).map(Self.object) ?? .other
+            self = KubernetesObject(tree.inServedVersion).map(Self.object) ?? .other
         } else {
             self = .other
         }

@@ -18,7 +18,9 @@ package import Identifiers
 package import JSON
 
 package struct KubernetesObject: Sendable {
-    package private(set) var tree: JSONValue
+    package let tree: JSONValue
+    /// Whether it has fields that the table does not know.
+    var hasNumberedFields = false
 
     /// Nil unless the tree has a version, a kind and metadata.
     package init?(_ tree: JSONValue) {
@@ -76,10 +78,16 @@ package struct KubernetesObject: Sendable {
         }
     }
 
+    /// The tree without `managedFields`, which is often half of it.
+    package var withoutWriters: JSONValue {
+        var rest = tree
+        rest.set(["metadata", "managedFields"], to: nil)
+        return rest
+    }
+
     /// The tree that `kubectl get` prints, given the `mod_revision` of the key.
     package func shown(at revision: Revision) -> JSONValue {
-        var shown = tree
-        shown.set(["metadata", "managedFields"], to: nil)
+        var shown = withoutWriters
         shown.set(["metadata", "resourceVersion"], to: .string("\(revision)"))
         return shown
     }

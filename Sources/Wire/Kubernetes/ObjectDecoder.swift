@@ -27,6 +27,7 @@ struct ObjectDecoder {
     private static let valueLimit = 500_000
     private static let depthLimit = 40
     private var valueCount = 0
+    private var hasGuessed = false
 
     static func object(_ bytes: ByteSlice) throws -> KubernetesObject {
         let envelope = try RawMessage(bytes)
@@ -37,7 +38,8 @@ struct ObjectDecoder {
         let known = TypeTable.fields(ofKind: kind, apiVersion: apiVersion) ?? TypeTable.metadataOnly
         let members = try decoder.members(of: try envelope.bytes(2), known, depth: 0)
         let head = [JSONValue.Member("apiVersion", .string(apiVersion)), JSONValue.Member("kind", .string(kind))]
-        guard let object = KubernetesObject(.object(head + members)) else { throw Damaged() }
+        guard var object = KubernetesObject(.object(head + members)) else { throw Damaged() }
+        object.hasNumberedFields = decoder.hasGuessed
         return object
     }
 
@@ -53,6 +55,7 @@ struct ObjectDecoder {
             members += field.name.map { [JSONValue.Member($0, value)] } ?? value.members ?? []
         }
         for (number, occurrences) in stored.sorted(by: { $0.key < $1.key }) {
+            hasGuessed = true
             let values = try occurrences.map { try guess($0, depth: depth + 1) }
             members.append(JSONValue.Member("field \(number)", values.count == 1 ? values[0] : .array(values)))
         }

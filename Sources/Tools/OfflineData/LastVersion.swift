@@ -1,0 +1,39 @@
+// LastVersion.swift: finding the last value of a key in a snapshot, even if the key was deleted.
+//
+// A deletion only adds a tombstone to the history. The value before it stays in the file until a compaction.
+//
+// COST     One pass over the history.
+// READ NEXT  LostQuorum.swift
+
+package import Bytes
+internal import EtcdAPI
+package import Identifiers
+internal import MVCC
+internal import Protobuf
+
+package struct LastVersion {
+    package let value: ByteSlice
+    package let written: Revision
+    package var deleted: Revision?
+}
+
+extension SavedDatabase {
+    /// Ignores the changes after `limit`.
+    package func lastVersion(of key: ByteSlice, upTo limit: Revision?) throws -> LastVersion? {
+        let backend = try backend()
+        defer { withExtendedLifetime(backend) {} }
+        var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
+        var last: LastVersion?
+        while history.isValid, case let revision = history.stored.revision.main, revision <= limit ?? revision {
+            if try history.pair().key == key.view {
+                if history.stored.isTombstone {
+                    last?.deleted = revision
+                } else {
+                    last = LastVersion(value: ByteSlice(copying: try history.pair().value), written: revision)
+                }
+            }
+            try history.next()
+        }
+        return last
+    }
+}

@@ -1,0 +1,62 @@
+// EncryptionKeys.swift: the keys in the API server's `EncryptionConfiguration`, and decrypting a value with them.
+//
+//     resources:
+//     - resources: [secrets]
+//       providers:
+//       - aescbc:                                       a value that begins with
+//           keys:                                       k8s:enc:aescbc:v1:key1:
+//           - {name: key1, secret: BASE64}              needs this key
+//
+// Different resources can have different keys with one name, so each key with the right provider and name is tried.
+// With aesgcm, the API server also authenticates the key in etcd, so a value that was copied to another one is invalid.
+//
+// READ NEXT  OnlineCommands.swift
+
+internal import Bytes
+internal import Ciphers
+internal import CommandTree
+internal import Disk
+internal import EtcdAPI
+internal import Files
+internal import Kubernetes
+internal import YAML
+
+struct EncryptionKeys {
+    private let path: String
+    private let providers: [YAMLNode]
+
+    init(path: String) throws(CommandFailure) {
+        self.path = path
+        let text = try attempt { try FileSystem().contents(of: path, limit: 1 << 20) }
+        defer { withExtendedLifetime(text) {} }
+        let root: YAMLNode?
+        do throws(YAMLError) { root = try YAML.parse(text.view) } catch { throw CommandFailure("\(path), \(error)") }
+        providers = elements(root?["resources"]).flatMap { elements($0["providers"]) }
+        guard !providers.isEmpty else {
+            throw CommandFailure("\(path) is not an EncryptionConfiguration: it has no providers")
+        }
+    }
+
+    func decrypt(_ value: EncryptedValue, of etcdKey: ByteSlice) throws(CommandFailure) -> KubernetesObject {
+        var isNamed = false
+        for entry in providers.flatMap({ elements($0[value.provider]?["keys"]) }) {
+            let prefix = ByteSlice(utf8: (entry["name"]?.text ?? "") + ":")
+            guard value.nameAndData.view.starts(with: prefix.view) else { continue }
+            isNamed = true
+            guard let key = try? Base64.decode(ByteSlice(utf8: entry["secret"]?.text ?? "")) else { continue }
+            let data = value.nameAndData.dropFirst(prefix.count)
+            let plain =
+                value.provider == "aescbc"
+                ? AES.decryptCBC(data, key: key) : AES.decryptGCM(data, key: key, associated: etcdKey)
+            if let object = plain.flatMap({ StoredValue($0).object }) { return object }
+        }
+        throw CommandFailure(
+            "the value is \(value.summary), but "
+                + (isNamed ? "the secret of this key in \(path) does not decrypt it" : "\(path) has no such key"),
+            hint: "Use the configuration that the API server had when it wrote the object.")
+    }
+}
+
+private func elements(_ node: YAMLNode?) -> [YAMLNode] {
+    if case .list(let elements)? = node?.content { elements } else { [] }
+}

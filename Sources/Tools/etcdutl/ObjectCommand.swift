@@ -1,0 +1,77 @@
+// ObjectCommand.swift: `snapshot object`, which gets one object of Kubernetes back from a snapshot.
+//
+// Restoring a snapshot takes the whole cluster back in time. If only one Secret was deleted, this is enough:
+//
+//     etcdutl snapshot object backup.db /registry/secrets/default/db | kubectl apply -f -
+//
+//     the last value of the key  -->  decrypted, if necessary  -->  decoded  -->  without what the cluster has added
+//
+// READ NEXT  EncryptionKeys.swift
+
+internal import Bytes
+internal import CommandTree
+internal import Files
+internal import Identifiers
+internal import Kubernetes
+internal import OfflineData
+
+extension Command {
+    static let snapshotObject = Command(
+        "object", taking: "<filename> <key>", "Prints an object of Kubernetes as YAML for kubectl apply",
+        flags: [
+            Flag("encryption-provider-config", .text, "the API server's file with the keys for encrypted values"),
+            Flag("rev", .integer, "ignore the changes after this revision"),
+        ], formats: [.simple, .yaml], example: "etcdutl snapshot object backup.db /registry/secrets/default/db",
+        details: "It also finds an object that was deleted before the snapshot, unless a compaction has removed it."
+    ) { (invocation) throws(CommandFailure) in
+        guard invocation.arguments.count == 2, invocation.integer("rev") >= 0 else {
+            throw CommandFailure("snapshot object requires a file and a key, and --rev cannot be negative", .arguments)
+        }
+        let (path, key) = (invocation.arguments[0], invocation.bytes(1))
+        let saved = try SavedDatabase(path)
+        try saved.verify()
+        let limit = invocation.integer("rev") > 0 ? Revision(rawValue: invocation.integer("rev")) : nil
+        guard let version = try attempt({ try saved.lastVersion(of: key, upTo: limit) }) else {
+            throw CommandFailure(
+                "\(path) has no value of \(key.printable)" + (limit.map { " up to revision \($0)" } ?? ""),
+                hint: "`etcdutl db keys \(path)` lists the keys. If a compaction has removed it, use an older snapshot."
+            )
+        }
+        let object = try object(in: version.value, of: key, configuration: invocation["encryption-provider-config"])
+        guard let manifest = Manifest(object) else {
+            throw CommandFailure(
+                "the fields of \(object.summary) (\(object.apiVersion.exact.printable)) are unknown to this program",
+                hint: "Restore the snapshot to a new directory, and read the object with an API server that uses it.")
+        }
+        var report = "\(object.summary), written at revision \(version.written)"
+        if let deleted = version.deleted { report += ", deleted at revision \(deleted)" }
+        if !manifest.leftOut.isEmpty {
+            report += ". Left out: " + manifest.leftOut.map(\.exact.printable).joined(separator: ", ")
+        }
+        StandardStream.error.write(report + ".\n")
+        Printout.write { $0.bytes.append(manifest.yaml) }
+    }
+
+    private static func object(in value: ByteSlice, of key: ByteSlice, configuration: String) throws(CommandFailure)
+        -> KubernetesObject
+    {
+        switch StoredValue(value) {
+        case .object(let object): return object
+        case .other:
+            throw CommandFailure("the value of \(key.printable) is not an object of Kubernetes, or it is damaged")
+        case .encrypted(let encrypted):
+            guard ["aescbc", "aesgcm"].contains(encrypted.provider) else {
+                throw CommandFailure(
+                    "the value is \(encrypted.summary), and this program decrypts only aescbc and aesgcm",
+                    hint:
+                        "Restore the snapshot to a new directory, and read the object with an API server that uses it.")
+            }
+            guard !configuration.isEmpty else {
+                throw CommandFailure(
+                    "the value is \(encrypted.summary)",
+                    hint: "Add --encryption-provider-config with the file that the API server has in the same flag.")
+            }
+            return try EncryptionKeys(path: configuration).decrypt(encrypted, of: key)
+        }
+    }
+}

@@ -1,0 +1,52 @@
+// ResourceDefinition.swift: the one kind that is stored in a version that the API server no longer accepts.
+//
+// A CustomResourceDefinition is stored as `v1beta1`, which is smaller: what all versions of the resource have in common is
+// written once. In `v1`, which kubectl shows and applies, each version has its own copy:
+//
+//     spec:                                  spec:
+//       validation: SCHEMA          -->        versions:
+//       versions: [{name: v1}]                 - {name: v1, schema: SCHEMA}
+//
+// This is the last file of the module.
+
+internal import JSON
+
+extension JSONValue {
+    /// Any other object stays as it is.
+    var inServedVersion: JSONValue {
+        guard self["apiVersion"] == .string("apiextensions.k8s.io/v1beta1"),
+            self["kind"] == .string("CustomResourceDefinition"),
+            var spec = self["spec"], let versions = spec["versions"]?.elements,
+            // The copies must not fill the memory.
+            versions.count * spec.oneLine.utf8.count < 1 << 25
+        else { return self }
+        let shared =
+            [("validation", "schema")]
+            + ["subresources", "additionalPrinterColumns", "selectableFields"].map { ($0, $0) }
+        let complete = versions.map { version in
+            var version = version
+            for (old, new) in shared { version.set([new], to: version[new] ?? spec[old]) }
+            let columns = version["additionalPrinterColumns"]?.elements?.map { $0.renaming("JSONPath", to: "jsonPath") }
+            version.set(["additionalPrinterColumns"], to: columns.map(JSONValue.array))
+            return version
+        }
+        spec.set(["versions"], to: .array(complete))
+        for name in shared.map(\.0) + ["version"] { spec.set([name], to: nil) }
+        if spec["preserveUnknownFields"] == .bool(false) { spec.set(["preserveUnknownFields"], to: nil) }
+        if let conversion = spec["conversion"], conversion["webhookClientConfig"] != nil {
+            var webhook = conversion.renaming("webhookClientConfig", to: "clientConfig")
+            webhook.set(["strategy"], to: nil)
+            spec.set(
+                ["conversion"],
+                to: .object([Member("strategy", conversion["strategy"] ?? .null), Member("webhook", webhook)]))
+        }
+        var served = self
+        served.set(["apiVersion"], to: .string("apiextensions.k8s.io/v1"))
+        served.set(["spec"], to: spec)
+        return served
+    }
+
+    private func renaming(_ old: String, to new: String) -> JSONValue {
+        members.map { .object($0.map { $0.name == old ? Member(new, $0.value) : $0 }) } ?? self
+    }
+}
