@@ -52,7 +52,7 @@ enum RequestWords {
     /// A trace has only the beginning of a long value. Leaving out the middle of that would show a false end.
     private static func value(_ beginning: TraceBytes, of sizeBytes: Int, limit: Int) -> String {
         if let words = KubernetesWords.value(beginning.slice) {
-            return Lettering.shortened(words, limit: max(limit, 24))
+            return Lettering.shortened(words, limit: limit)
         }
         guard sizeBytes > beginning.count else { return Lettering.printable(beginning, limit: limit) }
         return Lettering.printable(beginning, limit: .max).prefix(limit - 1) + "…"

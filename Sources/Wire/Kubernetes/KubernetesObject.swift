@@ -102,7 +102,9 @@ extension JSONValue {
             new = self[name]
             new?.set(Array(path.dropFirst()), to: value)
         }
+        let place = members.firstIndex { $0.name == name } ?? members.count
         members.removeAll { $0.name == name }
-        self = .object(members + (new.map { [Member(name, $0)] } ?? []))
+        if let new { members.insert(Member(name, new), at: place) }
+        self = .object(members)
     }
 }

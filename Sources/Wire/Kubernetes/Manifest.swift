@@ -4,7 +4,7 @@
 // other objects by their `uid`. The API server rejects some of that in a new object, and some does harm: a Pod that names
 // an owner that no longer exists is deleted again at once.
 //
-// READ NEXT  ResourceDefinition.swift
+// READ NEXT  ServedVersion.swift
 
 internal import JSON
 

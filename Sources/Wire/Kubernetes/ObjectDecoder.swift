@@ -38,7 +38,7 @@ struct ObjectDecoder {
         let known = TypeTable.fields(ofKind: kind, apiVersion: apiVersion) ?? TypeTable.metadataOnly
         let members = try decoder.members(of: try envelope.bytes(2), known, depth: 0)
         let head = [JSONValue.Member("apiVersion", .string(apiVersion)), JSONValue.Member("kind", .string(kind))]
-        guard var object = KubernetesObject(.object(head + members)) else { throw Damaged() }
+        guard var object = KubernetesObject(JSONValue.object(head + members).inServedVersion) else { throw Damaged() }
         object.hasNumberedFields = decoder.hasGuessed
         return object
     }

@@ -1,4 +1,7 @@
-// ResourceDefinition.swift: the one kind that is stored in a version that the API server no longer accepts.
+// ServedVersion.swift: the kinds that are stored in a version that the API server does not serve by default.
+//
+// When a kind leaves beta, Kubernetes stores it as beta for one more release, so that the previous release can still read
+// it. Only the name of the version differs.
 //
 // A CustomResourceDefinition is stored as `v1beta1`, which is smaller: what all versions of the resource have in common is
 // written once. In `v1`, which kubectl shows and applies, each version has its own copy:
@@ -12,11 +15,24 @@
 internal import JSON
 
 extension JSONValue {
-    /// Any other object stays as it is.
+    /// The object as Kubernetes 1.34 serves it.
     var inServedVersion: JSONValue {
-        guard self["apiVersion"] == .string("apiextensions.k8s.io/v1beta1"),
-            self["kind"] == .string("CustomResourceDefinition"),
-            var spec = self["spec"], let versions = spec["versions"]?.elements,
+        let version = self["apiVersion"]?.string ?? ""
+        switch (version, self["kind"]?.string) {
+        case ("resource.k8s.io/v1beta2", "DeviceClass"), ("resource.k8s.io/v1beta2", "ResourceClaim"),
+            ("resource.k8s.io/v1beta2", "ResourceClaimTemplate"), ("resource.k8s.io/v1beta2", "ResourceSlice"),
+            ("storage.k8s.io/v1beta1", "VolumeAttributesClass"), ("networking.k8s.io/v1beta1", "IPAddress"),
+            ("networking.k8s.io/v1beta1", "ServiceCIDR"):
+            var served = self
+            served.set(["apiVersion"], to: .string(version.prefix { $0 != "/" } + "/v1"))
+            return served
+        case ("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition"): return definitionInV1
+        default: return self
+        }
+    }
+
+    private var definitionInV1: JSONValue {
+        guard var spec = self["spec"], let versions = spec["versions"]?.elements,
             // The copies must not fill the memory.
             versions.count * spec.oneLine.utf8.count < 1 << 25
         else { return self }
