@@ -46,11 +46,12 @@ is_written_by_a_job() {
 }
 
 # repeat_until TEXT COMMAND...: repeats a command until its output contains the text, in which * stands for anything, and
-# prints that output. It gives up after a minute.
+# prints that output. It gives up after almost two minutes.
 repeat_until() {
-    local output end=$((SECONDS + 60))
+    local output end=$((SECONDS + 110))
     # Without the dot, bash would remove empty lines at the end.
     until output=$("${@:2}" 2>&1; echo .) && [[ $output == *$1* ]] || ((SECONDS > end)); do sleep 0.1; done
     printf %s "${output%.}"
     [[ $output == *$1* ]]
 }
+export -f repeat_until # for the shell on a node of page 12

@@ -80,7 +80,7 @@ def manifest_of(node, name):
         return Manifest(files[f"{name}.yaml"])
     except Invalid as error:
         raise labs.Mistake("a broken manifest", f"The kubelet of {node.name} cannot use {name}.yaml: {error}.",
-                           f"{name}.yaml --> kubelet --x {name}    `journalctl -u kubelet` says why") from None
+                           f"{name}.yaml --> kubelet --x {name}") from None
 
 
 def require_ready(node, name):
@@ -92,7 +92,7 @@ def require_ready(node, name):
         pod = node.pods().get(name)
         if not pod:
             raise labs.Mistake(f"{name} does not run", f"The kubelet of {node.name} has no such pod. See `journalctl -u kubelet`.")
-        has_failed = not pod["process"] and pod["started"] > since and not pod["problem"].endswith("was stopped")
+        has_failed = not pod["process"] and pod["started"] > since and not (pod["problem"] or "was stopped").endswith("was stopped")
         if has_failed:
             raise labs.Mistake("a misspelled flag" if "unknown flag" in pod["problem"] or "not defined" in pod["problem"] else f"{name} does not run",
                                f"The kubelet of {node.name} says: {pod['problem'].rstrip('.')}. `crictl logs {name}` shows more.",

@@ -109,7 +109,12 @@ class Node:
         return None
 
     def pods(self):
-        return (self.status() or {}).get("pods", {})
+        """A process may have ended since the kubelet has last looked."""
+        pods = (self.status() or {}).get("pods", {})
+        for pod in pods.values():
+            if pod["process"] and identify(pod["process"][0]) != pod["process"]:
+                pod.update(process=None, ready=False, problem=None)
+        return pods
 
     def manifests(self):
         """The text of each manifest. Like the real kubelet, this includes etcd.bak, but not the short-lived files of sed and vim."""

@@ -79,7 +79,7 @@ def write_commands(cluster, tools):
         (cluster.private / "bin" / name).chmod(0o755)
     (cluster.private / "kubeadm").symlink_to(tools["kubeadm"])
     greeting = "".join(f"echo {shlex.quote(line)}\n" for line in differences(cluster))
-    (cluster.private / "bashrc").write_text(f"[[ $TERM == dumb ]] || PS1='root@$NODE:\\W# '\n{greeting}")
+    (cluster.private / "bashrc").write_text(f"[[ $TERM == dumb ]] && PS1= || PS1='root@$NODE:\\W# '\n{greeting}")
 
 
 def differences(cluster):
@@ -155,7 +155,7 @@ def wait_until_ready(node, count):
     def are_ready():
         pods = node.pods().values()
         for pod in pods:
-            if pod["starts"] > 5 and not pod["ready"]:
+            if pod["starts"] > 5 and pod["problem"] and not pod["process"]:
                 raise Problem(f"On {node.name}, {pod['problem']}")
         if not node.status():
             raise Problem(f"The kubelet of {node.name} has ended.")
