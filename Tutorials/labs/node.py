@@ -4,7 +4,6 @@ A check reads the manifests first, because that names a mistake at once, while a
 to give up. It accepts a solution only after the real programs have responded.
 """
 import os
-import shlex
 import sys
 import time
 
@@ -23,8 +22,8 @@ def create(lab, **options):
     cluster = installation.create(lab.directory, labs.program("etcd"), **options)
     lab.write(".nodes/bin/labs", lab.read("bin/labs"), executable=True)
     lab.write("bin/nodes", lab.read(".nodes/bin/nodes"), executable=True)
-    # Outside a node, the student's own kubectl could reach a cluster that matters.
-    lab.write("bin/kubectl", f'#!/bin/sh\nexec {shlex.quote(lab.path("bin/nodes"))} enter cp1 kubectl "$@"\n', executable=True)
+    # Outside a node, the student's own kubectl must not reach a cluster that matters.
+    lab.values.update(kubeconfig=lab.path("kubectl-works-only-on-a-node"))
     switch_on(lab)
     installation.install(cluster)
     return cluster.first

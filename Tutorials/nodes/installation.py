@@ -29,7 +29,8 @@ On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_us
 
 def find_kubernetes():
     """The script asks before it downloads anything, and says itself what is missing."""
-    found = subprocess.run(["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True)
+    path = ":".join(folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin"))  # not those of other nodes
+    found = subprocess.run(["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path})
     if found.returncode != 0:
         raise Problem("The nodes need the programs of Kubernetes.")
     return pathlib.Path(found.stdout.strip())
