@@ -2,7 +2,7 @@
 //
 // YAML has many ways to write the same tree. We choose as kubectl does, so that `diff` finds only real differences:
 //
-//     args:                         keys are sorted, with `a2` before `a10`
+//     args:                         keys are sorted, with a2 before a10
 //     - --port=80                   a list is not indented below its key
 //     message: a long text breaks   at the first space after column 80
 //       at a space

@@ -54,11 +54,11 @@ package enum StoredValue: Sendable {
     }
 }
 
-/// `k8s:enc:PROVIDER:VERSION:KEY:`, followed by the encrypted bytes.
+/// "k8s:enc:PROVIDER:VERSION:KEY:", followed by the encrypted bytes.
 package struct EncryptedValue: Sendable {
-    /// `aescbc`, `aesgcm`, `secretbox` or `kms`.
+    /// "aescbc", "aesgcm", "secretbox" or "kms".
     package let provider: String
-    /// The name of the key in the API server's configuration. For `kms`, the name of the plugin.
+    /// The name of the key in the API server's configuration. For "kms", the name of the plugin.
     package let keyName: String
     /// Everything after the version. The name of a key may contain colons, so only a reader that knows the names can
     /// tell for sure where the encrypted bytes begin.

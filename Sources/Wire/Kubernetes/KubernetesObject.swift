@@ -60,11 +60,11 @@ package struct KubernetesObject: Sendable {
 
     /// An entry of `managedFields`: a program, and the fields whose current values it has written.
     package struct Writer: Hashable, Sendable {
-        /// Such as `kubectl-create` or `kube-controller-manager`.
+        /// Such as "kubectl-create" or "kube-controller-manager".
         package let name: String
         /// `status`, `scale`, or empty for the object itself.
         package let subresource: String
-        /// Of its last change, in whole seconds. Empty if the entry has none.
+        /// Of its last change, in whole seconds. Empty if it was not recorded.
         package let time: String
         /// A tree of names, such as `{"f:spec": {"f:replicas": {}}}`.
         package let fields: JSONValue

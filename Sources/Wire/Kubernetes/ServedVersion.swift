@@ -1,4 +1,6 @@
-// ServedVersion.swift: the kinds that are stored in a version that the API server does not serve by default.
+// ServedVersion.swift: the few kinds that the API server does not serve as they are stored.
+//
+// It fills in some fields each time that it reads an object, such as the labels of a Job without labels.
 //
 // When a kind leaves beta, Kubernetes stores it as beta for one more release, so that the previous release can still read
 // it. Only the name of the version differs.
@@ -27,8 +29,26 @@ extension JSONValue {
             served.set(["apiVersion"], to: .string(version.prefix { $0 != "/" } + "/v1"))
             return served
         case ("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition"): return definitionInV1
-        default: return self
+        default: return withDefaults
         }
+    }
+
+    private var withDefaults: JSONValue {
+        var served = self
+        switch (self["apiVersion"]?.string, self["kind"]?.string) {
+        case ("batch/v1", "Job") where self["metadata"]?["labels"] == nil:
+            served.set(["metadata", "labels"], to: self["spec"]?["template"]?["metadata"]?["labels"])
+        case ("v1", "PersistentVolumeClaim") where self["status"]?["phase"] == nil:
+            served.set(["status", "phase"], to: .string("Pending"))
+        case ("apps/v1", "StatefulSet"):
+            let type = [Member("apiVersion", .string("v1")), Member("kind", .string("PersistentVolumeClaim"))]
+            let claims = self["spec"]?["volumeClaimTemplates"]?.elements?.map {
+                JSONValue.object(type + ($0.members ?? []))
+            }
+            served.set(["spec", "volumeClaimTemplates"], to: claims.map(JSONValue.array))
+        default: break
+        }
+        return served
     }
 
     private var definitionInV1: JSONValue {

@@ -72,7 +72,7 @@ enum TypeTable {
     static func fields(ofKind kind: String, apiVersion: String) -> [KnownField]? {
         let parts = apiVersion.split(separator: "/")
         guard let version = parts.last else { return nil }
-        // The table has the names of Go's packages: `rbac` for the group `rbac.authorization.k8s.io`.
+        // The table has the names of Go's packages: "rbac" for the group "rbac.authorization.k8s.io".
         let group = parts.count == 1 ? "core" : parts[0]
         guard !group.contains(".") || group.hasSuffix(".k8s.io") else { return nil }
         let package = group == "internal.apiserver.k8s.io" ? "apiserverinternal" : group.prefix { $0 != "." }

@@ -23,7 +23,9 @@ struct YAMLScalar {
     }
 
     /// Other keys need a `?` before them.
-    var isSimpleKey: Bool { text.utf8.count <= 128 && !characters.contains(where: \.isLineBreak) }
+    var isSimpleKey: Bool {
+        text.utf8.count <= 128 && !characters.contains { $0.isLineBreak || $0 == "\r" || $0 == "\u{85}" }
+    }
 
     var style: Style {
         let pairs = zip(characters, characters.dropFirst())
