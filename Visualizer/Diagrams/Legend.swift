@@ -90,7 +90,7 @@ extension Picture {
 }
 
 /// One symbol with its explanation.
-enum LegendItem: Sendable {
+package enum LegendItem: Sendable {
     case bar(BoxLook, String)
     case arrow(ArrowLook, String)
     case mark(Mark, Color, String)
@@ -105,7 +105,7 @@ enum LegendItem: Sendable {
 
 extension Canvas {
     /// Draws a legend in rows of at most `width` points. Returns the y below it.
-    mutating func legend(_ items: [LegendItem], at corner: Point, width: Double) -> Double {
+    package mutating func legend(_ items: [LegendItem], at corner: Point, width: Double) -> Double {
         var (x, y) = (corner.x, corner.y + 12)
         for item in items {
             var sign = 24.0

@@ -172,7 +172,7 @@ package enum Lettering {
     }
 
     /// A number with its noun, such as `1 key`, `2 keys` or `3 entries`.
-    static func counted(_ count: Int, _ noun: String) -> String {
+    package static func counted(_ count: Int, _ noun: String) -> String {
         let plural = noun.hasSuffix("y") && !noun.hasSuffix("key") ? noun.dropLast() + "ies" : noun + "s"
         return "\(count) \(count == 1 ? noun : plural)"
     }

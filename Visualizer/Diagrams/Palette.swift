@@ -32,7 +32,7 @@ package struct Color: Hashable, Sendable {
     }
 }
 
-enum Stroke: String, Hashable, Sendable {
+package enum Stroke: String, Hashable, Sendable {
     case solid
     case dashed
     case dotted
@@ -63,7 +63,17 @@ package struct BoxLook: Hashable, Sendable {
     }
 }
 
-enum ArrowHead: String, Hashable, Sendable {
+extension BoxLook {
+    package static func rounded(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxLook {
+        BoxLook(fill: fill, line: line, stroke: stroke, isRounded: true)
+    }
+
+    package static func square(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxLook {
+        BoxLook(fill: fill, line: line, stroke: stroke)
+    }
+}
+
+package enum ArrowHead: String, Hashable, Sendable {
     /// Filled: a request.
     case normal
     /// Open: a response.
@@ -77,8 +87,12 @@ package struct ArrowLook: Hashable, Sendable {
     var color: Color
     /// In points.
     var width: Double
-    var stroke = Stroke.solid
-    var head = ArrowHead.normal
+    var stroke: Stroke
+    var head: ArrowHead
+
+    package init(color: Color, width: Double, stroke: Stroke = .solid, head: ArrowHead = .normal) {
+        (self.color, self.width, self.stroke, self.head) = (color, width, stroke, head)
+    }
 
     /// The look of the response to such a message: dashed, thinner, with an open head.
     package var reply: ArrowLook {
@@ -244,7 +258,7 @@ extension Replica {
 
 extension TextInk {
     /// The colour of the same meaning on a canvas.
-    var color: Color {
+    package var color: Color {
         switch self {
         case .plain, .bold: Palette.text
         case .quiet: Palette.faint

@@ -45,10 +45,10 @@ package enum TextInk: Int, Hashable, Sendable {
     }
 }
 
-struct TextSpan: Hashable, Sendable {
+package struct TextSpan: Hashable, Sendable {
     var text: String
     var ink: TextInk
-    init(_ text: String, _ ink: TextInk = .plain) {
+    package init(_ text: String, _ ink: TextInk = .plain) {
         self.text = text
         self.ink = ink
     }
@@ -60,19 +60,19 @@ package struct TextPage: Hashable, Sendable {
     package let width: Int
 
     /// A page with the title and the explanation of a picture. Widths below 40 columns are raised to 40.
-    init(_ title: String, _ subtitle: String, width: Int) {
+    package init(_ title: String, _ subtitle: String, width: Int) {
         self.width = max(40, width)
         for piece in Self.wrapped(title, width: self.width) { line(piece, .bold) }
         for piece in Self.wrapped(subtitle, width: self.width) { line(piece, .quiet) }
         line()
     }
 
-    mutating func line(_ spans: [TextSpan] = []) { lines.append(spans) }
+    package mutating func line(_ spans: [TextSpan] = []) { lines.append(spans) }
     mutating func line(_ text: String, _ ink: TextInk = .plain) { lines.append([TextSpan(text, ink)]) }
 
     /// Adds a text that may need several lines. The first line begins with `start`, which may be as long as the
     /// indentation of the others.
-    mutating func paragraph(_ text: String, _ ink: TextInk = .plain, indent: Int = 0, start: String = "") {
+    package mutating func paragraph(_ text: String, _ ink: TextInk = .plain, indent: Int = 0, start: String = "") {
         for (number, piece) in Self.wrapped(text, width: width - indent).enumerated() {
             line((number == 0 ? start : String(repeating: " ", count: indent)) + piece, ink)
         }
