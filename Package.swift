@@ -110,7 +110,7 @@ let shell = [
     program("Sources/Tools/examiner", "Course Files OptionReader"),
     program(
         "Sources/Tools/playground",
-        "CommandTree EtcdCaller Graphviz OptionReader Prompts Replay TraceFiles etcd etcdctl"),
+        "CommandTree EtcdCaller Graphviz KubernetesStory OptionReader Prompts Replay TraceFiles etcd etcdctl"),
     program("Sources/Tools/MessageGenerator", "Files Protobuf", unhurried),
 ]
 
@@ -135,7 +135,11 @@ let visualizer = [
     module("Visualizer/Sandbox", "Disasters Prompts Replay"),
     module("Visualizer/Evidence", "Catalogue EtcdCaller OfflineData TraceModel"),
     module("Visualizer/Diagnosis", "Diagrams Evidence"),
-    program("Visualizer/visualizer", "Diagnosis Disasters Exports Graphviz OptionReader Replay TLAExport"),
+    target(
+        "Visualizer/KubernetesStory", "Diagrams EtcdCaller Kubernetes OfflineData ReplayPage", unhurried,
+        embedding: "Steps.html Steps.css Steps.js Switch.html"),
+    program(
+        "Visualizer/visualizer", "Diagnosis Disasters Exports Graphviz KubernetesStory OptionReader Replay TLAExport"),
 ]
 
 /// The functions that the simulated kernel replaces.

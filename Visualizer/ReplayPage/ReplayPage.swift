@@ -34,6 +34,10 @@ package enum ReplayPage {
         "RingMember.js": PackageResources.RingMember_js,
     ]
 
+    /// For other pages with the same look.
+    package static let style = String(decoding: PackageResources.Page_css, as: UTF8.self)
+    package static let elements = String(decoding: PackageResources.Elements_js, as: UTF8.self)
+
     /// Everything before the data.
     private static let head = """
         \(String(decoding: PackageResources.Page_html, as: UTF8.self))<style>

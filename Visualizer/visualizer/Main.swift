@@ -65,6 +65,7 @@ enum Visualizer {
             try replay(PictureRequest(try load(options.sources), filter: options.filter, title: options.title), options)
         case .messageList: StandardStream.output.write(Catalogue.page)
         case .explain: try explain(options)
+        case .kubernetes: try tellKubernetes(options)
         case .export: try export(try load(options.sources), options.format ?? .ndjson, options)
         }
     }
@@ -119,19 +120,24 @@ enum Visualizer {
 
     private static func draw(_ kind: PictureKind, _ request: PictureRequest, _ options: Options) throws(Failure) {
         if let reason = kind.rejection(of: options.filter) { throw Failure(reason: reason, code: 2) }
-        let isTerminal = options.output == nil && StandardStream.output.isTerminal
-        let width = options.width ?? (isTerminal ? StandardStream.output.columns : nil) ?? 100
         let picture: Picture
-        do { picture = try kind.draw(request, width: width) } catch { throw Failure(reason: error.reason) }
+        do { picture = try kind.draw(request, width: textWidth(options)) } catch { throw Failure(reason: error.reason) }
         var output = ByteBuffer()
         switch options.format ?? .txt {
-        case .txt:
-            let wantsColor = options.output == nil && StandardStream.output.wantsColor
-            let isColored = options.color == "always" || (options.color != "never" && wantsColor)
-            output.append(isColored ? picture.text.colored : picture.text.plain)
+        case .txt: output.append(printed(picture.text, options))
         case let format: output = try encoded(picture.canvas, as: format)
         }
         try write(output.view, options)
+    }
+
+    static func textWidth(_ options: Options) -> Int {
+        let isTerminal = options.output == nil && StandardStream.output.isTerminal
+        return options.width ?? (isTerminal ? StandardStream.output.columns : nil) ?? 100
+    }
+
+    static func printed(_ page: TextPage, _ options: Options) -> String {
+        let wantsColor = options.output == nil && StandardStream.output.wantsColor
+        return options.color == "always" || (options.color != "never" && wantsColor) ? page.colored : page.plain
     }
 
     static func encoded(_ canvas: Canvas, as format: OutputFormat) throws(Failure) -> ByteBuffer {

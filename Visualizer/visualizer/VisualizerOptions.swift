@@ -6,6 +6,7 @@
 // READ NEXT  Futures.swift
 
 import Diagrams
+import KubernetesStory
 import OptionReader
 
 /// Explains what is wrong with the command line.
@@ -33,6 +34,7 @@ struct Options {
         case export
         case explain
         case messageList
+        case kubernetes
     }
 
     var command = Command.help
@@ -52,6 +54,10 @@ struct Options {
     var predicts = false
     var endpoints: [String] = []
     var key: String?
+    var story = StoryChoice()
+    var traces: [String] = []
+    /// Certificates and the user, by the name of their option.
+    var credentials: [String: String] = [:]
 
     /// Parses the arguments that follow the program's name.
     init(_ arguments: [String]) throws(UsageError) {
@@ -71,6 +77,8 @@ struct Options {
             case "--from":
                 sources += reader.values()
                 if sources.isEmpty { throw UsageError("--from needs a trace file or a directory") }
+            case "--last": story.isLastCommand = true
+            case "--stale": story.staleVersion = try reader.number(Int.self)
             case "--seed": seed = try reader.number(UInt64.self)
             default: try set(option, reader.value())
             }
@@ -99,7 +107,14 @@ struct Options {
             skippedEvent = value
         case "--without-rule": missingRule = value
         case "--endpoints": endpoints += value.split(separator: ",").map(String.init)
-        case "--key": key = value
+        case "--key": (key, credentials[option]) = (value, value)
+        case "--cacert", "--cert", "--user": credentials[option] = value
+        case "--traces": traces += value.split(separator: ",").map(String.init)
+        case "--name": story.name = value
+        case "--namespace": story.namespace = value
+        case "--revisions":
+            let range = try Self.range(option, value.hasSuffix("-") ? value + "\(Int.max)" : value)
+            story.revisions = Int(clamping: range.lowerBound)...Int(clamping: range.upperBound)
         case "--request": filter.request = value
         case "--width":
             guard let columns = Int(value), (40...500).contains(columns) else {
@@ -175,6 +190,11 @@ struct Options {
             if sources.isEmpty, endpoints.isEmpty {
                 throw UsageError("`explain` needs files, folders, - or --endpoints")
             }
+        case "kubernetes":
+            try chooseKubernetes(names.dropFirst())
+            allowed.formUnion(["--from", "--endpoints", "--cacert", "--cert", "--key", "--user", "--traces", "--stale"])
+            allowed.formUnion(["--revisions", "--last", "--name", "--namespace", "--keys", "--all"])
+            allowed.formUnion(["--width", "--color", "--title"])
         case "help": return
         default:
             guard let kind = PictureKind(rawValue: verb) else {
@@ -186,9 +206,19 @@ struct Options {
         if let other = given.first(where: { !allowed.contains($0) }) {
             throw UsageError("`\(verb)` does not support \(other)")
         }
-        if verb == "demo" || verb == "explain" { return }
+        if ["demo", "explain", "kubernetes"].contains(verb) { return }
         if names.count > 1 { throw UsageError("unexpected argument `\(names[1])`; name traces with --from") }
         if sources.isEmpty { throw UsageError("`\(verb)` needs traces: --from FILE-OR-DIRECTORY...") }
+    }
+
+    private mutating func chooseKubernetes(_ names: ArraySlice<String>) throws(UsageError) {
+        command = .kubernetes
+        endpoints += names.filter { $0.contains("://") }
+        sources += names.filter { !$0.contains("://") }
+        guard sources.count == (endpoints.isEmpty ? 1 : 0) else {
+            throw UsageError("`kubernetes` needs one snapshot, one data directory, or --endpoints")
+        }
+        (story.keys, story.foldsNothing, story.title) = (filter.keys, filter.showsAll, title)
     }
 
     private static func list(_ words: [String]) -> String { words.joined(separator: ", ") }
@@ -207,6 +237,8 @@ struct Options {
           visualizer explain --endpoints URL,...    ask a running cluster; certificates come from ETCDCTL_CACERT etc.
           visualizer explain SOURCE... --key KEY    who wrote, changed or deleted this key
           visualizer explain A.db B.db              the difference of two snapshots
+          visualizer kubernetes SOURCE              what Kubernetes did in any etcd, from a snapshot, a data directory
+                                                    or the URL of a member; --format html is a replay
           visualizer demo SCENARIO [--seed N]       run a scenario in the simulator and draw it
           visualizer demo --list                    list the scenarios
           visualizer demo SCENARIO --list-events    list its messages and crashes
@@ -232,6 +264,14 @@ struct Options {
           --width N  --color auto|always|never   for the text form
           --predict                       replay: hide each vote and commit until the viewer has predicted it
           --title TEXT                    replace the title
+
+        OPTIONS OF kubernetes
+          --last  --revisions A-B|A-      only the last command and what followed it, or only these revisions
+          --name NAME  --namespace NAME   only the objects NAME and NAME-*, or only those in this namespace
+          --all                           also tell the startup, heartbeats and Events
+          --traces DIRECTORY              also tell the conflicts that the traces of our members have recorded
+          --stale VERSION                 also tell what a writer with this resourceVersion would meet
+          --endpoints, --cacert, --cert, --key, --user   as for etcdctl, whose variables work, too
 
         TLA+
           The format tla is for the public TLA+ specification of etcd's Raft, which checks whether the history is allowed.

@@ -6,6 +6,7 @@
 //     visualizer election --from DIRECTORY --format svg -o election.svg
 //     visualizer replay --from DIRECTORY -o run.html            a page in which you step through it
 //     visualizer explain LOG...                                 what happened to any etcd (Explaining.swift)
+//     visualizer kubernetes SNAPSHOT                            what Kubernetes did in it (TellingKubernetes.swift)
 //     visualizer demo --list                                    the scenarios of the simulator
 //     visualizer demo leader-dies                               run one of them and draw it
 //     visualizer demo --without-rule persist-vote               what goes wrong without one rule

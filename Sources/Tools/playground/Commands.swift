@@ -39,7 +39,7 @@ struct Command: Sendable {
     private static let look = [
         Command("status", "", "show all members", "status", Session.status),
         Command(
-            "draw", "election|replication|write|read|mvcc|key|timeline [KEY] [FILE]",
+            "draw", "election|replication|write|read|mvcc|key|timeline|kubernetes [KEY] [FILE]",
             "draw what just happened; with a FILE, as .svg, .png or .pdf", "draw election", Session.draw),
         Command(
             "replay", "[FILE]", "write a web page that steps through what happened", "replay run.html", Session.replay),

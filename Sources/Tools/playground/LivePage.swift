@@ -136,7 +136,7 @@ extension Session {
         follower.update()
         let request = follower.request(titled: "The playground \(cluster.name)")
         guard request.history.count > 0 else { throw Problem("\(cluster.traceDirectory) contains no event") }
-        let page = ByteSlice(utf8: Replay(request).html)
+        let page = ByteSlice(utf8: Replay(request).html + kubernetesView())
         try FileSystem().publish(page.view, as: path)
         say("The replay is \(path). Open it in a browser.")
     }

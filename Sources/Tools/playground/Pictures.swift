@@ -2,7 +2,7 @@
 //
 // Prompts.swift chooses what a picture shows. Only the part of the traces that it needs is read (RecentTraces.swift).
 //
-// READ NEXT  Logs.swift
+// READ NEXT  KubernetesPictures.swift
 
 import Bytes
 import Diagrams
@@ -15,6 +15,7 @@ import TraceModel
 extension Session {
     /// `draw election`, `draw election FILE.svg`, or `draw write KEY`.
     func draw(_ words: [String]) throws(Problem) {
+        if words[0] == "kubernetes" { return try drawKubernetes(words.dropFirst()) }
         let kind = PictureKind(rawValue: words[0]) ?? .mvcc
         var rest = words.dropFirst()
         let file = rest.last.flatMap { Self.format(of: $0) == nil ? nil : rest.popLast() }
@@ -29,7 +30,7 @@ extension Session {
             let isCut = request.history.isExcerpt && key != nil
             throw Problem(error.reason + (isCut ? ". Under `load`, only recent requests can be drawn" : ""))
         }
-        if let file { return try save(picture, file) }
+        if let file { return try save(picture.canvas, file) }
         StandardStream.output.write(Self.isColored ? picture.text.colored : picture.text.plain)
     }
 
@@ -65,22 +66,27 @@ extension Session {
     /// How much of the traces is read, so that a picture takes less than a second.
     private static let readBytes = 6_000_000
 
-    private static func format(of path: String) -> PictureFormat? {
+    static func format(of path: String) -> PictureFormat? {
         path.contains(".") ? path.split(separator: ".").last.flatMap { PictureFormat(rawValue: String($0)) } : nil
     }
 
-    private func save(_ picture: Picture, _ path: String) throws(Problem) {
+    func save(_ canvas: Canvas, _ path: String) throws(Problem) {
         guard let format = Self.format(of: path) else {
             throw Problem("the name of the file must end in .svg, .png or .pdf")
         }
+        let output = try Self.rendered(canvas, as: format)
+        try FileSystem().publish(output.view, as: path)
+        say("The picture is \(path).")
+    }
+
+    static func rendered(_ canvas: Canvas, as format: PictureFormat) throws(Problem) -> ByteBuffer {
         var output = ByteBuffer()
-        do { try Graphviz.render(picture.canvas.dot, as: format, into: &output) } catch { throw Problem("\(error)") }
+        do { try Graphviz.render(canvas.dot, as: format, into: &output) } catch { throw Problem("\(error)") }
         if format == .svg {
-            let page = picture.canvas.svg(finishing: output.view.lossyText)
+            let page = canvas.svg(finishing: output.view.lossyText)
             output.removeAll()
             output.append(page)
         }
-        try FileSystem().publish(output.view, as: path)
-        say("The picture is \(path).")
+        return output
     }
 }

@@ -1,0 +1,67 @@
+// KubernetesPictures.swift: `draw kubernetes`, and the view "Kubernetes" of a replay.
+//
+// The objects come from the history of a member, and the conflicts from the traces (KubernetesStory.swift).
+//
+// READ NEXT  Logs.swift
+
+import Bytes
+import Diagrams
+import EtcdAPI
+import EtcdCaller
+import Files
+import Graphviz
+import Identifiers
+import KubernetesStory
+
+extension Session {
+    /// Without a word, the last command and what followed it. `all` is everything after the startup, and any other word
+    /// is the name of an object. A file may also end in .html.
+    func drawKubernetes(_ words: ArraySlice<String>) throws(Problem) {
+        var words = words
+        let file = words.last.flatMap { Self.format(of: $0) != nil || $0.hasSuffix(".html") ? words.popLast() : nil }
+        guard words.count < 2 else { throw Problem("the name of the file must end in .svg, .png, .pdf or .html") }
+        var choice = StoryChoice()
+        (choice.isLastCommand, choice.name) = (words.isEmpty, words.first == "all" ? nil : words.first)
+        // The controllers need a moment to answer a command.
+        _ = wait(upTo: 500_000_000) { false }
+        let story = try story(choice)
+        guard let file else {
+            let text = story.text(width: StandardStream.output.columns ?? 100)
+            StandardStream.output.write(Self.isColored ? text.colored : text.plain)
+            return
+        }
+        guard file.hasSuffix(".html") else { return try save(story.picture, file) }
+        let page = ByteSlice(utf8: story.html(svg: try Self.svg(of: story)))
+        try FileSystem().publish(page.view, as: file)
+        say("The replay is \(file). Open it in a browser.")
+    }
+
+    /// Empty if no member answers, or if Kubernetes has done nothing.
+    func kubernetesView() -> String {
+        guard statuses().contains(where: { $0.reply != nil }), let story = try? story(StoryChoice()),
+            let svg = try? Self.svg(of: story)
+        else { return "" }
+        return story.viewForReplay(svg: svg)
+    }
+
+    private func story(_ choice: StoryChoice) throws(Problem) -> Story {
+        // A member that is cut off has an old history.
+        var settings = cluster.clientSettings
+        let revision = { (status: MemberStatus) in status.reply?.header?.revision.rawValue ?? 0 }
+        if let newest = statuses().max(by: { revision($0) < revision($1) }) {
+            settings.endpoints = [newest.member.clientURL]
+        }
+        do throws(StoryError) {
+            let history = try KeyHistory(asking: settings, around: nil)
+            guard history.hasKubernetes else {
+                throw StoryError("Kubernetes has written nothing here lately. `playground --kubernetes` starts it")
+            }
+            return try Story(history, refusals: try Refusal.all(inTraces: [cluster.traceDirectory]), choice)
+        } catch { throw Problem(error.description) }
+    }
+
+    private static func svg(of story: Story) throws(Problem) -> String {
+        let output = try rendered(story.picture, as: .svg)
+        return output.view.lossyText
+    }
+}

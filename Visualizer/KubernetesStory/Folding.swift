@@ -1,0 +1,77 @@
+// Folding.swift: the writes that a story counts instead of telling them.
+//
+// A new control plane writes almost 300 times before anybody uses it, and an idle one about once per second. A command
+// would be lost among them.
+//
+// READ NEXT  Conflicts.swift
+
+import Diagrams
+import JSON
+
+enum Fold: CaseIterable {
+    case startup, heartbeat, event, foreign, unselected
+
+    func counted(_ count: Int) -> String {
+        switch self {
+        case .startup: Lettering.counted(count, "write") + " of the startup"
+        case .heartbeat: Lettering.counted(count, "heartbeat")
+        case .event: Lettering.counted(count, "Event")
+        case .foreign: Lettering.counted(count, "write") + " outside of Kubernetes"
+        case .unselected: Lettering.counted(count, "write") + " of other objects"
+        }
+    }
+}
+
+extension Write {
+    /// Leases show that a node, an API server or the leading controller manager is alive. `compact_rev_key` is how the
+    /// API servers agree on the next compaction.
+    static func isHeartbeat(key: String) -> Bool {
+        key == "compact_rev_key"
+            || key.split(separator: "/").dropFirst().first.map { ["leases", "masterleases"].contains($0) } == true
+    }
+
+    var fold: Fold? {
+        if Self.isHeartbeat(key: key) { return .heartbeat }
+        if !isOfKubernetes { return .foreign }
+        if kind == "Event" { return isWarning ? nil : .event }
+        return kind == "Node" && isReport && fields.allSatisfy { $0.path.hasSuffix("lastHeartbeatTime") }
+            ? .heartbeat : nil
+    }
+
+    /// Whether a client wrote this of its own accord, as far as the history shows.
+    var isCommand: Bool { fold == nil && kind != "Event" && writer.role == .client && trigger == nil }
+
+    /// The time of the newest entry in `managedFields`, to the second.
+    fileprivate var time: String? { managers.compactMap { $0["time"]?.string }.max() }
+}
+
+extension [Write] {
+    /// The startup lasts from the creation of the namespace kube-system until the first command. Nil if the history
+    /// does not reach back so far.
+    var endOfStartup: Int? {
+        guard contains(where: { $0.isCreation && $0.kind == "Namespace" && $0.name == "kube-system" }) else {
+            return nil
+        }
+        let installers = ["kubeadm", "k3s"]
+        let first = first { $0.isCommand && $0.namespace != "kube-system" && !installers.contains($0.writer.lane) }
+        return first?.revision ?? .max
+    }
+
+    /// Where the last command begins. One command can write several objects, as `kubectl apply -f` does.
+    var lastCommand: Int? {
+        let commands = filter(\.isCommand)
+        // Other programs than kubectl may write all the time.
+        let typed = commands.filter { $0.writer.lane == "kubectl" || $0.writer.certainty == .unknown }
+        guard var start = (typed.isEmpty ? commands : typed).last else { return nil }
+        var objects: Set = [start.key]
+        for earlier in typed.reversed().dropFirst() {
+            let isAtOnce =
+                start.writer.certainty == .unknown
+                ? start.revision - earlier.revision == 1 : start.time != nil && earlier.time == start.time
+            let isSame = earlier.writer.reason == start.writer.reason && isAtOnce
+            guard isSame, objects.insert(earlier.key).inserted else { break }
+            start = earlier
+        }
+        return start.revision
+    }
+}

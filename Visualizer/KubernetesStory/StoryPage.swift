@@ -1,0 +1,52 @@
+// StoryPage.swift: a story as a replay, in which the reader steps through the revisions.
+//
+// The page is the picture, and beside it the current step: who wrote and how we know, the changed fields, and the object
+// as YAML. Steps.html has the controls. The style and Elements.js are those of the replay of traces, and that replay can
+// contain this page as one more view.
+
+import Bytes
+import Diagrams
+import JSON
+import ReplayPage
+
+extension Story {
+    /// `svg` is the rendered `picture`.
+    package func html(svg: String) -> String {
+        let picture = svg.firstRange(of: "<svg").map { svg[$0.lowerBound...] } ?? ""
+        var json = JSONWriter()
+        json.value(.array(steps.map(data)))
+        let data = json.finish()
+        return """
+            \(String(decoding: PackageResources.Steps_html, as: UTF8.self))
+            <style>\(ReplayPage.style)\(String(decoding: PackageResources.Steps_css, as: UTF8.self))</style>
+            <template id="picture">\(picture)</template>
+            <script id="steps" type="application/json">\(data.view.lossyText.replacing("<", with: "\\u003c"))</script>
+            <script type="module">\(ReplayPage.elements)\(String(decoding: PackageResources.Steps_js, as: UTF8.self))</script>
+
+            """
+    }
+
+    /// What to append to a replay of traces, so that it has a button for this story.
+    package func viewForReplay(svg: String) -> String {
+        let page = html(svg: svg).replacing("&", with: "&amp;").replacing("\"", with: "&quot;")
+        return """
+            <iframe id="kubernetes-view" title="Kubernetes" hidden srcdoc="\(page.replacing("<", with: "&lt;"))"></iframe>
+            \(String(decoding: PackageResources.Switch_html, as: UTF8.self))
+            """
+    }
+
+    private func data(of step: Step) -> JSONValue {
+        let text = { (text: String?) in text.map { JSONValue.string(Lettering.printable($0)) } ?? .null }
+        let number = { (number: Int?) in number.map { JSONValue.number("\($0)") } ?? .null }
+        let (write, isRefused) = (step.write, step.revision == nil)
+        let fields = (isRefused ? [] : write.fields).map { JSONValue.array([$0.path, $0.old, $0.new].map(text)) }
+        let members: KeyValuePairs<String, JSONValue> = [
+            "revision": number(step.revision), "sentence": text(step.sentence), "remark": text(step.remark),
+            "certainty": text(step.writer.certainty.rawValue), "reason": text(step.writer.reason),
+            "trigger": number(step.trigger), "triggerStep": number(triggerStep(of: step)),
+            "key": text(write.key), "previous": number(write.previousRevision), "isDeletion": .bool(write.isDeletion),
+            "fields": .array(fields), "yaml": write.yaml.map { .string(String($0.prefix(50_000))) } ?? .null,
+        ]
+        return .object(members.map { JSONValue.Member($0, $1) })
+    }
+}

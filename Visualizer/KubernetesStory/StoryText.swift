@@ -1,0 +1,82 @@
+// StoryText.swift: a story in a terminal.
+//
+//     kubectl
+//     │  Deployment controller
+//     ●  │         281: kubectl creates Deployment web with 3 replicas
+//     ├╌▸○   281 ⇢ 282: the Deployment controller creates ReplicaSet web-65d8
+//
+// READ NEXT  StoryPicture.swift
+
+package import Diagrams
+
+extension Story {
+    package func text(width: Int) -> TextPage {
+        var page = TextPage(Lettering.printable(title), Self.subtitle, width: width)
+        for (number, lane) in lanes.enumerated() {
+            let name = TextSpan(Lettering.shortened(Lettering.printable(lane), limit: 40), ink(ofLane: number))
+            page.line([TextSpan(String(repeating: "│  ", count: number), .quiet), name])
+        }
+        let numbersWidth = steps.map { TextPage.columns(Self.numbers(of: $0)) }.max() ?? 0
+        for (index, step) in steps.enumerated() {
+            if step.isCommand, index > 0, !steps[index - 1].isCommand { page.line([emptyLanes]) }
+            add(step, numbersWidth: numbersWidth, to: &page)
+        }
+        page.line()
+        var signs = ["● the writer is recorded"]
+        if steps.contains(where: { $0.writer.certainty == .inferred }) { signs.append("○ inferred") }
+        if steps.contains(where: { $0.writer.certainty == .unknown }) { signs.append("? unknown") }
+        if steps.contains(where: { $0.revision == nil }) { signs.append("× refused") }
+        if steps.contains(where: { $0.trigger != nil }) {
+            signs.append("A ⇢ B: the watch event of A led to B (inferred)")
+        }
+        for note in [signs.joined(separator: "; ") + "."] + notes { page.paragraph(note, .quiet, indent: 2) }
+        return page
+    }
+
+    static let subtitle = "Each number is a revision of etcd, and the resourceVersion of the object that it writes."
+
+    func ink(ofLane lane: Int) -> TextInk {
+        switch steps.first(where: { $0.writer.lane == lanes[lane] })?.writer.role {
+        case .client: .bold
+        case .controller: .entry
+        case .scheduler: .vote
+        case .kubelet: .success
+        case .apiServer, nil: .plain
+        }
+    }
+
+    private var emptyLanes: TextSpan { TextSpan(String(repeating: "│  ", count: lanes.count), .quiet) }
+
+    private static func numbers(of step: Step) -> String {
+        (step.trigger.map { "\($0) ⇢ " } ?? "") + (step.revision.map { "\($0)" } ?? "×") + ": "
+    }
+
+    private func add(_ step: Step, numbersWidth: Int, to page: inout TextPage) {
+        let numbers = Self.numbers(of: step)
+        let width = max(30, page.width - 3 * lanes.count - numbersWidth)
+        let ink: TextInk = step.revision == nil ? .failure : step.isCommand ? .bold : step.isMinor ? .quiet : .plain
+        let lines =
+            TextPage.wrapped(step.sentence, width: width).map { TextSpan($0, ink) }
+            + (step.remark.map { TextPage.wrapped($0, width: width) } ?? []).map { TextSpan($0, .quiet) }
+        for (index, line) in lines.enumerated() {
+            let label = index == 0 ? numbers : ""
+            let padded = String(repeating: " ", count: numbersWidth - TextPage.columns(label)) + label
+            page.line((index == 0 ? arrow(to: step) : [emptyLanes]) + [TextSpan(padded, ink), line])
+        }
+    }
+
+    /// The lanes, with an arrow from the writer of the trigger to the writer of this step.
+    private func arrow(to step: Step) -> [TextSpan] {
+        var cells = Array(String(repeating: "│  ", count: lanes.count))
+        let end = 3 * lane(of: step)
+        if let start = triggerStep(of: step).map({ 3 * lane(of: steps[$0]) }), start != end {
+            for place in min(start, end)...max(start, end) { cells[place] = "╌" }
+            (cells[start], cells[start < end ? end - 1 : end + 1]) = start < end ? ("├", "▸") : ("┤", "◂")
+        }
+        let signs: [Certainty: String] = [.recorded: "●", .inferred: "○", .unknown: "?"]
+        return [
+            TextSpan(String(cells[..<end]), .quiet), TextSpan(signs[step.writer.certainty]!, ink(ofLane: end / 3)),
+            TextSpan(String(cells[(end + 1)...]), .quiet),
+        ]
+    }
+}

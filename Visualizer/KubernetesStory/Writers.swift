@@ -1,0 +1,182 @@
+// Writers.swift: who made a write.
+//
+// etcd cannot tell, because its only client is the API server. But the API server keeps a list in each object,
+// `managedFields`, which names the MANAGER of every field: the program that has set it last.
+//
+//     evidence                                          the writer is
+//     a manager owns a field that has changed           recorded
+//     that manager is kube-controller-manager           inferred: it has dozens of controllers, and the kind tells which
+//     a pod gets its node                               inferred: the scheduler's binding leaves no entry
+//     a deletion, or a write that only removes fields   inferred from the writes around it, or unknown
+//     an encrypted value                                unknown
+//
+// A client chooses the name of its manager, so this is no audit log.
+//
+// READ NEXT  Triggers.swift
+
+import JSON
+import Kubernetes
+
+enum Certainty: String {
+    case recorded, inferred, unknown
+}
+
+struct Writer {
+    /// In the order of the lanes.
+    enum Role: Comparable { case client, apiServer, controller, scheduler, kubelet }
+
+    let lane: String
+    let role: Role
+    var certainty = Certainty.inferred
+    /// How we know, as a sentence.
+    var reason: String
+
+    /// As the subject of a sentence.
+    var name: String { certainty == .unknown ? "a client" : role == .client ? lane : "the \(lane)" }
+
+    static func unknown(_ reason: String) -> Writer {
+        Writer(lane: "unknown client", role: .client, certainty: .unknown, reason: reason)
+    }
+
+    static func controller(_ kind: String, _ reason: String) -> Writer {
+        Writer(lane: kind + " controller", role: .controller, reason: reason)
+    }
+
+    func inferred(_ reason: String) -> Writer {
+        Writer(lane: lane, role: role, certainty: certainty == .unknown ? .unknown : .inferred, reason: reason)
+    }
+}
+
+extension Families {
+    func writer(of write: Write) -> Writer {
+        if write.isDeletion || write.beginsDeletion || write.endsGracePeriod { return deleter(write) }
+        guard write.isReadable else { return .unknown("The value cannot be read, so it names no writer.") }
+        if write.isBinding {
+            let reason = "The binding of a pod to a node names no writer. It is the scheduler's task."
+            return Writer(lane: "scheduler", role: .scheduler, reason: reason)
+        }
+        let managers = write.managers.filter { Self.owns($0["fieldsV1"], write.before, write.after) }
+        if Set(managers.map { $0["manager"] }).count == 1 { return Self.writer(managers[0], of: write) }
+        return Self.writerWithoutEntry(write) ?? .unknown("`managedFields` does not name the writer of this change.")
+    }
+
+    /// Whether a tree of fields, as `managedFields` has them, contains one that was added or changed.
+    private static func owns(_ fields: JSONValue?, _ old: JSONValue?, _ new: JSONValue?) -> Bool {
+        guard let new, old != new, let members = fields?.members else { return false }
+        // The manager that has created a map keeps it, although others own the fields in it.
+        if members.isEmpty { return old?.members == nil }
+        return members.contains { member in
+            member.name == "." ? old == nil : owns(member.value, part(member.name, of: old), part(member.name, of: new))
+        }
+    }
+
+    /// `f:NAME` is a field, `k:{...}` the element of a list that has these fields, and `v:VALUE` an element of a set.
+    private static func part(_ selector: String, of value: JSONValue?) -> JSONValue? {
+        let rest = String(selector.dropFirst(2))
+        if selector.hasPrefix("f:") { return value?[rest] }
+        guard let wanted = try? JSONValue(parsing: rest) else { return nil }
+        return value?.elements?.first { element in
+            wanted.members?.allSatisfy { element[$0.name] == $0.value } ?? (element == wanted)
+        }
+    }
+
+    private static func writer(_ entry: JSONValue, of write: Write) -> Writer {
+        let manager = entry["manager"]?.string ?? "unnamed"
+        let reason = "`managedFields` names \(manager)"
+        func recorded(_ lane: String, _ role: Writer.Role) -> Writer {
+            Writer(lane: lane, role: role, certainty: .recorded, reason: reason + ".")
+        }
+        switch manager {
+        case "kube-apiserver": return recorded("API server", .apiServer)
+        case "kube-scheduler": return recorded("scheduler", .scheduler)
+        case "clusterrole-aggregation-controller": return recorded("ClusterRole controller", .controller)
+        case "kubelet": return recorded("kubelet", .kubelet)
+        case "kube-controller-manager":
+            guard let lane = controller(of: write, subresource: entry["subresource"]?.string) else {
+                return recorded("controller manager", .controller)
+            }
+            return .controller(lane, reason + ". Which of its controllers wrote follows from the kind and the owner.")
+        default: return recorded(manager.hasPrefix("kubectl") ? "kubectl" : manager, .client)
+        }
+    }
+
+    /// The kinds whose own controller creates other objects, and reports on them in the status.
+    static let workloads: Set = [
+        "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob", "ReplicationController",
+    ]
+
+    private static func controller(of write: Write, subresource: String?) -> String? {
+        if ["Endpoints", "EndpointSlice", "Namespace", "ServiceAccount", "Node"].contains(write.kind) {
+            return write.kind
+        }
+        if subresource == "status" { return workloads.contains(write.kind) ? write.kind : nil }
+        return write.owner.flatMap { workloads.contains($0.kind) && subresource == nil ? $0.kind : nil }
+    }
+
+    /// A field that was removed has no manager, and neither has what the API server stores for itself.
+    private static func writerWithoutEntry(_ write: Write) -> Writer? {
+        if ["RangeAllocation", "IPAddress"].contains(write.kind) {
+            return Writer(lane: "API server", role: .apiServer, reason: "Only the API server assigns addresses.")
+        }
+        if write.kind == "ServiceAccount", write.name == "default", write.isCreation {
+            return .controller(write.kind, "No field has a manager. This controller gives each namespace this account.")
+        }
+        let earlier = write.before?["metadata"]?["managedFields"]?.elements ?? []
+        let finalizerOwners = write.removedFinalizer.map { name in
+            earlier.filter { $0["fieldsV1"]?["f:metadata"]?["f:finalizers"]?["v:\"\(name)\""] != nil }
+        }
+        let candidates = finalizerOwners ?? earlier.filter { write.isReport && $0["subresource"]?.string == "status" }
+        if candidates.count == 1, case let writer = writer(candidates[0], of: write), writer.role != .client {
+            return writer.inferred("A removed field has no manager. This one had set it.")
+        }
+        let isTaint = write.kind == "Node" && write.fields.allSatisfy { $0.path.hasPrefix("spec.taints") }
+        let taints = write.before?["spec"]?["taints"]?.elements ?? []
+        guard
+            isTaint && taints.contains(where: { $0["key"]?.string?.hasPrefix("node.kubernetes.io/") == true })
+                || write.kind == "Endpoints" && write.before != nil
+                || write.kind == "Namespace" && write.wasTerminating
+        else { return nil }
+        return .controller(write.kind, "A removed field has no manager. Such changes are this controller's task.")
+    }
+
+    // MARK: Deletions
+
+    /// A pod that runs is deleted in three writes: it is marked, the kubelet ends its grace period, and the key goes.
+    private func deleter(_ write: Write) -> Writer {
+        if write.wasTerminating { return finisher(write) }
+        if let namespace = terminatingNamespace(of: write) {
+            return .controller("Namespace", "Its namespace is being deleted since revision \(namespace.revision).")
+        }
+        if write.kind == "IPAddress" {
+            return Writer(lane: "API server", role: .apiServer, reason: "Only the API server assigns addresses.")
+        }
+        if write.kind == "Endpoints", let service = service(of: write), service.isDeletion {
+            return service.writer.inferred("The request that deletes a Service also deletes its Endpoints.")
+        }
+        guard let owner = write.owner else { return .unknown("A deletion names no writer.") }
+        if let last = writes(of: owner.uid).last, last.isDeletion || last.isTerminating {
+            return Writer(lane: "garbage collector", role: .controller, reason: "Its owner was deleted before.")
+        }
+        if let event = deletionEvent(for: write) {
+            return .controller(owner.kind, "The Event of revision \(event.revision) says that it has deleted this pod.")
+        }
+        return .unknown("A deletion names no writer.")
+    }
+
+    private func finisher(_ write: Write) -> Writer {
+        let finalizers = write.before?["metadata"]?["finalizers"]?.elements ?? []
+        if write.kind == "Namespace" { return .controller("Namespace", "This controller empties a namespace.") }
+        if write.isDeletion, !finalizers.isEmpty {
+            return finalizers.allSatisfy { $0.string == "foregroundDeletion" || $0.string == "orphan" }
+                ? Writer(lane: "garbage collector", role: .controller, reason: "The object waited for its finalizer.")
+                : .unknown("The removal of the last finalizer deletes an object. It names no writer.")
+        }
+        if write.endsGracePeriod, write.node != nil {
+            let reason = "A deletion names no writer. The kubelet confirms it when the containers have ended."
+            return Writer(lane: "kubelet", role: .kubelet, reason: reason)
+        }
+        let earlier = writes(of: write.uid).last { $0.beginsDeletion || $0.endsGracePeriod }
+        return earlier?.writer.inferred("One request ends the grace period and deletes the key.")
+            ?? .unknown("A deletion names no writer.")
+    }
+}

@@ -1,0 +1,49 @@
+// TellingKubernetes.swift: the command `kubernetes`.
+//
+//     a snapshot, a data directory or --endpoints --> KeyHistory --+--> Story --> text, picture or page
+//     --traces --> the comparisons that failed --------------------'
+
+import Bytes
+import Diagrams
+import EtcdCaller
+import Files
+import KubernetesStory
+import TLS
+
+extension Visualizer {
+    static func tellKubernetes(_ options: Options) throws(Failure) {
+        let story: Story
+        do throws(StoryError) {
+            let wanted = options.story.revisions
+            let history =
+                if let path = options.sources.first {
+                    try KeyHistory(path: path, around: wanted)
+                } else {
+                    try KeyHistory(asking: clientSettings(options), around: wanted)
+                }
+            story = try Story(history, refusals: try Refusal.all(inTraces: options.traces), options.story)
+        } catch { throw Failure(reason: error.description) }
+        var output = ByteBuffer()
+        switch options.format ?? .txt {
+        case .txt: output.append(printed(story.text(width: textWidth(options)), options))
+        case .html:
+            let svg = try encoded(story.picture, as: .svg)
+            output.append(story.html(svg: svg.view.lossyText))
+        case let format: output = try encoded(story.picture, as: format)
+        }
+        try write(output.view, options)
+    }
+
+    /// The options have the names of etcdctl's flags, and its variables are their defaults.
+    private static func clientSettings(_ options: Options) -> ClientSettings {
+        func setting(_ name: String) -> String {
+            let variable = ThisProcess.environment.first { $0.name == "ETCDCTL_" + name.uppercased() }
+            return options.credentials["--" + name] ?? variable?.value ?? ""
+        }
+        var settings = ClientSettings(endpoints: options.endpoints)
+        settings.tls = TLSFiles(certificate: setting("cert"), key: setting("key"), trustedCA: setting("cacert"))
+        let login = setting("user").split(separator: ":", maxSplits: 1).map(String.init)
+        if let name = login.first { settings.user = (name, login.count > 1 ? login[1] : setting("password")) }
+        return settings
+    }
+}
