@@ -52,8 +52,12 @@ extension [Write] {
         guard contains(where: { $0.isCreation && $0.kind == "Namespace" && $0.name == "kube-system" }) else {
             return nil
         }
-        let installers = ["kubeadm", "k3s"]
-        let first = first { $0.isCommand && $0.namespace != "kube-system" && !installers.contains($0.writer.lane) }
+        let first = first { write in
+            guard write.isCommand else { return false }
+            if write.writer.certainty == .recorded { return !["kubeadm", "k3s"].contains(write.writer.lane) }
+            // The control plane creates some objects that name no writer.
+            return !write.isCreation || !(write.namespace.isEmpty || write.namespace.hasPrefix("kube-"))
+        }
         return first?.revision ?? .max
     }
 

@@ -95,7 +95,7 @@ struct PodColumn {
         let fill = state == .ready ? ink : state == .scheduled ? Palette.ground(ofTerm: tint) : Palette.paper
         canvas.box(
             at: place, width: 10, height: 10,
-            .square(fill: fill, line: ink, stroke: state == .unscheduled ? .dotted : .solid),
+            .square(fill: fill, line: ink),
             words: state == .terminating ? Words("×", color: ink, isBold: true) : nil, tooltip: tooltip,
             classes: classes)
     }

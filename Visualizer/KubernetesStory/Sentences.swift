@@ -99,7 +99,10 @@ extension Write {
             if old?["status"] != new["status"] { return "\(type) is \(holds)" }
             return old?["reason"] == new["reason"] ? nil : new["reason"]?.string
         }
-        let others = fields.filter { conditions.isEmpty || !$0.path.hasPrefix("status.conditions") }
+        let news = fields.filter { !$0.path.hasSuffix("Time") }
+        let others = (news.isEmpty ? fields : news).filter {
+            conditions.isEmpty || !($0.path.hasPrefix("status.conditions") || $0.path.hasPrefix("metadata."))
+        }
         let ordered =
             others.filter { !$0.path.hasPrefix("metadata.") } + others.filter { $0.path.hasPrefix("metadata.") }
         let all = conditions + ordered.map { $0.phrase(isReport: isReport) }

@@ -115,6 +115,11 @@ struct Families {
         let (oldCount, newCount) = (count(write.before), count(write.after))
         guard Self.workloads.contains(write.kind) else { return spec }
         if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isReport { return spec }
+        if let match = Self.lastReaching(Counts(write.after), in: family.filter { $0.uid != write.uid }),
+            Counts(write.before) != Counts(write.after)
+        {
+            return match
+        }
         return family.last { earlier in
             if earlier.uid == write.uid { return earlier.changesSpec }
             if earlier.kind != "Pod" {
@@ -127,6 +132,18 @@ struct Families {
         }
     }
 
+    /// The last write that has brought the owned objects to these numbers. This also finds the trigger of a late report.
+    private static func lastReaching(_ reported: Counts, in owned: [Write]) -> Write? {
+        var seen: Set<String> = []
+        var sum = owned.filter { seen.insert($0.uid).inserted }.reduce(Counts(nil)) { $0.adding(Counts($1.before)) }
+        var match: Write?
+        for write in owned where Counts(write.before) != Counts(write.after) {
+            sum = sum.adding(Counts(write.after)).adding(Counts(write.before), times: -1)
+            if sum == reported { match = write }
+        }
+        return match
+    }
+
     /// Endpoints list the pods of a Service.
     private func triggerOfEndpoints(_ write: Write) -> Write? {
         let pods = [write.before, write.after].flatMap { object in
@@ -136,5 +153,25 @@ struct Families {
         }
         let service = write.owner.map { writes(of: $0.uid).last } ?? service(of: write)
         return ([service] + pods.map { writes(of: $0).last }).compactMap(\.self).max { $0.revision < $1.revision }
+    }
+}
+
+/// How many pods an object stands for, and how many of them are ready.
+private struct Counts: Equatable {
+    private var (pods, ready) = (0, 0)
+
+    init(_ object: JSONValue?) {
+        if object?["kind"]?.string != "Pod" {
+            let count = { (name: String) in Int(object?["status"]?[name]?.integer(Int32.self) ?? 0) }
+            (pods, ready) = (count("replicas"), count("readyReplicas"))
+        } else if object?["metadata"]?["deletionTimestamp"] == nil {
+            (pods, ready) = (1, Write.isReady(object) ? 1 : 0)
+        }
+    }
+
+    func adding(_ other: Counts, times: Int = 1) -> Counts {
+        var sum = self
+        (sum.pods, sum.ready) = (pods + times * other.pods, ready + times * other.ready)
+        return sum
     }
 }

@@ -88,8 +88,11 @@ final class Write {
     var node: String? { after?["spec"]?["nodeName"]?.string }
     var isBinding: Bool { kind == "Pod" && fields.contains { $0.path == "spec.nodeName" && $0.old == nil } }
     var changesSpec: Bool { isCreation || fields.contains { $0.path.hasPrefix("spec") } }
-    /// Whether only the status has changed.
-    var isReport: Bool { !fields.isEmpty && fields.allSatisfy { $0.path.hasPrefix("status") } }
+    /// Whether only the status has changed. A controller may change its own annotations with it.
+    var isReport: Bool {
+        let others = fields.filter { !$0.path.hasPrefix("metadata.annotations") }
+        return !others.isEmpty && others.allSatisfy { $0.path.hasPrefix("status") }
+    }
 
     var wasTerminating: Bool { before?["metadata"]?["deletionTimestamp"] != nil }
     var isTerminating: Bool { after?["metadata"]?["deletionTimestamp"] != nil }
