@@ -87,7 +87,9 @@ extension Families {
             Writer(lane: lane, role: role, certainty: .recorded, reason: reason + ".")
         }
         switch manager {
-        case "kube-apiserver": return recorded("API server", .apiServer)
+        case "kube-apiserver", "api-priority-and-fairness-config-producer-v1",
+            "api-priority-and-fairness-config-consumer-v1":
+            return recorded("API server", .apiServer)
         case "kube-scheduler": return recorded("scheduler", .scheduler)
         case "clusterrole-aggregation-controller": return recorded("ClusterRole controller", .controller)
         case "kubelet": return recorded("kubelet", .kubelet)

@@ -44,6 +44,7 @@ def nothing_is_lost():
     counted = sum(map(int, re.findall(r"\d+", re.search(r"Left out: (.*)", text)[1])))
     newest = steps(RECORDING, "--all")[-1]["revision"]
     expect(len(told) + counted == newest - 1, f"{len(told)} are told and {counted} counted, of {newest - 1}")
+    expect(everything[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded")
     expect(told == [step["revision"] for step in everything], "the replay has other revisions than the text")
     expect(all(step["sentence"] in text for step in everything), "the replay has other sentences than the text")
     drawn = re.findall(r">(\d+)</text>", tell(RECORDING, "--format=svg"))
