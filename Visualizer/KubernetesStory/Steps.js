@@ -56,10 +56,21 @@ function showLanes() {
   part("lanes").scrollTop += row.top - frame.top - frame.height * 0.7;
 }
 
+/** Cuts the picture below the names of the lanes. The upper part stays in place while the lower one scrolls. */
+function keepHeadsVisible(picture) {
+  const { width, height } = picture.viewBox.baseVal, graph = picture.querySelector("g.graph"), cut = 108;
+  const heads = shape("g", { transform: graph.getAttribute("transform") },
+    [...graph.querySelectorAll(".lane, .title, .subtitle")].map((node) => node.cloneNode(true)));
+  picture.before(shape("svg", { id: "heads", viewBox: `0 0 ${width} ${cut}`, "aria-hidden": true }, heads));
+  picture.setAttribute("viewBox", `0 ${cut} ${width} ${height - cut}`);
+  picture.removeAttribute("height");
+}
+
 function stepsOf(node) { return [...node.classList].flatMap((name) => name.match(/^(?:step|to)-(\d+)$/)?.[1] ?? []).map(Number); }
 
 part("lanes").append(part("picture").content);
 for (const text of part("lanes").querySelectorAll("text")) text.style.fill = text.getAttribute("fill") ?? "black";
+keepHeadsVisible(part("lanes").querySelector("svg"));
 for (const node of part("lanes").querySelectorAll("g.node")) {
   if (stepsOf(node).length) node.addEventListener("click", () => go(stepsOf(node)[0]));
 }

@@ -87,7 +87,8 @@ package struct Story {
             let total = told.count
             told = Array(range.lowerBound > 0 ? told.prefix(Self.stepLimit) : told.suffix(Self.stepLimit))
             writes = writes.filter { (told[0].revision...told[told.count - 1].revision) ~= $0.revision }
-            notes.append("These are \(told.count) of \(total) steps. --revisions chooses others.")
+            notes.append(
+                "These are \(told.count) of \(total) steps. `visualizer kubernetes --revisions` chooses others.")
         }
         notes += Self.note(onFolded: writes.compactMap(fold)) + Self.note(on: history, before: range.lowerBound)
         guard let first = told.first, let last = told.last else {
@@ -132,7 +133,7 @@ package struct Story {
         let counts = Fold.allCases.compactMap { fold in
             folds.contains(fold) ? fold.counted(folds.count { $0 == fold }) : nil
         }
-        let hint = folds.allSatisfy { $0 == .unselected } ? "" : " --all shows what is folded."
+        let hint = folds.allSatisfy { $0 == .unselected } ? "" : " `visualizer kubernetes --all` folds nothing."
         return counts.isEmpty ? [] : ["Left out: \(counts.joined(separator: ", ")).\(hint)"]
     }
 
@@ -141,7 +142,9 @@ package struct Story {
         if history.first == history.compacted + 1 {
             return ["The history up to revision \(history.compacted) is compacted: etcd has forgotten those changes."]
         }
-        return ["The revisions before \(history.first) were not read. --revisions chooses others."]
+        return [
+            "The revisions before \(history.first) were not read. `visualizer kubernetes --revisions` chooses others."
+        ]
     }
 }
 

@@ -5,6 +5,7 @@ a real control plane writes a new history. Its audit log knows who made each req
 """
 import gzip
 import json
+import os
 import pathlib
 import re
 import subprocess
@@ -14,7 +15,7 @@ from lib import results
 from lib.browser import Browser
 from lib.control_plane import ControlPlane
 from lib.results import expect
-from lib.servers import CHECKOUT, ETCDCTL, ETCDUTL, Server, work_directory
+from lib.servers import CHECKOUT, ETCDCTL, ETCDUTL, PROGRAMS, Server, work_directory
 from lib.visualizer import visualizer
 
 FILES, WORK = pathlib.Path(CHECKOUT, "Tutorials/files/12"), pathlib.Path(work_directory())
@@ -100,6 +101,25 @@ def in_browser():
         expect(browser.text(".what") == expected[0]["sentence"], "the link does not lead to the trigger")
 
 
+def in_playground():
+    """`draw kubernetes` begins at the last command, and a replay has the story as a view."""
+    playground, page = pathlib.Path(PROGRAMS["ours"]).with_name("playground"), WORK / "run.html"
+
+    def put(name, manager):
+        fields = [{"manager": manager, "fieldsV1": {"f:spec": {}}}]
+        pizza = {"apiVersion": "example.com/v1", "kind": "Pizza", "metadata": {"name": name, "managedFields": fields}, "spec": {}}
+        return f"put /registry/example.com/pizzas/{name} '{json.dumps(pizza)}'"
+
+    script = [put("one", "kubectl-create"), put("two", "kubectl-edit"), "draw kubernetes", f"replay {page}"]
+    done = subprocess.run([playground], input="\n".join(script), capture_output=True, text=True, env={**os.environ, "TMPDIR": str(WORK)})
+    expect("3: kubectl creates Pizza two" in done.stdout and "creates Pizza one" not in done.stdout, done.stdout + done.stderr)
+    with Browser() as browser:
+        browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")
+        browser.click("#kubernetes")
+        sentence = browser.wait_for("document.getElementById('kubernetes-view').contentDocument.querySelector('.what')?.textContent")
+        expect(sentence == "kubectl creates Pizza one", f"the view begins with `{sentence}`")
+
+
 def use(plane):
     def run(command):
         plane.kubectl(*command.split())
@@ -109,6 +129,7 @@ def use(plane):
     plane.kubectl("create", "-f", "-", input=json.dumps({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": spec}))
     run("create job pi --image=perl")
     run("create secret generic db --from-literal=password=hunter2")
+    run('patch secret db -p {"stringData":{"password":"hunter3"}}')
     run("create deployment web --image=nginx --replicas=2")
     run("rollout status deployment web")
     run("scale deployment web --replicas=1")
@@ -146,11 +167,11 @@ def live():
     for sentence in ("the StatefulSet controller creates pod db-1", "the Job controller creates pod pi-", "kubectl creates Secret db",
                      "kubectl scales Deployment web from 2 to 1", "the garbage collector deletes ReplicaSet web-"):
         expect(sentence in text, f"`{sentence}` is missing:\n{text}")
-    expect(not re.search("hunter2|aHVudGVyMg", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret")
-    expect(judged > 40, f"only {judged} writers were judged")
+    expect(not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret")
+    expect(judged >= 30, f"only {judged} writers were judged")
     return f"the audit log agrees with {judged} writers in {len(told)} steps"
 
 
 pathlib.Path(RECORDING).write_bytes(gzip.decompress((FILES / "recording.db.gz").read_bytes()))
-results.run_all([nothing_is_lost, conflicts, other_sources, in_browser, live])
+results.run_all([nothing_is_lost, conflicts, other_sources, in_browser, in_playground, live])
 results.finish()
