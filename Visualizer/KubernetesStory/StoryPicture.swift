@@ -6,7 +6,7 @@
 //                  ○-------> ( 282 )   the Deployment controller creates ReplicaSet web-65d8
 //
 // A THREAD is the bar from a watch event down to the writes that it led to. Threads that overlap in one lane are drawn
-// side by side. All elements of a step have the class `step-N`, by which the page finds them.
+// side by side. All elements of a step have a CSS class with its number, by which the page finds them.
 //
 // READ NEXT  PodColumn.swift
 

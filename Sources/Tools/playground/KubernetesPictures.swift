@@ -38,7 +38,7 @@ extension Session {
 
     /// Empty if no member answers, or if Kubernetes has done nothing.
     func kubernetesView() -> String {
-        guard statuses().contains(where: { $0.reply != nil }), let story = try? story(StoryChoice()),
+        guard !cluster.running.isEmpty, let story = try? story(StoryChoice()),
             let svg = try? Self.svg(of: story)
         else { return "" }
         return story.viewForReplay(svg: svg)
@@ -48,7 +48,7 @@ extension Session {
         // A member that is cut off has an old history.
         var settings = cluster.clientSettings
         let revision = { (status: MemberStatus) in status.reply?.header?.revision.rawValue ?? 0 }
-        if let newest = statuses().max(by: { revision($0) < revision($1) }) {
+        if let newest = statuses().filter({ $0.reply != nil }).max(by: { revision($0) < revision($1) }) {
             settings.endpoints = [newest.member.clientURL]
         }
         do throws(StoryError) {

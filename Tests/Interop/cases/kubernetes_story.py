@@ -111,7 +111,8 @@ def in_playground():
         return f"put /registry/example.com/pizzas/{name} '{json.dumps(pizza)}'"
 
     script = [put("one", "kubectl-create"), put("two", "kubectl-edit"), "draw kubernetes", f"replay {page}"]
-    done = subprocess.run([playground], input="\n".join(script), capture_output=True, text=True, env={**os.environ, "TMPDIR": str(WORK)})
+    done = subprocess.run([playground], input="\n".join(script), capture_output=True, text=True,
+                          env={**os.environ, "PLAYGROUND_DIR": str(WORK / "playground")})
     expect("3: kubectl creates Pizza two" in done.stdout and "creates Pizza one" not in done.stdout, done.stdout + done.stderr)
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")
