@@ -5,7 +5,7 @@ ctl() { etcdctl --endpoints https://127.0.0.1:2379 --cacert $pki/ca.crt --cert $
 # 1. The prediction.
 sed -i 's/^prediction:.*/prediction: no/' answers.txt
 
-# 2. Save the data of today, and restore the older data beside it.
+# 2. Save the data of today, and restore the older data next to it.
 ctl snapshot save /opt/backup/etcd-snapshot.db
 etcdutl snapshot restore /opt/backup/previous.db --data-dir /var/lib/etcd-restored
 
