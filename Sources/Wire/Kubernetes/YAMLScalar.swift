@@ -60,6 +60,9 @@ struct YAMLScalar {
     /// Such as `1_000`, `0x1F`, `1e3`, or `12:30`, which is a number in base 60 for older readers.
     private var isNumber: Bool {
         guard let first = characters.first, "+-.0123456789".unicodeScalars.contains(first) else { return false }
+        // After a leading dot, an underscore counts only between two digits.
+        let neighbours = zip(characters, zip(characters.dropFirst(), characters.dropFirst(2) + [" "]))
+        if first == ".", neighbours.contains(where: { $1.0 == "_" && !($0.isDigit && $1.1.isDigit) }) { return false }
         let bare = String(String.UnicodeScalarView(characters.filter { $0 != "_" }))
         let unsigned = bare.dropFirst(first == "+" || first == "-" ? 1 : 0)
         if let radix = ["0x": 16, "0o": 8, "0b": 2][unsigned.prefix(2).lowercased()] {
