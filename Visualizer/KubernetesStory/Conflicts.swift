@@ -1,6 +1,6 @@
 // Conflicts.swift: the writes that did not happen.
 //
-// The API server stores an object only if nobody has changed it since the writer read it:
+// The API server stores an object only if no other client has changed it since the writer read it:
 //
 //     if mod_revision(key) = the writer's resourceVersion   then put   else get
 //

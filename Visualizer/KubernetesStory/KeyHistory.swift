@@ -1,4 +1,4 @@
-// KeyHistory.swift: the changes that an etcd still remembers, from a file or from a running member.
+// KeyHistory.swift: the changes that an etcd still stores, from a file or from a running member.
 //
 //     revision   1 ........ compacted | first ........................ newest
 //                only the last value  | every change, each with the value that it replaced

@@ -1,7 +1,7 @@
-// Sentences.swift: what a write did, in the words of somebody who uses kubectl.
+// Sentences.swift: what a write did, in the words of a user of kubectl.
 //
 // A few changes have a verb of their own: a pod is put on a node, a Deployment is scaled. Any other change of any kind
-// of object is told by its fields, so a custom resource needs no code here.
+// of object is described by its fields, so a custom resource needs no code here.
 //
 // READ NEXT  Story.swift
 

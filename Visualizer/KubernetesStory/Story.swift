@@ -1,4 +1,4 @@
-// Story.swift: the steps that are told, and the notes about all others.
+// Story.swift: the steps that are shown, and the notes about all others.
 //
 // This is the value that the text, the picture and the page show. They add nothing to it.
 //
@@ -109,7 +109,7 @@ package struct Story {
     /// The lane of a step. If there are too many writers, the rarest ones share the last lane.
     func lane(of step: Step) -> Int { lanes.firstIndex(of: step.writer.lane) ?? lanes.count - 1 }
 
-    /// The step with the trigger of another one, if it is told.
+    /// The step with the trigger of another one, if it is shown.
     func triggerStep(of step: Step) -> Int? {
         step.trigger == nil ? nil : steps.firstIndex { $0.revision != nil && $0.write === step.write.trigger }
     }

@@ -31,7 +31,7 @@ PATIENCE = 300
 # ---- The playground
 
 def playground():
-    """A Deployment scales while the leader dies. Without a majority only the cache answers, and afterwards all goes on."""
+    """A Deployment scales while the leader dies. Without a majority only the cache answers, and afterwards all recovers."""
     desk = Desk("kubernetes")
     desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
     terminal = Terminal(desk, "--kubernetes --tls")
@@ -46,6 +46,8 @@ def playground():
             terminal.expect(text)
         wait_for(lambda: terminal.read() or len(desk.processes()) == 2, "the end of the leader")
         wait_for(lambda: "20/20" in kubectl("get", "deployment", "web", check=False), "20 pods", PATIENCE)
+        terminal.type("draw kubernetes\r")
+        terminal.expect("scales Deployment web from 1 to 20")
         cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
         desk.run("kill follower")
         expect("Active" in kubectl(*cached), "the cache should answer without a majority")
