@@ -21,7 +21,7 @@
 //         a version older than T.
 //     BoltFile-P3  The memory of changed pages is kept until `becameDurable(T)`, because the batch has views of it.
 //     BoltFile-P4  The address range of the mapping is reserved once and never moves.
-//     BoltFile-P5  A view of a key or a value is valid until the next change. Copy the bytes to keep them longer.
+//     BoltFile-P5  A view of a key or a value is valid until the next change or commit. Copy it to keep it longer.
 // IN ETCD    the library go.etcd.io/bbolt, db.go: DB.
 // READ NEXT  Meta.swift: where the current tree begins.
 
@@ -77,6 +77,7 @@ package struct BoltFile: ~Copyable {
     var pins: [(transaction: UInt64, highWater: UInt64, users: Int)] = []
     /// Whether the next batch makes the file as short as possible (Commit.swift).
     var isShortening = false
+    var erasing: Erasing
     /// Breaks BoltFile-L1. Only for the test which shows that the crash tests can detect this bug.
     var shortensTooEarly = false
     /// The error that made the current transaction unusable. A partial change is never committed.
@@ -99,6 +100,7 @@ package struct BoltFile: ~Copyable {
         highWater = meta.highWater
         memory = PageMemory(pageSize: meta.pageSize, slack: DirtyNode.trailerBytes)
         scratch = ScratchMemory(meta.pageSize)
+        erasing = Erasing(pageSize: meta.pageSize)
         buckets = [BucketState(parent: 0, root: meta.root, sequence: meta.sequence)]
     }
 

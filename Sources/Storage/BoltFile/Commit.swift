@@ -43,14 +43,17 @@ extension BoltFile {
             throw noteFailure(error)
         }
         path.forget()
-        guard dirty.count > 0 || isShortening else { return nil }
+        guard dirty.count > 0 || isShortening || !erasing.isFinished else { return nil }
 
         highWater = freePages.trim(highWater)
         let meta = nextMeta()
+        let length = shorterLength() ?? growth()
+        var writes = frozenPages()
+        inFlight.append(InFlight(meta: meta, pages: writes))
+        addErasedPages(to: &writes)
         let batch = PageBatch(
-            transaction: transaction, fileLength: shorterLength() ?? growth(), pages: frozenPages(),
-            meta: meta.encoded(asPage: meta.page), metaOffset: Int(meta.page) * pageSize)
-        inFlight.append(InFlight(meta: meta, pages: batch.pages))
+            transaction: transaction, fileLength: length, pages: writes, meta: meta.encoded(asPage: meta.page),
+            metaOffset: Int(meta.page) * pageSize)
         transaction += 1
         return batch
     }
@@ -81,12 +84,12 @@ extension BoltFile {
     private mutating func frozenPages() -> [PageWrite] {
         var writes: [PageWrite] = []
         writes.reserveCapacity(dirty.count)
-        let lookup = memory.lookup
         dirty.forEach { page in
-            guard let bytes = lookup.bytes(of: page) else {
+            guard let node = memory.writable(page).map(DirtyNode.init) else {
                 preconditionFailure("BoltFile-P3: page \(page) has no memory")
             }
-            writes.append(PageWrite(offset: Int(page) * pageSize, bytes: bytes))
+            node.eraseUnusedBytes(scratch: &scratch)
+            writes.append(PageWrite(offset: Int(page) * pageSize, bytes: node.node.bytes))
         }
         for write in writes { memory.freeze(UInt64(write.offset / pageSize)) }
         dirty.removeAll()

@@ -6,7 +6,7 @@
 //
 //     before     [ meta | a | . | . | b | . | c | . | . | d | . | e ]       . is a free page
 //     move       [ meta | a | c | d | b | e | . | . | . | . | . | . ]       copy the last pages to the first free ones
-//     cut off    [ meta | a | c | d | b | e ]
+//     cut off    [ meta | a | c | d | b | e ]                               and erase the free pages that remain
 //
 // etcd copies all keys to a second file instead. That needs space for a second database, and writes have to wait until
 // the end. Here, each move is an ordinary change: the leaf is copied to another page, and so is the path above it
@@ -20,7 +20,7 @@
 //
 // COST     A slice examines and copies at most a few hundred pages: less than a millisecond. Together, all slices read
 //          every leaf about twice and write at most as much as there is data, plus the branches in each commit.
-// READ NEXT  Reachability.swift: finding the free pages when a file is opened.
+// READ NEXT  Erasing.swift: what happens to the free pages that remain.
 
 import Bytes
 package import Work
@@ -31,7 +31,7 @@ package struct Defragmentation: Sendable {
     package enum Pause: Sendable {
         /// The caller commits, and waits until the batch is durable.
         case forCommit
-        /// A pinned version keeps too many pages, and has to be released.
+        /// A pinned version keeps too many pages, or some that must be erased. It has to be released.
         case forReaders
     }
 
@@ -62,6 +62,8 @@ package struct Defragmentation: Sendable {
     private var before: UInt64 = 0
     /// The pages changed since the last commit.
     private var changed = 0
+    /// The transaction in which the work began. Pages that it or an earlier one has freed are erased.
+    private var firstTransaction: UInt64 = 0
 
     package init() {}
 
@@ -80,14 +82,17 @@ package struct Defragmentation: Sendable {
             return wait(.forCommit)
         case .settling(let commits):
             // The first commit has freed the old pages. The second one lowers the high-water mark, and the third one
-            // shortens the file.
+            // shortens the file. The third one also erases the free pages, and more follow if there are many.
             if commits == 1, isWorthRepeating(in: file) {
                 phase = .walking
                 bucket = -1
                 return .unfinished
             }
-            guard commits < 2 else { return .finished }
-            if commits == 1, file.pins.contains(where: { $0.highWater > file.highWater }) { return wait(.forReaders) }
+            guard commits < 2 else { return file.erasing.isFinished ? .finished : wait(.forCommit) }
+            if commits == 1 {
+                if isHeldBackByReader(in: file) { return wait(.forReaders) }
+                file.beginErasing()
+            }
             phase = .settling(commits + 1)
             file.isShortening = true
             return wait(.forCommit)
@@ -97,6 +102,12 @@ package struct Defragmentation: Sendable {
     private mutating func wait(_ reason: Pause) -> Completion {
         pause = reason
         return .unfinished
+    }
+
+    /// Whether a pinned version may use pages that are to be cut off or erased.
+    private func isHeldBackByReader(in file: borrowing BoltFile) -> Bool {
+        let highWater = file.highWater
+        return file.pins.contains { $0.highWater > highWater || $0.transaction < firstTransaction }
     }
 
     /// Whether another walk would probably make the file smaller.
@@ -125,6 +136,7 @@ package struct Defragmentation: Sendable {
             try file.openAllBuckets()
             bucket = 0
             next = ByteSlice()
+            if walks == 0 { firstTransaction = file.transaction }
             walks += 1
             before = file.highWater
             end = before - UInt64(file.freePageCount)

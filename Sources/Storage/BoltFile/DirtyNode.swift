@@ -194,6 +194,12 @@ struct DirtyNode {
         }
     }
 
+    /// Overwrites what removed elements and the previous use of the memory have left (BoltFile-E1).
+    func eraseUnusedBytes(scratch: inout ScratchMemory) {
+        if dataStart + live < capacity { compact(scratch: &scratch) }
+        memory.clear(from: elementsEnd, count: dataStart - elementsEnd)
+    }
+
     // MARK: Elements and gap
 
     @inline(__always)

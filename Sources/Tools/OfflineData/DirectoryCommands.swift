@@ -1,6 +1,6 @@
 // DirectoryCommands.swift: the commands that change or check the data directory of a member that is not running.
 //
-//     defrag     copies the database to a new file, without free pages and deleted values
+//     defrag     makes the database as small as its content
 //     hashkv     hashes the keys at a revision, to compare the data of two members
 //     migrate    prepares a directory for another version of etcd; also OldStoreImport.swift
 //     backup     copies a directory with its log
@@ -90,64 +90,19 @@ struct StoppedMember {
 // MARK: - Defragmentation
 
 extension StoppedMember {
-    /// Replaces the database with a new file that has the same keys, and returns the sizes of both.
-    ///
-    /// A running member defragments in place, where deleted values can remain in unused bytes. A new file has never
-    /// contained them. It gets its name only when it is complete and on disk, so a crash leaves one file or the other.
+    /// Returns the size of the database before and afterwards.
     func defragment() throws(CommandFailure) -> (before: Int, after: Int) {
-        let (disk, old) = (FileSystem(), try openDatabase())
-        // A member removes files whose names begin like this.
-        let path = databasePath + ".tmp.defrag"
-        defer { try? disk.remove(path) }
+        let database = try openDatabase()
         return try attempt {
-            let version = try FrozenVersion(mapping: old.mapping.reserved, fileLength: old.mapping.count)
-            try? disk.remove(path)
-            guard
-                case .success(let new) = try DatabaseFile.open(
-                    path, on: disk, reserving: 2 * version.byteCount + 1 << 30)
-            else { throw CommandFailure("\(path) is in use") }
-            let size = try new.fill(from: version.root)
-            try disk.rename(path, to: databasePath)
-            try disk.syncDirectory(parentPath(of: databasePath))
-            withExtendedLifetime((old, new)) {}
-            return (version.byteCount, size)
-        }
-    }
-}
-
-extension DatabaseFile {
-    /// Copies all buckets into this empty file, and returns its size when they are on disk.
-    fileprivate func fill(from root: Tree) throws -> Int {
-        var file = try BoltFile(mapping: mapping.reserved, fileLength: mapping.count)
-        var buckets = root.cursor()
-        var uncommitted = 0
-        try buckets.first()
-        while buckets.isValid {
-            guard var keys = try buckets.bucket()?.cursor() else {
-                throw CommandFailure("invalid database: a key is in no bucket")
+            var backend = try database.backend()
+            let before = backend.byteCount
+            var work = Defragmentation()
+            while true {
+                var slice = Budget(WorkLimits().slice)
+                if try backend.defragment(&work, &slice) == .finished { return (before, backend.byteCount) }
+                if work.pause != nil { try database.commit(&backend) }
             }
-            let bucket = try file.createBucket(buckets.key)
-            try keys.first()
-            while keys.isValid {
-                guard !keys.isBucket else { throw CommandFailure("invalid database: a bucket is inside another one") }
-                try file.put(keys.key, keys.value, in: bucket)
-                uncommitted += keys.key.count + keys.value.count
-                if uncommitted > 64 << 20 {
-                    try commit(&file)
-                    uncommitted = 0
-                }
-                try keys.next()
-            }
-            try buckets.next()
         }
-        try commit(&file)
-        return file.byteCount
-    }
-
-    private func commit(_ file: inout BoltFile) throws {
-        guard let batch = try file.freeze() else { return }
-        for step in CommitStep.allCases { try execute(step, of: batch) }
-        file.becameDurable(batch.transaction)
     }
 }
 

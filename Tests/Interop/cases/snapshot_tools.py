@@ -572,29 +572,41 @@ def old_store():
     return "3 directories"
 
 
-def erased():
-    """After a compaction, `etcdutl defrag` leaves no trace of a deleted value in the database, and changes nothing else."""
+def with_compacted_password():
+    """A running member whose file contains a value that no request can read."""
     server, side = filled("ours")
     for number in range(300):
-        # These leave holes in pages that are too full to be packed.
+        # These leave holes in pages that are too full to be packed, and free pages between those in use.
         if number % 10 == 0:
-            side.ask("Put", pb.PutRequest(key=b"secret%d" % number, value=b"hunter2"))
+            side.ask("Put", pb.PutRequest(key=b"secret%d" % number, value=b"hunter2" * (1 if number % 100 else 2000)))
         side.ask("Put", pb.PutRequest(key=b"public%d" % number, value=b"x" * 200))
     side.ask("DeleteRange", pb.DeleteRangeRequest(key=b"secret", range_end=b"secreu"))
+    # A backup writes the values to the file.
+    must(ETCDCTL, f"--endpoints={server.address}", "snapshot", "save", os.path.join(folder(), "before.db"))
     side.ask("Compact", pb.CompactionRequest(revision=side.ask("Put", pb.PutRequest(key=b"last")).header.revision, physical=True))
     state = state_of(side)
     side.close()
-    server.stop()
-    database = Path(server.directory, "member/snap/db")
-    results.expect(b"hunter2" in database.read_bytes(), "the compaction alone has removed the value, so this test shows nothing")
-    must("ours", "defrag", "--data-dir", server.directory)
-    results.expect(b"hunter2" not in database.read_bytes(), "the database still contains the deleted value")
-    for kind in "ours", "real":
-        again = Server(kind, server.directory).start()
-        side = Side(again)
-        results.expect(state_of(side) == state, f"{kind} finds {state_of(side)} instead of {state}")
-        side.close()
-        again.stop()
+    return server, state
+
+
+def erased():
+    """After a compaction, a defragmentation leaves no trace of a deleted value in the database, and changes nothing else."""
+    for is_running in True, False:
+        server, state = with_compacted_password()
+        database = Path(server.directory, "member/snap/db")
+        if not is_running:
+            server.stop()
+        results.expect(b"hunter2" in database.read_bytes(), "the compaction alone has removed the value, so this test shows nothing")
+        must("ours", "defrag", f"--endpoints={server.address}" if is_running else f"--data-dir={server.directory}")
+        results.expect(b"hunter2" not in database.read_bytes(), f"the database still contains the deleted value; running: {is_running}")
+        if is_running:
+            server.stop()
+        for kind in "ours", "real":
+            again = Server(kind, server.directory).start()
+            side = Side(again)
+            results.expect(state_of(side) == state, f"{kind} finds {state_of(side)} instead of {state}")
+            side.close()
+            again.stop()
 
 
 CASES = [

@@ -4,6 +4,7 @@
 
 import BoltFile
 import Bytes
+import RandomGenerator
 import Simulation
 import Testing
 import Work
@@ -148,6 +149,38 @@ struct DefragmentationTests {
         }
         #expect(disk.length < before - 100 * 32_768)
         #expect(try file.tree(of: bucket).count() == 1100)
+        #expect(file.check() == [])
+    }
+
+    @Test("no byte of a deleted value remains, whether others write or read meanwhile", arguments: 1...30)
+    func erasing(seed: UInt64) throws {
+        var random = RandomGenerator(seed: seed)
+        let disk = MemoryFile()
+        var file = try disk.open()
+        let bucket = try file.createBucket(name.view)
+        func put(_ number: Int, byte: UInt8, in file: inout BoltFile) throws {
+            let key = key(number)
+            let value = ByteSlice([UInt8](repeating: byte, count: random.pick([16, 200, 200, 9000])))
+            try file.put(key.view, value.view, in: bucket)
+        }
+        func hasSecret() -> Bool {
+            stride(from: 0, to: disk.length, by: 8).contains {
+                disk.mapping.littleEndian(at: $0, as: UInt64.self) == 0xEEEE_EEEE_EEEE_EEEE
+            }
+        }
+        let secrets = stride(from: 0, to: 400, by: random.pick([2, 9, 100]))
+        for number in 0..<400 { try put(number, byte: secrets.contains(number) ? 0xEE : 7, in: &file) }
+        try file.commit(to: disk)
+        var reader = seed % 3 == 0 ? file.pin() : nil
+        for key in secrets.map(key) { try file.delete(key.view, in: bucket) }
+        #expect(hasSecret())
+        var work = Defragmentation()
+        while try !slice(of: &work, &file, on: disk) {
+            if work.pause == .forReaders, let version = reader.take() { file.unpin(version) }
+            if seed % 2 == 0 { try put(random.roll(400), byte: 7, in: &file) }
+        }
+        #expect(!hasSecret())
+        try file.commit(to: disk)
         #expect(file.check() == [])
     }
 

@@ -12,8 +12,7 @@ HINTS = [
     """The API server mounts /etc/kubernetes/pki already, so the configuration can go there. The first provider in it encrypts, and the
     others only read.""",
     "Old secrets stay as they are until they are written again: `kubectl get secrets -A -o json | kubectl replace -f -`.",
-    """`etcdctl compact REVISION` removes the history before a revision, and `etcdctl defrag` removes the free pages. This server does that
-    in place, so old bytes can remain. `etcdutl defrag --data-dir /var/lib/etcd` writes a new file, while etcd is stopped.""",
+    "`etcdctl compact --physical REVISION` removes the history before a revision, and `etcdctl defrag` then removes its bytes from the file.",
 ]
 TOUR = ["wrong-password", "1", "not-encrypted", "configuration-not-mounted", "2", "secret-not-written-again", "3", "still-in-the-history", "4",
         "5", "snapshot-with-the-password", "6"]
@@ -99,6 +98,4 @@ def check_etcd(lab, cp1, password):
     etcd = node.manifest_of(cp1, "etcd")
     if password in cp1.read(f"{etcd.host_path(etcd.flag('data-dir'))}/member/snap/db"):
         raise Mistake("still in the file", """No request can read the password, but member/snap/db still contains it: a compaction frees pages,
-            and does not erase them. Compact at the current revision, and run `etcdctl defrag`. With the original etcd, that is enough. This
-            server defragments in place, so if the password remains, move etcd.yaml away, run `etcdutl defrag --data-dir /var/lib/etcd`, and
-            move it back.""", places("free pages of the file"))
+            and does not erase them. Compact at the current revision with `--physical`, and then run `etcdctl defrag`.""", places("free pages of the file"))

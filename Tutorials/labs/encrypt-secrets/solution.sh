@@ -20,16 +20,8 @@ kubectl get secrets -A -o json | kubectl replace -f -
 revision=$(ctl endpoint status -w fields | sed -n 's/^"Revision" : //p')
 ctl compact --physical "$revision" || true
 
-# 5. Remove the free pages. etcd writes a new file for that. This server works in place, so old bytes can remain: then stop it, and let
-# etcdutl write the new file.
+# 5. The compaction has only freed pages. Remove their bytes from the file.
 ctl defrag
-if grep -a -q 'pw-[0-9a-f]\{12\}' /var/lib/etcd/member/snap/db; then
-    mv /etc/kubernetes/manifests/etcd.yaml /opt/
-    while crictl ps -a | grep -q etcd; do sleep 0.2; done
-    etcdutl defrag --data-dir /var/lib/etcd
-    mv /opt/etcd.yaml /etc/kubernetes/manifests/
-    until ctl endpoint health; do sleep 0.5; done
-fi
 
 # 6. The proof.
 ctl snapshot save /opt/backup/clean.db
