@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -40,17 +39,6 @@ static void become_program(char *const arguments[], int output, pid_t parent, bo
     execv(arguments[0], arguments);
 }
 
-// `exec` closes the descriptors before Linux shows the new command line. In between, a search would miss the program.
-static void wait_for_command_line(pid_t child) {
-    char path[32], first;
-    snprintf(path, sizeof path, "/proc/%d/cmdline", child);
-    for (int file; (file = open(path, O_RDONLY | O_CLOEXEC)) >= 0; usleep(1000)) {
-        ssize_t count = read(file, &first, 1);
-        close(file);
-        if (count != 0) return;
-    }
-}
-
 pid_t files_start_program(char *const arguments[], int output, bool ends_with_caller) {
     int report[2];
     if (pipe2(report, O_CLOEXEC) != 0) return -1;
@@ -71,10 +59,7 @@ pid_t files_start_program(char *const arguments[], int output, bool ends_with_ca
         count = read(report[0], &failure, sizeof failure);
     } while (count < 0 && errno == EINTR);
     close(report[0]);
-    if (failure == 0) {
-        wait_for_command_line(child);
-        return child;
-    }
+    if (failure == 0) return child;
     errno = failure;
     return -1;
 }

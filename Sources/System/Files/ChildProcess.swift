@@ -78,14 +78,22 @@ package enum ChildProcess {
 
     /// The process whose command line contains these neighbouring arguments.
     package static func find(_ neighbours: [String]) -> Int32? {
-        let disk = FileSystem()
         let wanted = neighbours.map { $0 + "\0" }.joined()
-        for name in (try? disk.list("/proc")) ?? [] {
-            guard let id = Int32(name), let file = try? disk.open("/proc/\(id)/cmdline", .reading) else { continue }
+        let processes = ((try? FileSystem().list("/proc")) ?? []).compactMap { Int32($0) }
+        return processes.first { commandLine(of: $0)?.contains(wanted) == true }
+    }
+
+    /// Each argument ends with a zero byte. Nil if the process has ended or belongs to the kernel.
+    private static func commandLine(of process: Int32) -> String? {
+        guard let file = try? FileSystem().open("/proc/\(process)/cmdline", .reading) else { return nil }
+        // The line is also empty for a moment during `exec`, but only then does the process have a program.
+        for _ in 0..<5000 {
             var line = ByteBuffer()
-            // The command line is empty if the process has ended.
-            guard (try? file.read(64 * 1024, at: 0, into: &line)) != nil else { continue }
-            if line.view.lossyText.contains(wanted) { return id }
+            guard (try? file.read(64 * 1024, at: 0, into: &line)) != nil else { return nil }
+            if line.count > 0 { return line.view.lossyText }
+            // SAFETY: the path is passed as a C string that is valid until the call returns.
+            guard unsafe access("/proc/\(process)/exe", F_OK) == 0 else { return nil }
+            usleep(1000)
         }
         return nil
     }

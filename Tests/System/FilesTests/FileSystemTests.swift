@@ -85,6 +85,17 @@ struct FileSystemTests {
         #expect(ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script], adding: [:])) == 0)
     }
 
+    @Test("a process is found while it replaces its program, as the scripts of the archive do")
+    func findingDuringExec() throws {
+        let (script, name) = (#"exec sh -c "$0" "$0" "$1""#, UUID().uuidString)
+        let process = try ChildProcess.start(["sh", "-c", script, script, name], adding: [:])
+        let misses = (0..<200).count { _ in ChildProcess.find([name]) != process }
+        ChildProcess.send(.kill, to: process)
+        _ = ChildProcess.wait(for: process)
+        #expect(misses == 0)
+        #expect(ChildProcess.find([name]) == nil)
+    }
+
     @Test("other programs see our locks, separately for each kind")
     func locksBetweenProcesses() throws {
         let directory = try TemporaryDirectory()
