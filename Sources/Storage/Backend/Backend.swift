@@ -18,8 +18,8 @@
 //
 // RULES    Backend-B1  Call `commit` only between log entries: after all changes of an entry and its `setApplied`.
 //          Backend-B2  The applied index never decreases, except when a restored database begins a new log.
-//          Backend-B3  A value that was read is valid until the next change or `becameDurable`. Copy it if it is needed
-//              for longer.
+//          Backend-B3  A value that was read is valid until the next change, commit or `becameDurable`. Copy it if it is
+//              needed for longer.
 // IN ETCD    server/storage/backend/backend.go: Backend.
 // READ NEXT  BackendBucket.swift: what each bucket contains.
 
@@ -108,12 +108,12 @@ package struct Backend: ~Copyable {
 
     // MARK: Reading
 
-    /// The value for `key`, or nil if there is no such value. Valid until the next change (Backend-B3).
+    /// The value for `key`, or nil if there is no such value. Valid until the next change or commit (Backend-B3).
     package func get(_ key: ByteView, in bucket: BackendBucket) throws(BoltError) -> ByteView? {
         try file.get(key, in: handles[bucket.rawValue])
     }
 
-    /// The content of a bucket, including the open batch. Valid until the next change (Backend-B3).
+    /// The content of a bucket, including the open batch. Valid until the next change or commit (Backend-B3).
     package func tree(_ bucket: BackendBucket) throws(BoltError) -> Tree {
         try file.tree(of: handles[bucket.rawValue])
     }

@@ -136,7 +136,7 @@ package struct BoltFile: ~Copyable {
         return bytes.slice()
     }
 
-    /// The tree with all changes of the current transaction. Valid until the next change.
+    /// The tree with all changes of the current transaction. Valid until the next change or commit.
     @inline(__always)
     var source: PageSource {
         PageSource(mapping: mapping, pageSize: pageSize, highWater: durable.highWater, lookup: memory.lookup)

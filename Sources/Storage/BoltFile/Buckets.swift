@@ -70,7 +70,7 @@ extension BoltFile {
         return remember(name, in: parent, root: 0, sequence: 0)
     }
 
-    /// The bucket with all changes of the current transaction. Valid until the next change.
+    /// The bucket with all changes of the current transaction. Valid until the next change or commit.
     package func tree(of bucket: BucketHandle) throws(BoltError) -> Tree {
         let state = buckets[bucket.index]
         if state.root != 0 { return Tree(source: source, root: state.root, sequence: state.sequence) }
@@ -79,7 +79,7 @@ extension BoltFile {
         return tree
     }
 
-    /// The value for `key`, or nil if there is no such value. Valid until the next change.
+    /// The value for `key`, or nil if there is no such value. Valid until the next change or commit.
     package func get(_ key: ByteView, in bucket: BucketHandle) throws(BoltError) -> ByteView? {
         try tree(of: bucket).get(key)
     }

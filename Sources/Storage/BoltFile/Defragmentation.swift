@@ -14,7 +14,8 @@
 //
 // DISK SPACE. Packing needs new pages before the old ones are free, so a commit follows after 1/16 of the file, or
 // 2,048 pages, have been copied. A backup or another reader can keep old pages in use (Versions.swift). While more than
-// 1/16 of the file is waiting for such a reader, nothing is copied.
+// 1/16 of the file is waiting for such a reader, nothing is copied. The work ends only after all readers that began
+// before it have finished.
 //
 // NOT MOVED: buckets inside other buckets. etcd does not use them.
 //
@@ -82,7 +83,7 @@ package struct Defragmentation: Sendable {
             return wait(.forCommit)
         case .settling(let commits):
             // The first commit has freed the old pages. The second one lowers the high-water mark, and the third one
-            // shortens the file. The third one also erases the free pages, and more follow if there are many.
+            // shortens the file and erases free pages. If there are many, further commits erase the rest.
             if commits == 1, isWorthRepeating(in: file) {
                 phase = .walking
                 bucket = -1

@@ -11,7 +11,7 @@
 //
 //     insert   The data is written just below dataStart. The elements after the new one move up by
 //              16 bytes. Since `pos` counts from the element itself, 16 is subtracted from each of theirs.
-//     remove   The elements after the removed one move down by 16 bytes. Its data remains as an unused hole.
+//     remove   The elements after the removed one move down by 16 bytes. Its data is a hole until the commit.
 //     compact  If the gap is too small but gap and holes together are large enough, the data is packed again.
 //
 // The trailer is 16 bytes of memory after the page, which are never written to disk. It stores dataStart and

@@ -10,8 +10,8 @@
 //                  a free page
 //
 // RULES    BoltFile-E1  When a node is written, its unused bytes are zero.
-//          BoltFile-E2  A defragmentation ends by writing zeros to all free pages. These writes are part of ordinary
-//              batches, and are as safe as any other use of a free page (BoltFile-F1).
+//          BoltFile-E2  A defragmentation ends by erasing the pages that were freed before it began. These writes are
+//              part of ordinary batches, and are as safe as any other use of a free page (BoltFile-F1).
 //
 // NOT ERASED: the write-ahead log, older backups, and blocks that the file system has taken back. The same holds for etcd.
 //

@@ -115,8 +115,7 @@ extension Command {
         Command(
             "defrag", "Makes databases as small as their content", flags: [dataDirectory],
             formats: OutputFormat.ofEtcd, example: "etcdutl defrag --data-dir s1.etcd",
-            details: "It writes a new file, so run it as the user of the server. "
-                + "With --endpoints instead of --data-dir, it defragments running servers."
+            details: "With --endpoints instead of --data-dir, it does the same for running servers."
         ) { (invocation) throws(CommandFailure) in
             let isOnline = invocation["data-dir"].isEmpty && invocation.isGiven("endpoints")
             if isOnline { try online(invocation) } else { try defragmentFiles(invocation) }
