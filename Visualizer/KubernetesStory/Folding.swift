@@ -1,6 +1,6 @@
-// Folding.swift: the writes that a story counts instead of telling them.
+// Folding.swift: the writes that a story counts instead of showing them.
 //
-// A new control plane writes almost 300 times before anybody uses it, and an idle one about once per second. A command
+// A new control plane writes almost 300 times before its first use, and an idle one about once per second. A command
 // would be lost among them.
 //
 // READ NEXT  Conflicts.swift

@@ -1,6 +1,6 @@
 // StoryPage.swift: a story as a replay, in which the reader steps through the revisions.
 //
-// The page is the picture, and beside it the current step: who wrote and how we know, the changed fields, and the object
+// The page shows the picture and the current step: who wrote it and how we know, the changed fields, and the object
 // as YAML. Steps.html has the controls. The style and Elements.js are those of the replay of traces, and that replay can
 // contain this page as one more view.
 

@@ -269,7 +269,7 @@ struct Options {
           --last  --revisions A-B|A-      only the last command and what followed it, or only these revisions
           --name NAME  --namespace NAME   only the objects NAME and NAME-*, or only those in this namespace
           --all                           also tell the startup, heartbeats and Events
-          --traces DIRECTORY              also tell the conflicts that the traces of our members have recorded
+          --traces DIRECTORY              also show the conflicts that the traces of our members have recorded
           --stale VERSION                 also tell what a writer with this resourceVersion would meet
           --endpoints, --cacert, --cert, --key, --user   as for etcdctl, whose variables work, too
 

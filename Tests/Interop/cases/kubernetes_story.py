@@ -1,6 +1,6 @@
 """kubernetes_story.py: `visualizer kubernetes` tells what Kubernetes did, and claims no more than the history shows.
 
-The recording of Tutorials/inside-kubernetes.md is told from a file, from etcd and from our server, and in a browser. Then
+The recording of Tutorials/inside-kubernetes.md is shown from a file, from etcd and from our server, and in a browser. Then
 a real control plane writes a new history. Its audit log knows who made each request, and judges the writers that we name.
 """
 import gzip
@@ -39,24 +39,24 @@ def etcdctl(server, *words):
 
 
 def nothing_is_lost():
-    """Each revision is told or counted, and text, picture and replay have the same steps."""
+    """Each revision is shown or counted, and text, picture and replay have the same steps."""
     text, everything = tell(RECORDING), steps(RECORDING)
-    told = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
+    shown = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
     counted = sum(map(int, re.findall(r"\d+", re.search(r"Left out: (.*)", text)[1])))
     newest = steps(RECORDING, "--all")[-1]["revision"]
-    expect(len(told) + counted == newest - 1, f"{len(told)} are told and {counted} counted, of {newest - 1}")
+    expect(len(shown) + counted == newest - 1, f"{len(shown)} are shown and {counted} counted, of {newest - 1}")
     expect(everything[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded")
-    expect(told == [step["revision"] for step in everything], "the replay has other revisions than the text")
+    expect(shown == [step["revision"] for step in everything], "the replay has other revisions than the text")
     expect(all(step["sentence"] in text for step in everything), "the replay has other sentences than the text")
     drawn = re.findall(r">(\d+)</text>", tell(RECORDING, "--format=svg"))
-    expect(list(map(int, drawn)) == told, "the picture has other revisions than the text")
+    expect(list(map(int, drawn)) == shown, "the picture has other revisions than the text")
     expect(all(f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]),
            "a resourceVersion is not the revision")
-    return f"{len(told)} revisions are told, and {counted} counted"
+    return f"{len(shown)} revisions are shown, and {counted} counted"
 
 
 def conflicts():
-    """A conflict is told only if a trace has recorded it, or as a supposition."""
+    """A conflict is shown only if a trace has recorded it, or as a supposition."""
     refused = [step for step in steps(RECORDING, "--traces", TRACE) if step["revision"] is None]
     expect(len(refused) == 1 and refused[0]["certainty"] == "inferred", f"the trace has one conflict: {refused}")
     expect("×" not in tell(RECORDING), "a snapshot cannot show a conflict")
@@ -152,8 +152,8 @@ def live():
     with ControlPlane([url], [f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--etcd-compaction-interval=0"]) as plane:
         use(plane)
     requests = [json.loads(line) for line in log.read_text().splitlines() if line.endswith("}")]
-    told, judged = steps(url), 0
-    for step in told:
+    shown, judged = steps(url), 0
+    for step in shown:
         lane = next((lane for lane in USERS if step["sentence"].removeprefix("the ").startswith(lane)), None)
         if lane is None or "/default/" not in step["key"]:
             continue
@@ -170,7 +170,7 @@ def live():
         expect(sentence in text, f"`{sentence}` is missing:\n{text}")
     expect(not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret")
     expect(judged >= 30, f"only {judged} writers were judged")
-    return f"the audit log agrees with {judged} writers in {len(told)} steps"
+    return f"the audit log agrees with {judged} writers in {len(shown)} steps"
 
 
 pathlib.Path(RECORDING).write_bytes(gzip.decompress((FILES / "recording.db.gz").read_bytes()))
