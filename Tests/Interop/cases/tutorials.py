@@ -15,6 +15,7 @@ import time
 
 from lib import results
 from lib.results import Wrong
+from lib.servers import free_ports
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
 RUN = CHECKOUT / "Tutorials/run"
@@ -36,6 +37,7 @@ PAGES = {
     "a server and its default port": ("```sh run\netcd &> log &\nready log\netcdctl put a 1\nkill %1\nwait\n```\n```output\nOK\n```", None),
     "a server that cannot start": ("```sh run\netcd --listen-client-urls=http://localhost:2379 &> log &\nready log\n```",
                                    "--advertise-client-urls is required"),
+    "a port for outgoing connections": ("```sh run\ntrue http://127.0.0.1:42380\n```", "Use a port below 32768"),
     "a server without `ready`": ("```sh run\netcd --name a \\\n  --data-dir a &> a.log &\nready b.log\n```", "wait with `ready LOG`"),
     "the log of an old server": ("```sh run\necho ready to serve client requests > log\n(sleep 0.3; exec etcd &> log) &\nready log\n"
                                  "curl -s localhost:2379/version | grep -c etcdserver\n```\n```output\n1\n```", None),
@@ -108,14 +110,14 @@ def test_killed():
 def test_busy_port():
     """Without a network of its own, a page says which port is not free."""
     with tempfile.TemporaryDirectory() as directory, socket.socket() as busy:
-        busy.bind(("127.0.0.1", 0))
-        port = busy.getsockname()[1]
+        port, = free_ports(1)
+        busy.bind(("127.0.0.1", port))
         page, unshare = pathlib.Path(directory, "page.md"), pathlib.Path(directory, "unshare")
         page.write_text(f"{BEGINNING}```sh run\necho http://localhost:{port}\n```\n```output\nhttp://localhost:{port}\n```\n")
         unshare.write_text("#!/bin/sh\nexit 1\n")
         unshare.chmod(0o755)
         status, output = run(page, PATH=f"{directory}:{os.environ['PATH']}")
-    if status == 0 or f"port {port}" not in output:
+    if status == 0 or f"port {port}, which the page uses, is not free" not in output:
         raise Wrong(f"the page should fail and name the port, but:\n{output}")
 
 
