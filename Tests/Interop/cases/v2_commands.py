@@ -15,13 +15,14 @@ from lib.servers import CERTIFICATES_SCRIPT, PROGRAMS, Server, free_ports, work_
 
 TOOLS = {"ours": os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdctl"), "old": os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")}
 #: `e` is the tool. `index` prints the index of a key, and `lines N COMMAND` interrupts a command when it has printed N lines.
+#: The warning with which our tool begins does not count.
 FUNCTIONS = r"""
 e() { "$TOOL" --timeout 60s --total-timeout 60s "$@"; }
 index() { e -o extended get "$1" | sed -n 's/Modified-Index: //p'; }
 lines() {
     local count=$1 file=$(mktemp -p .); shift
     set -m; "$TOOL" --timeout 60s --total-timeout 60s "$@" >"$file" 2>&1 & set +m
-    until [ "$(wc -l <"$file")" -ge "$count" ] || ! kill -0 $! 2>/dev/null; do sleep 0.02; done
+    until [ "$(grep -vc '^Warning: etcd 3.. has removed ' "$file")" -ge "$count" ] || ! kill -0 $! 2>/dev/null; do sleep 0.02; done
     kill -INT $!; wait $! 2>/dev/null; echo "status $?"; cat "$file"
 }
 """
