@@ -116,14 +116,13 @@ private let started = Atomic(0)
 
 /// Each task watches a key of its own and writes it, until the script has killed members and closes the input.
 func crowd(_ endpoints: [String]) async throws {
-    func resources() -> Int { try! FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").count }
-    func eventually(_ what: String, _ holds: () -> Bool) async throws {
+    func eventually(_ what: @autoclosure () -> String, _ holds: () -> Bool) async throws {
         for _ in 0..<6000 where !holds() { try await Task.sleep(for: .milliseconds(10)) }
-        expect(holds(), what)
+        expect(holds(), what())
     }
-    // The libraries keep a few descriptors after their first use.
-    _ = try await EtcdClient(endpoints: endpoints, timeout: .seconds(60)).get("a")
-    let before = resources()
+    // Swift opens descriptors for its first timer, and libuv a pipe for its first loop. They stay open.
+    try await Task.sleep(for: .milliseconds(100))
+    let allowed = openFiles().count + 2
     weak var released: EtcdClient?
     do {
         let etcd = try EtcdClient(endpoints: endpoints, timeout: .seconds(120))
@@ -142,8 +141,14 @@ func crowd(_ endpoints: [String]) async throws {
         }
     }
     try await eventually("the client was not released") { released == nil }
-    try await eventually("descriptors were not closed") { resources() <= before }
+    try await eventually("more than \(allowed) files are open: \(openFiles())") { openFiles().count <= allowed }
     say("1,000 tasks received \(events.load(ordering: .relaxed)) events")
+}
+
+private func openFiles() -> [String] {
+    try! FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").compactMap {
+        try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")
+    }
 }
 
 /// The versions of a key count its writes, so a gap or a repetition shows. Returns the number of events.
