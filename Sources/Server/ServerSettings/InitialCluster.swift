@@ -18,13 +18,13 @@ package import Membership
 
 /// What the members that already run have replied.
 package struct RunningMembers: Sendable {
-    /// Nil if none has replied.
-    package var cluster: RunningCluster?
+    /// The cluster as each of them has described it, in the order of `otherPeers`.
+    package var replies: [RunningCluster]
     /// The cluster versions at /version. Requested only for the state "existing".
     package var versions: [String] = []
 
-    package init(cluster: RunningCluster? = nil, versions: [String] = []) {
-        self.cluster = cluster
+    package init(replies: [RunningCluster] = [], versions: [String] = []) {
+        self.replies = replies
         self.versions = versions
     }
 }
@@ -48,7 +48,7 @@ extension Settings {
         else {
             preconditionFailure("this member is missing in its own cluster")
         }
-        if let cluster = running.cluster, cluster.wasCreated(with: initialClusterToken, sha1: sha1),
+        if let cluster = running.replies.first, cluster.wasCreated(with: initialClusterToken, sha1: sha1),
             let objection = cluster.objection(toStarting: bootstrap, as: own)
         {
             throw SettingsError(objection)
@@ -59,7 +59,7 @@ extension Settings {
     private func join(
         _ running: RunningMembers, as own: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
     ) throws(SettingsError) -> Bootstrap {
-        guard let cluster = running.cluster else {
+        guard let cluster = Self.decidingReply(among: running.replies, for: own, listed: listed) else {
             throw SettingsError(
                 "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs. "
                     + (listed.count == 1
@@ -73,6 +73,19 @@ extension Settings {
             try RunningCluster.check(versions: running.versions, setting: version)
             return bootstrap
         } catch { throw SettingsError(error.description) }
+    }
+
+    /// `member add` returns when one member has applied it, and the others may still reply with the old list. One reply
+    /// that expects this member is therefore enough, unless another one shows that it has already run with that ID.
+    private static func decidingReply(
+        among replies: [RunningCluster], for own: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
+    ) -> RunningCluster? {
+        for reply in replies {
+            guard let joined = try? reply.joining(as: own, listed: listed, isSame: areSameAddresses) else { continue }
+            let member = ClusterPeer(id: joined.membership.ownID, name: own.name, peerURLs: own.peerURLs)
+            return replies.first { $0.objection(toReturnOf: member) != nil } ?? reply
+        }
+        return replies.first
     }
 
     /// Throws if the cluster has more learners than this member would accept. The others must have another limit.

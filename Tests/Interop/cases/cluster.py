@@ -57,7 +57,7 @@ SCENARIOS = {function.__name__: function for function in (
     robustness.kubernetes_high_traffic, robustness.etcd_high_traffic, robustness.etcd_delete_leases,
     robustness.kubernetes_low_traffic, robustness.downgrade_upgrade, robustness.downgrade,
     mixed_members.joining_older, mixed_members.mixed_leases, mixed_members.mixed_locks, mixed_members.mixed_users,
-    mixed_members.mixed_workload, planted_errors.damaged_value, reconfiguration.restore,
+    mixed_members.mixed_workload, planted_errors.damaged_value, reconfiguration.restore, reconfiguration.unaware_member,
     reconfiguration.empty_disk, reconfiguration.late_member, reconfiguration.newer_database, reconfiguration.forgotten_flag,
     crashes_and_partitions.quorum, crashes_and_partitions.partitions, crashes_and_partitions.distant, reconfiguration.learner,
     failover, crashes_and_partitions.pauses, crashes_and_partitions.early_clients, crashes_and_partitions.clocks,

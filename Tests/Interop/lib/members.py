@@ -201,6 +201,10 @@ class Cluster:
         member = self.create(kind)
         request = pb.MemberAddRequest(peerURLs=[member.peer_url], isLearner=learner)
         self.ask("MemberAdd", request, already="etcdserver: Peer URLs already exists")
+        if kind != "ours":
+            # etcd stops if the first member that it asks has not applied the change yet.
+            for voter in set(self.running) & set(self.voters):
+                wait_for(lambda: any(member.peer_url in one.peerURLs for one in voter.ask("MemberList").members), f"{voter.name} to list it")
         self.introduce(member, self.members + [member], "existing")
         member.is_learner, member.version = learner, version
         member.spawn()

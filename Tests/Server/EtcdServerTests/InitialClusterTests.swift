@@ -145,7 +145,7 @@ struct InitialClusterTests {
                 "clientURLs":["http://localhost:2379"]}]
                 """)
         let cluster = try #require(RunningCluster(members: body.view, clusterID: "c1"))
-        let running = RunningMembers(cluster: cluster, versions: ["3.5.0"])
+        let running = RunningMembers(replies: [cluster], versions: ["3.5.0"])
         let flags = [
             "--name=new", "--initial-cluster-state=existing", "--initial-advertise-peer-urls=http://localhost:2381",
         ]
@@ -159,5 +159,29 @@ struct InitialClusterTests {
                 "start it with --initial-cluster-state=existing"))
         // With another token, it begins a new cluster, which replaces the running one.
         #expect(try error(["--name=new", list, flags[2], "--initial-cluster-token=next"], running) == "")
+    }
+
+    @Test("a member that lags neither keeps a new member out, nor lets one in that has lost its data")
+    func differentReplies() throws {
+        func verdict(_ entries: String...) throws -> String {
+            let replies = try entries.map { entry in
+                let body = ByteSlice(utf8: #"[{"id":1,"peerURLs":["http://127.0.0.1:2380"]}\#(entry)]"#)
+                return try #require(RunningCluster(members: body.view, clusterID: "c1"))
+            }
+            let flags = [
+                "--name=new", "--initial-cluster-state=existing", "--initial-advertise-peer-urls=http://127.0.0.1:2381",
+                "--initial-cluster=first=http://127.0.0.1:2380,new=http://127.0.0.1:2381",
+            ]
+            return try error(flags, RunningMembers(replies: replies, versions: ["3.5.0"]))
+        }
+        let unknown = ""
+        let added = #",{"id":7,"peerURLs":["http://127.0.0.1:2381"]}"#
+        let started = #",{"id":7,"peerURLs":["http://127.0.0.1:2381"],"name":"new","clientURLs":["http://a:1"]}"#
+        let addedAgain = #",{"id":8,"peerURLs":["http://127.0.0.1:2381"]}"#
+        #expect(try verdict(unknown, added) == "")
+        #expect(try verdict(started, addedAgain) == "")
+        #expect(try verdict(unknown, unknown).contains("Add it first"))
+        #expect(try verdict(added, started).contains("has already been bootstrapped"))
+        #expect(try verdict(started, added).contains("has already been bootstrapped"))
     }
 }

@@ -23,11 +23,10 @@ extension Peers {
         var running = RunningMembers()
         let urls = try settings.otherPeers()
         let lists = replies(to: "/members", from: urls)
-        running.cluster =
-            urls.lazy.compactMap { lists[$0.exact] }.compactMap { fields, body in
-                RunningCluster(members: body.view, clusterID: fields["x-etcd-cluster-id"]?.lossyText ?? "")
-            }.first
-        guard settings.initialClusterState == "existing", let cluster = running.cluster else { return running }
+        running.replies = urls.compactMap { lists[$0.exact] }.compactMap { fields, body in
+            RunningCluster(members: body.view, clusterID: fields["x-etcd-cluster-id"]?.lossyText ?? "")
+        }
+        guard settings.initialClusterState == "existing", let cluster = running.replies.first else { return running }
         let members = cluster.members.filter { !$0.clientURLs.isEmpty }.flatMap(\.peerURLs)
         running.versions = replies(to: "/version", from: members).values.compactMap { _, body in
             (try? JSONValue(parsing: body.view))?["etcdcluster"]?.string

@@ -10,6 +10,7 @@ import grpc
 from lib.api import METHODS, pb
 from lib.load import SOME, Load, cluster_under_load
 from lib.members import PATIENCE, STEADY, Cluster, retry, wait_for
+from lib.network import Network
 from lib.results import Wrong
 from lib.servers import ETCDCTL, ETCDUTL, work_directory
 from data_directories import tool
@@ -194,6 +195,22 @@ def forgotten_flag(options):
         status = wait_for(lambda: (found := new.status()) and found.leader and found, "a leader for the new member")
         if not status.isLearner:
             raise Wrong("the new member has started a cluster of its own")
+        return "the new member joined the cluster"
+    finally:
+        cluster.close()
+
+
+def unaware_member(options):
+    """A member joins, although the first member that it asks has not applied `member add` yet."""
+    cluster = Cluster(options.kinds(3), ["--strict-reconfig-check=false"], Network()).start()
+    try:
+        first, *others = sorted(cluster.members, key=lambda member: member.peer_url)
+        cluster.move_leader(others[0])
+        cluster.network.isolate(first, others)
+        new = cluster.add("ours", learner=True)
+        wait_for(lambda: not new.is_running or (status := new.status()) and status.leader, "a leader for the new member")
+        if not new.is_running:
+            raise Wrong(f"the new member has stopped:\n{new.tail()}")
         return "the new member joined the cluster"
     finally:
         cluster.close()
