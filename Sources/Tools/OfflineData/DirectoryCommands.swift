@@ -76,13 +76,13 @@ struct StoppedMember {
         return (snapshot, try LogReader.read(log, on: disk, from: start))
     }
 
-    static func named(by invocation: Invocation) throws(CommandFailure) -> StoppedMember {
+    static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember {
         guard !invocation["data-dir"].isEmpty else { throw CommandFailure("required flag(s) \"data-dir\" not set") }
         guard invocation.arguments.isEmpty else {
             throw CommandFailure("unexpected argument \(GoText.quoted(invocation.arguments[0]))", .arguments)
         }
         let member = try StoppedMember(invocation["data-dir"])
-        invocation.waitForLock(of: member.databasePath)
+        if needsLock { invocation.waitForLock(of: member.databasePath) }
         return member
     }
 }
@@ -330,7 +330,7 @@ extension Command {
         ) { (invocation) throws(CommandFailure) in
             let target = invocation["backup-dir"]
             guard !target.isEmpty else { throw CommandFailure("required flag(s) \"backup-dir\" not set") }
-            let member = try StoppedMember.named(by: invocation)
+            let member = try StoppedMember.named(by: invocation, needsLock: invocation.isOn("with-v3"))
             func path(_ flag: String) -> String? { invocation[flag].isEmpty ? nil : invocation[flag] }
             let log = try StoppedMember.log(of: member.directory, elsewhere: path("wal-dir"))
             let targetLog = path("backup-wal-dir")

@@ -164,7 +164,8 @@ def backup(member):
         if flag:
             member.stop()
         copy = os.path.join(work_directory(), f"copy{flag}")
-        made = run("ours", f"e backup --data-dir {member.directory} --backup-dir {copy} {flag}", url)
+        # Without a time limit, a tool that waited for the lock of the running member would never end.
+        made = run("ours", f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}", url)
         server = Server("old", copy, ["--enable-v2", "--force-new-cluster", "--election-timeout=500", "--heartbeat-interval=50"]).start()
         found = run("ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", f"http://{server.address}")
         server.kill()
