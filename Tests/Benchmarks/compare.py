@@ -366,7 +366,7 @@ def system_calls(server, workload):
 
 
 def part_patient(kinds, table, folder):
-    go("build", "-trimpath", "-o", PATIENT, os.path.join(CHECKOUT, "Tests", "Benchmarks", "patient.go"))
+    go("build", "-o", PATIENT, os.path.join(CHECKOUT, "Tests", "Benchmarks", "patient.go"))
     servers = start_all(kinds)
     for name, workload, clients, connections, most in PATIENT_LOADS:
         requests = PATIENT_REQUESTS * (5 if clients > 1 else 1)

@@ -63,9 +63,9 @@ CORRECTIONS = [
 # ---- Compiling the tests -----------------------------------------------------------------------------------
 
 def compiled_tests():
-    """Returns the program with all tests. Compiles it if it does not exist yet, which needs four minutes of CPU time."""
+    """Returns the program with all tests. Compiles it if it does not exist yet, which needs minutes of CPU time."""
     # Some tests compare the version of the server with their own one.
-    build = ["test", "-c", "-trimpath", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
+    build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
     changed = {}
     for name in sorted(os.listdir(f"{SOURCES}/tests/e2e")):
         with open(f"{SOURCES}/tests/e2e/{name}") as file:
