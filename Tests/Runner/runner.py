@@ -3,7 +3,7 @@
     python3 Tests/Runner/runner.py [GROUP...]           like Tests/run.sh, but it neither installs nor builds
     python3 Tests/Runner/runner.py --list [GROUP...]    only prints the names
 
-    inventory --> groups, four at a time --> `alone` groups --> N passed, N failed
+    inventory --> groups, three at a time --> `alone` groups --> N passed, N failed
 
 There is one queue, with the longest groups first, so that short ones fill the cores at the end. A group fails if a test
 fails, if it crashes, if it takes too long, or if it leaves processes running.
@@ -22,7 +22,8 @@ from groups import BUILT, CHECKOUT, LOGS, SANITIZER, choose, read_table
 
 #: Time limits in seconds. They only stop tests that hang, so they are long enough for a busy machine.
 GROUP_LIMIT, TOTAL_LIMIT = (seconds * int(os.environ.get("ETCD_TEST_SLOWER") or 1) for seconds in (1500, 5000))
-AT_ONCE = 4
+#: With more, the groups that mostly wait would be used up while the cores are busy anyway, and none would fill the gaps later.
+AT_ONCE = 3
 #: At most this many groups of Swift tests use the cores at a time, and this many others. With more, tests with timers fail.
 BUSY_OF_A_KIND = 2
 
