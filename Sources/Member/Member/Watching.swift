@@ -7,9 +7,8 @@
 //     before a compaction  events must be sent before the compaction removes them from the store
 //     one slice per turn   for watchers that read old revisions, or that lag because their stream was full
 //
-// A write's response and its events leave in the same turn, the response first, unless the watcher lags or the
-// events are very many, so a client that writes and watches on the same connection sees them in this order. (etcd does
-// not guarantee it.)
+// Usually, a write's response and its events leave in the same turn, the response first. A long response, a lagging
+// watcher or very many events need more turns. Clients must not rely on the order, which etcd does not guarantee.
 //
 // BACKPRESSURE. The hub counts the bytes that it has passed to the shell for each stream, and stops at a limit. The
 // shell calls `watchDrained` when all of them were sent.

@@ -123,13 +123,13 @@ package struct Store: ~Copyable {
     /// The revision of the last compaction; -1 before the first one. Reads at older revisions are rejected.
     package internal(set) var compacted: Revision
     package var trace: Tracer
-    /// The changes of the last write, in order. Empty if it changed nothing.
+    /// The changes of the last write, in order. Valid until the next write or transaction, even a read-only one.
     package internal(set) var changes: [Change] = []
     /// Whether any of these keys has a lease, or had one before.
     package internal(set) var concernsLeases = false
 
     package internal(set) var operations = OperationCounts()
-    /// The number of revisions that compactions have deleted since the store was opened.
+    /// The number of changes that compactions have deleted since the store was opened.
     package internal(set) var compactedChanges = 0
 
     var index: KeyIndex

@@ -37,7 +37,7 @@ struct RangeProgress {
     var earlierPage: PageCount?
     /// The number of all keys in the range, if it is known without visiting them.
     var knownCount: Int?
-    /// Whether the first slice has looked for such a page.
+    /// Whether the first slice has looked for `earlierPage`.
     var hasBegun = false
     /// The number of pairs written so far.
     var taken = 0
@@ -51,7 +51,7 @@ struct RangeProgress {
     var isGathered = false
     /// The number of keys in all runs.
     var sortedCount = 0
-    /// How many bytes may be written. Further pairs are only measured.
+    /// The largest result that is kept in memory. A larger one is only measured, and read again when it is sent.
     var keepableBytes = Int.max
     /// The size of everything so far, written or not, and that of the largest pair.
     var byteCount = 0

@@ -83,7 +83,7 @@ package enum RequestCheck {
         return nil
     }
 
-    /// `left` is the rest of the total.
+    /// `limit` bounds each list of this transaction. `left` is what remains of the limit for the whole request.
     private static func checkOperations(_ txn: TxnRequest.View, depth: Int, _ limit: Int, _ left: inout Int)
         -> APIError?
     {

@@ -66,6 +66,7 @@ extension Store {
     }
 
     /// Whether a get in any branch names a revision that is compacted or in the future.
+    /// The member asks this before it proposes a transaction (Member/DisputedWrites.swift).
     package func readsMissingRevision(_ request: TxnRequest.View) -> Bool {
         [request.success, request.failure].contains { branch in
             branch.contains { operation in
@@ -165,7 +166,8 @@ extension Store {
             switch operation {
             case .range(let range) where range.revision != .zero:
                 if range.revision > revision { throw .rejected(.futureRevision) }
-                // Outside of a transaction, a negative revision means the newest one. Here it counts as an old one.
+                // Outside of a transaction, a negative revision means the newest one. Here it counts as compacted,
+                // except for -1 before the first compaction.
                 if range.revision < compacted { throw .rejected(.compacted) }
             case .txn(let nested): try checkRanges(of: nested)
             case .range, .put, .deleteRange: break

@@ -15,7 +15,7 @@ import Protobuf
 package import Work
 
 extension StateMachine {
-    /// Appends the response to a get, or returns a cursor if the budget is not enough.
+    /// Appends the response to a get, or returns a cursor if the budget is not enough or the response is long.
     package mutating func range(
         _ request: RangeRequest.View, _ header: HeaderFields, _ budget: inout Budget, into bytes: inout ByteBuffer
     ) throws(StoreError) -> ResponseCursor? {

@@ -5,7 +5,7 @@
 // repetition, even if the client reads slowly or starts a million revisions in the past. All watchers of a member are
 // in the `WatchHub`, called the hub. It stores one number per watcher to guarantee this:
 //
-//     next    the first revision whose events the watcher has not received
+//     next    the watcher needs no events before this revision
 //
 // There is no queue of events: the store's history (MVCC/MVCC.swift) already has every change, in order, and the hub
 // reads it. A watcher that has received every event so far is SYNCED. At the end of each turn, the hub reads the new
@@ -80,7 +80,7 @@ package struct WatchHub: ~Copyable {
         package var streamBytes = threshold(512 << 10, atLeast: 50)
         /// The same limit for all streams together.
         package var totalBytes = 256 << 20
-        /// The memory for all watchers and their keys. One stream may have only as much of it as is still free.
+        /// The memory for all watchers and their keys. A stream may use at most half of what the others leave free.
         package var watcherBytes = Int.max
         /// The maximum number of revisions in one response to a lagging watcher.
         package var revisionsInReply = threshold(1_000, atLeast: 1)
@@ -179,7 +179,7 @@ package struct WatchHub: ~Copyable {
         }
     }
 
-    /// Call this when a stream has ended for any reason, until it has removed all watchers of the stream.
+    /// Removes the watchers of a stream that has ended for any reason. Call it again until it returns `.finished`.
     package mutating func close(_ name: WatchStreamID, _ budget: inout Budget) -> Completion {
         guard let place = streamPlaces[name] else { return .finished }
         while case let slot = streams[place].newest, slot != WatchList.none {
