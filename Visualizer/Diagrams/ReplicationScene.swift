@@ -69,6 +69,12 @@ struct ReplicationScene: ClusterScene {
         footnotes.omit("older entry", wantedColumns.count - columns.count)
         footnotes.reasons = ReasonWords(history: history, names: names).earlier(
             history.faults(before: range.lowerBound))
+        // Otherwise a follower could seem to commit before its leader. Footnotes explain this for whole traces already.
+        guard history.isExcerpt else { return }
+        for member in history.outdatedMembers(after: range.upperBound).intersection(members).sorted() {
+            footnotes.hint(
+                "The last frame shows \(names[member]) at an earlier moment: its later events were not read.")
+        }
     }
 
     private mutating func findMoments() -> [CutCandidate] {

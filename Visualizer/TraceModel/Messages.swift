@@ -98,7 +98,7 @@ extension CausalHistory {
     }
 
     /// Whether this run of a member is over.
-    private func hasEnded(_ lane: Int) -> Bool {
+    func hasEnded(_ lane: Int) -> Bool {
         if lane + 1 < lanes.count, lanes[lane + 1].member == lanes[lane].member { return true }
         guard let last = lanes[lane].events.last else { return false }
         return isEnding(last)

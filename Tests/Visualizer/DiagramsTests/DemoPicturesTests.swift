@@ -119,6 +119,21 @@ struct DemoPicturesTests {
         }
     }
 
+    @Test("if the part that was read of a leader's trace ends first, the picture says why its followers are ahead")
+    func outdatedLeader() throws {
+        func text(_ records: [TraceRecord]) throws -> String {
+            var loader = HistoryLoader()
+            loader.isExcerpt = true
+            for record in records { loader.add(record) }
+            return try PictureKind.replication.draw(PictureRequest(loader.finish()), width: 200).text.plain
+        }
+        let records = try Played.records("replication")
+        let commit = try #require(records.last { $0.member == 1 && Removing.kind($0) == "commit-advanced" })
+        let shortened = try text(records.filter { $0.member != 1 || $0.sequence < commit.sequence })
+        #expect(shortened.contains("The last frame shows n1 at an earlier moment"), "\(shortened)")
+        #expect(try !text(records).contains("earlier moment"))
+    }
+
     @Test("a leader whose trace just ends, because it was killed, is drawn as down until it starts again")
     func unrecordedCrash() throws {
         let records = try Played.records("leader-dies").filter {
