@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests/run.sh: installs what the tests need, builds everything, and starts the tests.
 #
-#     bash Tests/run.sh              everything: about 40 minutes on two cores, 10 of them for the first build
+#     bash Tests/run.sh              everything: about 50 minutes on two cores, 10 of them for the first build
 #     bash Tests/run.sh quick        the groups that take at most 15 seconds each
 #     bash Tests/run.sh bytes raft   only these groups of Tests/Runner/groups.txt
 #
