@@ -19,6 +19,7 @@ end_to_end.txt lists the tests that our programs fail, with the reasons. A test 
 The tests have time limits for an idle machine, such as one second for a new process. `CORRECTIONS` makes them longer.
 """
 import argparse
+import glob
 import hashlib
 import json
 import os
@@ -57,6 +58,10 @@ CORRECTIONS = [
     # The time for one step, after which a test gives up.
     (r"time\.After\((\d+ \* )?time\.Second\)(?=:\s+\S*(Fatal|Error))", "time.After(time.Minute)"),
     (r"(CloseWithTimeout\(\w+, |DialTimeout: +|watchTimeout := )[^,\n]*?time\.Second", r"\1time.Minute"),
+    # A test first looks for goroutines of earlier tests, for 10 ms. If it gets no processor in that time, it reports a leak and skips itself.
+    (r"for (?=time\.Since\(begin\) < d )", 'for stacks == "" || '),
+    # The time for its own goroutines to end.
+    (r"CheckAfterTest\(1 \* ", "CheckAfterTest(20 * "),
 ]
 
 
@@ -67,8 +72,8 @@ def compiled_tests():
     # Some tests compare the version of the server with their own one.
     build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
     changed = {}
-    for name in sorted(os.listdir(f"{SOURCES}/tests/e2e")):
-        with open(f"{SOURCES}/tests/e2e/{name}") as file:
+    for name in [*sorted(glob.glob("tests/e2e/*.go", root_dir=SOURCES)), "client/pkg/testutil/leak.go"]:
+        with open(f"{SOURCES}/{name}") as file:
             text = file.read()
         corrected = text
         for pattern, replacement in CORRECTIONS:
@@ -83,7 +88,7 @@ def compiled_tests():
     print(f"compiling etcd's end-to-end tests for version {ANNOUNCED}", flush=True)
     replaced = {}
     for name, text in changed.items():
-        replaced[f"{SOURCES}/tests/e2e/{name}"] = path = os.path.join(work_directory(), name)
+        replaced[f"{SOURCES}/{name}"] = path = os.path.join(work_directory(), os.path.basename(name))
         with open(path, "w") as file:
             file.write(text)
     overlay = os.path.join(work_directory(), "overlay.json")
