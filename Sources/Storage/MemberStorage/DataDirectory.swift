@@ -239,6 +239,7 @@ extension DataDirectory {
             return try write(first, to: opened.takeLog(), database)
         }
         if snapshot == nil { try checkHasRestoredKeys(database, opened.contents, recorded) }
+        try checkIsNotOldLog(database, opened.contents)
         let memory = Self.memory(of: opened.contents, after: start)
         return MemberStorage(
             log: LogWriter(opened.takeLog(), in: self),
@@ -282,6 +283,21 @@ extension DataDirectory {
             "\(path): this member was restored from a snapshot, but its database is missing, and the log does not contain "
                 + "the keys of that snapshot. Put \(snapshotDirectory) back. If it is lost, remove this member and add it "
                 + "again with an empty directory for the data and for the log, or restore the cluster from a snapshot.")
+    }
+
+    /// Throws if a restore has written its log to the usual place, and `--wal-dir` still names the log from before. The
+    /// member would repeat the writes that the restore was meant to undo.
+    private func checkIsNotOldLog(_ database: DatabaseFile<Store>, _ contents: LogContents) throws(StorageError) {
+        let usual = joinPath(memberDirectory, "wal")
+        // Only the first members are added in term 1, so no leader has written to such a database yet.
+        guard usual != logDirectory, let applied = try? database.backend().applied, applied.term.rawValue == 1,
+            let last = contents.entries.last, last.index > applied.index,
+            (try? LogReader.read(usual, on: disk))?.entries.last?.index == applied.index
+        else { return }
+        throw StorageError(
+            "\(path) was restored with a new log in \(usual), but --wal-dir names another one, with entries up to "
+                + "\(last.index). If that log is from before the restore, it would undo the restore: rename \(logDirectory), "
+                + "and move \(usual) to its place. If it is a copy of the new log, remove \(usual).")
     }
 
     private func write(

@@ -364,6 +364,23 @@ def lost():
     return "2 directories"
 
 
+def outdated():
+    """After a restore without --wal-dir, a member with that flag must not apply its old log to the restored database."""
+    path, state = saved("ours")
+    for tool in ("ours", "real"):
+        place = folder()
+        data, log = f"{place}/data", f"{place}/log"
+        Server("ours", data, [f"--wal-dir={log}"]).start().stop()
+        shutil.rmtree(data)
+        must(tool, "snapshot", "restore", path, "--data-dir", data)
+        text = rejected(Server("ours", data, [f"--wal-dir={log}"]))
+        results.expect("it would undo the restore" in text, f"the server does not say which log is wrong: {text}")
+        shutil.rmtree(log)
+        shutil.copytree(f"{data}/member/wal", log)
+        check_start(Server("ours", data, [f"--wal-dir={log}"]), state, f"restored by {tool}, with a copy of the new log")
+    return "2 directories"
+
+
 def unfinished():
     """etcd creates its database file before it writes to it, so it can leave an empty file, for example on a full disk."""
     data = folder()
@@ -610,8 +627,8 @@ def erased():
 
 
 CASES = [
-    erased, crossing, status, raised, cluster, recover, elsewhere, mistakes, interrupted, mixed, lost, unfinished, unmounted, inside, misplaced,
-    unwritable, online, views, newer, later, old_store]
+    erased, crossing, status, raised, cluster, recover, elsewhere, mistakes, interrupted, mixed, lost, outdated, unfinished, unmounted, inside,
+    misplaced, unwritable, online, views, newer, later, old_store]
 
 
 if __name__ == "__main__":
