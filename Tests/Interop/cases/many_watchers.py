@@ -22,7 +22,7 @@ import time
 
 from lib import results
 from lib.api import METHODS, pb
-from lib.servers import GRPC_OPTIONS, SANITIZE, Server
+from lib.servers import GRPC_OPTIONS, SANITIZE, Server, exit_now
 
 import grpc
 
@@ -233,7 +233,7 @@ def main():
             part(rig)
     rig.server.stop()
     # grpcio's threads may still wait for streams that no longer exist.
-    results.finish(os._exit)
+    results.finish(exit_now)
 
 
 if __name__ == "__main__":

@@ -104,13 +104,13 @@ def free_ports(count):
 
 _work = None
 
-def end_now(*_):
-    """Exits on SIGTERM like after a normal end: stops the servers and removes the folders. Does not wait for threads."""
+def exit_now(code):
+    """Stops the servers and removes the folders, like a normal end, but does not wait for threads."""
     atexit._run_exitfuncs()
-    os._exit(143)
+    os._exit(code)
 
 
-signal.signal(signal.SIGTERM, end_now)
+signal.signal(signal.SIGTERM, lambda *_: exit_now(143))
 
 
 def work_directory():
