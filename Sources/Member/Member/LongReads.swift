@@ -107,12 +107,10 @@ struct LongReads {
     fileprivate var queue = FairQueue<UInt64, RequestID>()
     /// The memory that all reads hold.
     fileprivate(set) var heldBytes = 0
-    /// The users of a replaced database. Freeing all of them would delay a turn, so each turn frees one part.
-    var discarded: [Retained] = []
     /// The hash that the leader compares with those of the other members (DataChecks.swift).
     fileprivate var comparison: HashCursor?
 
-    var hasWork: Bool { !queue.isEmpty || comparison != nil || !discarded.isEmpty }
+    var hasWork: Bool { !queue.isEmpty || comparison != nil }
     var isComparing: Bool { comparison != nil }
 
     mutating func beginComparison(_ cursor: HashCursor) { comparison = cursor }
@@ -264,7 +262,6 @@ extension ServingHalf {
     mutating func stepLongReads(into output: inout Output) {
         guard longReads.hasWork else { return }
         stepComparison(into: &output)
-        _ = longReads.discarded.popLast()
         var rest = turn.rest
         while !rest.isSpent, !hasFailed, let (_, id) = longReads.queue.popFirst() {
             var slice = Budget(options.work.slice)

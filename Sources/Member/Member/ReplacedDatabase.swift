@@ -29,8 +29,8 @@ import Watch
 
 /// The state that a leader's database contains.
 package final class RestoredState {
-    /// Nil once the member has taken it.
-    fileprivate var state: StateMachine?
+    /// After `adopt`, this is the member's old state. Freeing it can take long, so the shell decides where.
+    fileprivate var state: StateMachine
     fileprivate let index: LogIndex
 
     fileprivate init(_ state: consuming StateMachine, at index: LogIndex) {
@@ -70,24 +70,23 @@ extension Member {
 
 extension ServingHalf {
     mutating func adopt(_ restored: RestoredState, into output: inout Output) {
-        guard let new = restored.state.take() else { return }
         expensive.entry = nil
         endLongReads(into: &output)
         endCompactions(into: &output)
         restartDefragmentation()
         notePinsOfReplacedDatabase()
         restartBatches()
-        replaceState(by: new)
+        swapState(with: &restored.state)
         hub.storeReplaced(state.store)
         applied = restored.index
         noteReplacement(at: applied)
         noteMembership(into: &output)
     }
 
-    private mutating func replaceState(by new: consuming StateMachine) {
+    private mutating func swapState(with other: inout StateMachine) {
         let (authRevision, tokens) = (state.auth.revision, state.auth.tokens)
-        longReads.discarded += state.auth.memoryInParts
-        state = new
+        state.report(to: .off)
+        swap(&state, &other)
         state.report(to: trace)
         trace.emit(
             StoreRestored(

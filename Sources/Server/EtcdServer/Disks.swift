@@ -10,6 +10,7 @@
 internal import EventLoop
 internal import Files
 internal import Identifiers
+internal import Member
 internal import MemberStorage
 internal import RaftMessages
 internal import ServerSettings
@@ -19,6 +20,8 @@ final class Disks {
     let directory: DataDirectory<FileSystem>
     /// Replaced when the member adopts a leader's snapshot.
     var database: DatabaseFile<FileSystem>
+    var replacedFiles = Disposal<MappedFile>()
+    var replacedStates = Disposal<RestoredState>()
     let pageThread: PageThread
     /// What the log thread has not received yet.
     var logWrites = LogWrites()

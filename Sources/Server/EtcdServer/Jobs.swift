@@ -4,7 +4,7 @@
 // new thread. In the event loop's pool it could have to wait for a thousand passwords, and so would all requests for
 // data.
 //
-// READ NEXT  SlowRequests.swift
+// READ NEXT  Disposal.swift
 
 internal import EventLoop
 internal import Files

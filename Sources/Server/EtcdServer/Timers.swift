@@ -39,6 +39,8 @@ final class Timers {
         server.peerMessages.versions.reportPossibleUpgrade()
         server.member.tick(into: &server.output)
         server.disks.logWrites.tick()
+        server.disks.replacedStates.freeUnused(on: server.loop)
+        server.disks.replacedFiles.freeUnused(on: server.loop)
         leaderlessTicks = server.member.leader == .none ? leaderlessTicks + 1 : 0
         server.slowRequests.reportMissingLeader()
         endStreamsWithoutLeader()

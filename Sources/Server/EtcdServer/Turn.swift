@@ -289,7 +289,10 @@ extension EtcdServer: TurnParticipant {
     }
 
     private func adopt(_ restored: Handover<RestoredState>, _ new: DatabaseFile<FileSystem>, _ snapshot: Snapshot) {
-        guard let state = restored.take(), member.needs(snapshot) else { return }
+        guard let state = restored.take() else { return }
+        disks.replacedStates.add(state)
+        guard member.needs(snapshot) else { return disks.replacedFiles.add(new.mapping) }
+        disks.replacedFiles.add(disks.database.mapping)
         member.adopt(state, keeping: Retained(exchange(&disks.database, with: new)), into: &output)
         log.info("applied the leader's snapshot") { $0.number("snapshot-index", snapshot.metadata.index.rawValue) }
     }

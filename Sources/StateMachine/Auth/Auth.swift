@@ -28,7 +28,6 @@
 package import Backend
 package import BoltFile
 package import Bytes
-package import Containers
 package import EtcdAPI
 internal import Protobuf
 package import Trace
@@ -104,9 +103,6 @@ package struct Auth {
         }
         mergeRanges { _ in true }
     }
-
-    /// Keeps the users and roles allocated after this value is gone, so that they can be freed one part at a time.
-    package var memoryInParts: [Retained] { users.chunks.map(Retained.init) + roles.chunks.map(Retained.init) }
 
     /// Writes the first revision to a new database, as etcd does.
     package mutating func prepare(_ backend: inout Backend) throws(BoltError) {

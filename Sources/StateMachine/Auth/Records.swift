@@ -24,7 +24,7 @@ struct Records<Record: AuthRecord> {
 
     private let chunkSize = threshold(256, atLeast: 2)
     /// None of them is empty.
-    private(set) var chunks: [[Record]] = []
+    private var chunks: [[Record]] = []
     private(set) var count = 0
 
     /// The place of the record with this name, or the place at which to insert it. There must be a chunk.

@@ -13,7 +13,7 @@ it, have to work for seconds. Another client continues to put a small key:
 
 The leader must stay the same, and a third client must get its answers from /livez and /metrics. The small puts wait only
 for an expensive write, never for a read. Our server also writes a log line for each turn of its event loop that takes
-longer than 50 ms. On a busy machine, a turn can last longer than it uses the processor, so these lines are only printed.
+longer than 50 ms. With --full, no turn may use a processor for that long. Otherwise these lines are only printed.
 """
 import argparse
 import base64
@@ -298,6 +298,11 @@ def locks(cluster, row, scale):
             one.cancel()
 
 
+def milliseconds(duration):
+    """Reads `1.2s` or `31.5ms`."""
+    return float(duration[:-2]) if duration.endswith("ms") else 1000 * float(duration[:-1]) if duration[-2] not in "nµ" else 0
+
+
 ROWS = [ranges_and_put, ranges, small_json, large_json, deletion, revocation, large_event, locks, snapshot]
 
 
@@ -324,6 +329,9 @@ def main():
             slow = [json.loads(line) for line in member.tail(100_000).splitlines() if '"raft-waited":true' in line]
             words = ", ".join(f"{line['took']} ({line['processor-time']}) {' '.join(line['commands'])}" for line in slow[:20])
             print(f"      {member.name}: {len(slow)} turns longer than 50 ms (with processor time): {words}")
+            if options.full and not options.traced:
+                longest = max((milliseconds(line["processor-time"]) for line in slow), default=0)
+                results.check(longest <= 50, f"{member.name}: no turn has used a processor for more than 50 ms")
     finally:
         cluster.close()
     results.finish()

@@ -32,7 +32,7 @@ from lib import results
 from lib.api import METHODS, pb
 from lib.http2 import frame
 from lib.servers import Server
-from expensive_requests import add_bystanders, call, check_bystanders, fill, nested
+from expensive_requests import add_bystanders, call, check_bystanders, fill, milliseconds, nested
 
 #: The processor time of a turn, in milliseconds.
 LIMIT = 50
@@ -394,11 +394,6 @@ def check_half_closed(server):
         client.shutdown(socket.SHUT_WR)
         count = client.makefile("rb").read().count(b"HTTP/1.1 200 OK")
     results.check(count == 30, f"a client that closes its sending side after 30 requests receives {count} responses")
-
-
-def milliseconds(duration):
-    """Reads `1.2s` or `31.5ms`."""
-    return float(duration[:-2]) if duration.endswith("ms") else 1000 * float(duration[:-1]) if duration[-2] not in "nµ" else 0
 
 
 def play_round(server, keys, choices):
