@@ -138,8 +138,8 @@ def main():
     if len(folders) < len(options.modules):
         parser.error("Tutorials/modules.md lists the modules")
     paths = sorted(path for folder in folders for path in glob.glob(f"{folder}/**/*.swift", root_dir=seeds.CHECKOUT, recursive=True))
-    # The files with flaws contain mistakes on purpose.
-    candidates = [mistake for path in paths if not path.endswith("Flaws.swift") for mistake in mistakes_in(path)]
+    # The files with flaws contain mistakes on purpose, and those with invariants are tests.
+    candidates = [mistake for path in paths if not path.endswith(("Flaws.swift", "Invariants.swift")) for mistake in mistakes_in(path)]
     random.Random(options.sample).shuffle(candidates)
     program, mistakes = build(dict(enumerate(candidates, 1)), options.count, folders)
 

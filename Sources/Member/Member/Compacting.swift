@@ -56,7 +56,7 @@ struct Compacting {
     /// When the current compaction began.
     fileprivate var since: Int64?
     /// The requests of physical compactions.
-    fileprivate var physical: [RequestID] = []
+    fileprivate(set) var physical: [RequestID] = []
 }
 
 extension ServingHalf {

@@ -36,7 +36,7 @@ struct ExpensiveWork {
     var watchers: Watchers?
     /// Read-only transactions with their encoded requests. Each job evaluates one.
     private var transactions = Queue<(id: RequestID, message: ByteSlice)>()
-    private var transactionBytes = 0
+    private(set) var transactionBytes = 0
     private static let transactionLimit = threshold(100_000, atLeast: 1)
     /// The next entry to apply, and the trace event that has committed it.
     var entry: (entry: Entry, cause: EventSequence)?
@@ -88,7 +88,7 @@ struct Inbox {
     typealias Input = (inout ServingHalf, inout Member.Output) -> Void
 
     private var inputs = Queue<(input: Input, byteCount: Int, since: Int64)>()
-    private var byteCount = 0
+    private(set) var byteCount = 0
     /// All inputs that arrived before this time were delivered.
     private var deliveredUntil: Int64 = 0
     /// What the half has left behind, and when. Nil while it is here.

@@ -57,12 +57,12 @@ struct LeaseCall {
 
 struct LeaseCalls {
     /// The requests to examine again.
-    fileprivate var waiting: [RequestID] = []
+    fileprivate(set) var waiting: [RequestID] = []
     /// When to do that.
     fileprivate var nextAttempt: Int64 = 0
     /// How many of them, from the first one, the current attempt has not examined yet.
     fileprivate var unexamined = 0
-    fileprivate var forwardedCount = 0
+    fileprivate(set) var forwardedCount = 0
     /// The leases whose checkpoints must be deleted before they are renewed.
     fileprivate var checkpointed: [LeaseID] = []
 

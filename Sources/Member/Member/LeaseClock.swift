@@ -99,6 +99,7 @@ struct LeaseClock {
 
     /// Whether it contains all leases.
     var isComplete: Bool { start.isDone }
+    var count: Int { times.count }
 
     // MARK: Leases
 

@@ -86,8 +86,8 @@ struct LinearizableReads {
     fileprivate var slowAttempts = 0
 
     /// The number of waiting reads, and the size of their messages.
-    private var count = 0
-    private var byteCount = 0
+    private(set) var count = 0
+    private(set) var byteCount = 0
 
     private static let byteLimit = threshold(64 << 20, atLeast: 100)
     /// The time between two attempts.

@@ -7,7 +7,7 @@
 //     snapshotCount (100,000)   entries between two snapshots                       --snapshot-count
 //     keptEntries (5,000)       entries before a snapshot that stay in memory, for followers that lag a little
 //
-// READ NEXT  MemberFlaws.swift
+// READ NEXT  MemberInvariants.swift
 
 package import Bytes
 import Leases

@@ -38,7 +38,7 @@ struct MemberSnapshots {
     fileprivate var isInProgress = false
     /// The number of snapshots being sent to followers. Meanwhile no entries are removed from memory, because the
     /// followers will need those after their snapshots.
-    fileprivate var offersInFlight = 0
+    fileprivate(set) var offersInFlight = 0
     /// Entries up to this index can be removed from memory once no snapshot is being sent.
     fileprivate var mayCompact = LogIndex.zero
 

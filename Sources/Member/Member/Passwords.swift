@@ -73,8 +73,8 @@ struct PasswordCall {
 
 /// How many passwords are being hashed or compared, and how long they are. A client without a user can send them, too.
 struct Passwords {
-    fileprivate var count = 0
-    fileprivate var byteCount = 0
+    fileprivate(set) var count = 0
+    fileprivate(set) var byteCount = 0
 
     private static let limit = threshold(1000, atLeast: 2)
 

@@ -69,7 +69,7 @@ private struct PendingEntries {
     private(set) var origins: [Origin] = []
     /// The entries whose requests have been cancelled or have expired. They stay here until `pack`.
     private(set) var droppedCount = 0
-    private var byteCount = 0
+    private(set) var byteCount = 0
 
     /// How many entries have been visited to remove dropped ones.
     private(set) var steps = 0
@@ -153,6 +153,7 @@ struct Proposals {
     /// Until when a leader may collect entries for the next proposal.
     fileprivate var collectsUntil: Int64 = 0
 
+    var byteCount: Int { pending.byteCount + current.byteCount }
     fileprivate var steps: Int { pending.steps + current.steps }
 }
 

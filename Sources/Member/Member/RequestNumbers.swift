@@ -47,7 +47,7 @@ struct RequestNumbers {
     private var ring = [RequestID?](repeating: nil, count: 1 << threshold(6, atLeast: 0))
     private var head = 0
     /// The number of positions in use, gaps included.
-    private var span = 0
+    private(set) var span = 0
     private var first: UInt64 = 0
     /// How many positions have been visited to remove requests (`Member.queueSteps`).
     private(set) var steps = 0
@@ -87,9 +87,6 @@ struct RequestNumbers {
         }
         return request
     }
-
-    /// The request with this number.
-    subscript(number: UInt64) -> RequestID? { place(of: number).flatMap { ring[$0] } }
 
     private func place(of number: UInt64) -> Int? {
         guard number >= first, number - first < UInt64(span) else { return nil }

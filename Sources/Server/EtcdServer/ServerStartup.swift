@@ -371,7 +371,7 @@ extension Settings {
         options.tickMilliseconds = Int64(heartbeatMilliseconds)
         options.requestLimitBytes = Int(maxRequestBytes)
         // The member fills these parts of the budget without asking, because it knows nothing about connections.
-        options.readBytes = clientMemoryBytes / 4
+        options.readBytes = threshold(clientMemoryBytes / 4, atLeast: 64 << 10)
         options.watches.watcherBytes = clientMemoryBytes / 4
         options.watches.totalBytes = threshold(clientMemoryBytes / 4, atLeast: 256 << 10)
         options.txnOperations = Int(maxTxnOperations)

@@ -21,11 +21,12 @@
 // RULES    MVCC-O1  Keys ascend strictly within a node and from leaf to leaf.
 //          MVCC-O2  Element i of a branch is the first key of its child i.
 //          MVCC-O3  All keys of a node share their first `skip` bytes.
-//          MVCC-O4  Only the root may be empty.
+//          MVCC-O4  Only the root may be empty, and a branch has at least two children.
 // READ NEXT  KeySorting.swift: building this tree at startup.
 
 import Bytes
 import Containers
+import Work
 
 /// A position in key order: an element of a leaf.
 struct OrderPosition: Equatable {
@@ -42,7 +43,9 @@ struct OrderPosition: Equatable {
 /// some of its elements.
 struct KeyOrder: ~Copyable {
     static let capacity = 64
-    private static let fewest = capacity / 4
+    /// A node with `most` elements is split, and one with less than `fewest` is merged with its neighbour.
+    private let most = threshold(capacity, atLeast: 8)
+    private var fewest: Int { most / 4 }
 
     /// The properties of a node, without its elements.
     struct Head: BitwiseCopyable {
@@ -238,7 +241,7 @@ struct KeyOrder: ~Copyable {
     /// Inserts a row. Its key must not be in the tree yet.
     mutating func insert(_ row: UInt32, _ keys: borrowing KeyTable) {
         let key = keys.key(row)
-        if count(root) == Self.capacity {
+        if count(root) == most {
             let old = root
             root = makeNode(isLeaf: false)
             insert(id(old, 0), child: old, at: 0, in: root, keys)
@@ -252,7 +255,7 @@ struct KeyOrder: ~Copyable {
             return insert(row, child: nil, at: search(node, key, keys).index, in: node, keys)
         }
         var index = childIndex(node, key, keys)
-        if count(child(node, index)) == Self.capacity {
+        if count(child(node, index)) == most {
             split(index, of: node, key, keys)
             index = childIndex(node, key, keys)
         }
@@ -265,10 +268,10 @@ struct KeyOrder: ~Copyable {
         let left = child(parent, index)
         let isLeaf = heads[left].isLeaf
         let isLast = isLeaf ? heads[left].link == KeyTable.none : index == count(parent) - 1
-        let isAscending = isLast && keys.key(id(left, Self.capacity - 1)) < key
-        let cut = isAscending ? Self.capacity - 2 : Self.capacity / 2
+        let isAscending = isLast && keys.key(id(left, most - 1)) < key
+        let cut = isAscending ? most - 2 : most / 2
         let right = makeNode(isLeaf: isLeaf)
-        let moved = Self.capacity - cut
+        let moved = most - cut
         words.copy(from: Self.place(left, cut), to: Self.place(right, 0), count: moved)
         ids.copy(from: Self.place(left, cut), to: Self.place(right, 0), count: moved)
         if isLeaf {
@@ -309,7 +312,7 @@ struct KeyOrder: ~Copyable {
         }
         let index = childIndex(node, key, keys)
         remove(row, key, below: child(node, index), keys)
-        if count(child(node, index)) < Self.fewest, count(node) > 1 {
+        if count(child(node, index)) < fewest, count(node) > 1 {
             rebalance(index == 0 ? 0 : index - 1, of: node, keys)
         } else {
             updateElement(index, of: node, keys)
@@ -324,7 +327,7 @@ struct KeyOrder: ~Copyable {
         for node in [left, right] {
             for index in 0..<count(node) { elements.append((id(node, index), isLeaf ? 0 : child(node, index))) }
         }
-        let isOne = elements.count <= Self.capacity - Self.fewest / 2
+        let isOne = elements.count <= most - fewest / 2
         let cut = isOne ? elements.count : elements.count / 2
         fill(left, elements[..<cut], keys)
         if isOne {
@@ -359,7 +362,7 @@ struct KeyOrder: ~Copyable {
         var isLeaf = true
         while true {
             // Nodes of equal size, each with a few free places.
-            let nodes = max(1, (level.count + 59) / 60)
+            let nodes = (level.count - 1) / (most - 4) + 1
             var above: [(id: UInt32, child: UInt32)] = []
             var last = KeyTable.none
             for number in 0..<nodes {
@@ -398,6 +401,7 @@ struct KeyOrder: ~Copyable {
         _ node: UInt32, _ keys: borrowing KeyTable, isRoot: Bool, _ last: inout ByteView?, _ leaves: inout [UInt32]
     ) -> String? {
         if count(node) == 0, !isRoot { return "MVCC-O4: node \(node) is empty" }
+        if count(node) == 1, !heads[node].isLeaf { return "MVCC-O4: branch \(node) has only one child" }
         let skip = Int(heads[node].skip)
         for index in 0..<count(node) {
             let key = keys.key(id(node, index))

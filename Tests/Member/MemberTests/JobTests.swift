@@ -122,6 +122,24 @@ struct JobTests {
         #expect(shell.member.leaseIDs == [1])
     }
 
+    @Test("a lease does not expire while its renewal waits at a follower whose job takes longer (Member-J2)")
+    func renewalAtFollower() throws {
+        let group = try Group(3, options: Self.options)
+        let leader = try group.elect()
+        let follower = try #require(group.shells.values.first { $0 !== leader })
+        leader.send(.leaseGrant, LeaseGrantRequest(ttl: 3, id: 1))
+        follower.holdsJobs = true
+        try leave(leader, group.runUntilIdle)
+        let renewal = follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+        for (shell, milliseconds) in [(leader, 4_000), (follower, 2_000)] {
+            group.wait(milliseconds: .init(milliseconds))
+            shell.holdsJobs = false
+            group.runUntilIdle()
+        }
+        group.wait(milliseconds: 200)
+        #expect(follower.responses().contains("#\(renewal.rawValue) renewed, 3 s"))
+    }
+
     @Test("after a crash during a job, the entry is applied once")
     func crash() throws {
         let shell = try FirstStepsTests.ready(Self.options)

@@ -84,7 +84,9 @@ extension Kernel {
         case .getrlimit:
             with.store(rlimit(rlim_cur: .init(process.descriptorLimit), rlim_max: .init(process.descriptorLimit)), 1)
         case .mmap where with.int(4) < DescriptorTable.first: return not_simulated
-        case .munmap: if process.mappings.removeValue(forKey: with[0]) == nil { return not_simulated }
+        case .munmap:
+            if process.mappings.removeValue(forKey: with[0]) == nil { return not_simulated }
+            process.observer?(.unmapped)
         case .readdir: return nextName(with)
         case .closedir: process.listings[with[0]] = nil
         case .sem_destroy: semaphores[with[0]] = nil
@@ -195,6 +197,7 @@ extension Kernel {
             let body = unsafe unsafeBitCast(with[2], to: (@convention(c) (Int) -> Int).self)
             with.store(createdThreads.count, 0)
             createdThreads.append(startThread(in: process) { [argument = with[3]] in _ = body(argument) })
+            createdThreads.last?.wakesAt = process.newThreadsWaitUntil
         case .pthread_join: wait { [thread = createdThreads[first]] in thread.hasEnded }
         case .sem_post:
             semaphores[first, default: 0] += 1

@@ -37,6 +37,7 @@ package enum Step {
     case logged(String)
     case before(FileOperation, path: String)
     case after(FileOperation, path: String)
+    case unmapped
     case sending(Connection)
     case receiving(Connection)
 }
@@ -60,6 +61,9 @@ package final class Process {
     package fileprivate(set) var end: End?
     /// None of its threads runs before this time.
     package var pausedUntil = 0
+    /// A thread that it creates begins at this time at the earliest. Computing takes no time here, so this stands for
+    /// long work.
+    package var newThreadsWaitUntil = 0
     /// How many descriptors it may have open.
     package var descriptorLimit = 1024
     /// Called on the thread that makes the step. It may kill the process, or sleep.

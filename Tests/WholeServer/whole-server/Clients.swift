@@ -33,13 +33,16 @@ final class Client {
     var known: [ByteSlice: Revision] = [:]
     var history: History { run.history }
 
-    init(_ run: Run, of servers: [Server]? = nil, as user: String = "root", usesProxy: Bool = false) {
+    init(
+        _ run: Run, of servers: [Server]? = nil, as user: String = "root", token: String? = nil, usesProxy: Bool = false
+    ) {
         let members = (servers ?? run.servers).shuffled(using: &kernel.random).map(\.clientURL)
         var settings = ClientSettings(endpoints: usesProxy ? [Operator.proxyAddress] : members)
         (self.user, self.usesProxy) = (run.hasUsers ? user : "", usesProxy)
         settings.requestTimeout = 600_000_000_000
         settings.requiresLeader = chance(700)
-        if run.hasUsers { settings.user = (user, "secret") }
+        settings.token = token
+        if run.hasUsers, token == nil, !user.isEmpty { settings.user = (user, "secret") }
         self.run = run
         etcd = try! EtcdCaller(settings)
     }

@@ -36,8 +36,6 @@ final class History {
     /// One for each index of the log, from 0.
     private(set) var steps = [Step()]
     var raft = Raft.ClusterChecker()
-    /// The members that the first member to apply an entry had afterwards.
-    var members: [LogIndex: [MemberID]] = [:]
     private(set) var leaders: [Term: MemberID] = [:]
     /// The hashes that members have reported, by their compacted and their last revision.
     var hashes: [[Revision]: UInt32] = [:]
@@ -77,6 +75,8 @@ final class History {
                 step.result = step.model.apply(command, from: request.header ?? RequestHeader())
                 if step.revision > model.keys.revision { step.written = step.model.keys.newest }
                 if case .success = step.result { checkCause(of: command, at: next) }
+            } else if entry.type == .confChange {
+                step.model.members.apply(try! ConfChange(decoding: entry.data))
             }
             steps.append(step)
         }

@@ -1,6 +1,7 @@
 // InjectedFaults.swift: what the operator does to a member at a random time.
 //
-// Each function returns when its fault has ended, except that a member which has stopped is started again later.
+// Each function returns when its fault has ended, except that a member which has stopped is started again later, and
+// that long jobs continue into the next fault.
 //
 // READ NEXT  Points.swift
 
@@ -17,7 +18,7 @@ extension Operator {
         var any: [(String, (Server) -> Void)] = [
             ("KillFailpoint", crash), ("SIGTERM", terminate), ("paused", pause), ("hanging disk", hangDisk),
             ("disk error", breakDisk), ("no descriptors", takeDescriptors), ("broken client connections", breakClients),
-            ("alarm", raiseAlarm), ("full database", fillDatabase),
+            ("alarm", raiseAlarm), ("full database", fillDatabase), ("long jobs", delayJobs),
         ]
         if run.hasProxy { any.append(("restarted proxy", { [self] _ in startProxy() })) }
         guard servers.count > 1 else { return any }
@@ -50,6 +51,11 @@ extension Operator {
     private func pause(_ server: Server) {
         server.process.pausedUntil = kernel.now + someTime
         kernel.sleep(server.process.pausedUntil - kernel.now)
+    }
+
+    /// An expensive entry takes long on all members.
+    private func delayJobs(_: Server) {
+        for server in servers where server.isReady { server.process.newThreadsWaitUntil = kernel.now + someTime }
     }
 
     private func hangDisk(_ server: Server) {
@@ -131,7 +137,11 @@ extension Operator {
 
     /// The others write and delete their log while this member is away, so it will need a snapshot.
     func makeLag(_ server: Server) {
-        if run.hasLargeValues { backUpSlowly(server) }
+        if run.hasLargeValues { visitors += beginLongCalls(at: server) }
+        if server.isReady, chance(300) {
+            server.process.newThreadsWaitUntil = kernel.now + 2 * someTime
+            client.call(DeleteRangeRequest(key: "k/", rangeEnd: "k0"), within: 100 * millisecond)
+        }
         disconnect(server) { [self] in
             let others = Client(run, of: servers.filter { $0 !== server })
             for socket in server.process.sockets where socket.isBetweenMembers { socket.timeOut() }
@@ -146,11 +156,28 @@ extension Operator {
         kernel.kill(reader)
     }
 
-    /// The client stops reading for a while, so the member may replace its database during the backup.
-    private func backUpSlowly(_ server: Server) {
-        let process = run.startClient("backup") { [run] in Client(run, of: [server]).backUp() }
-        kernel.poll(upTo: second, every: millisecond) { process.traffic.input > 10_000 }
-        process.pausedUntil = kernel.now + 3 * second
+    /// These clients stop reading, so their calls are still open when the member replaces its database. So is a
+    /// compaction, which has to wait for them.
+    private func beginLongCalls(at server: Server) -> [Process] {
+        let all = RangeRequest(key: "big/", rangeEnd: "big0")
+        let reads: [(Client) -> Void] = [{ $0.backUp() }, { $0.call(all) }, { $0.readStream(all) }]
+        let readers = reads.map { read in
+            let process = run.startClient("slow") { [run] in read(Client(run, of: [server])) }
+            process.observer = { [unowned process] _ in
+                if process.traffic.input > 10_000 {
+                    (process.pausedUntil, process.observer) = (kernel.now + 6 * second, nil)
+                }
+            }
+            return process
+        }
+        kernel.sleep(200 * millisecond)
+        let compactor = run.startClient("compactor") { [run] in
+            let client = Client(run, of: [server])
+            client.put("k/0")
+            client.call(CompactionRequest(revision: run.history.model.keys.revision, physical: true))
+        }
+        kernel.sleep(200 * millisecond)
+        return readers + [compactor]
     }
 
     private func moveLeader(_ server: Server) {

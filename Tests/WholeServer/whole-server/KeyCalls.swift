@@ -106,8 +106,11 @@ extension Client {
 
     private func readStream() {
         let (key, end) = run.someKeys()
-        let request = RangeRequest(
-            key: key, rangeEnd: end, limit: pick([0, 0, 3]), revision: chance(300) ? run.someRevision() : .zero)
+        let revision = chance(300) ? run.someRevision() : .zero
+        readStream(RangeRequest(key: key, rangeEnd: end, limit: pick([0, 0, 3]), revision: revision))
+    }
+
+    func readStream(_ request: RangeRequest) {
         let check = checker(of: request)
         var whole = RangeResponse()
         let isComplete = stream("/etcdserverpb.KV/RangeStream", request) { (message: RangeStreamResponse) in

@@ -5,8 +5,9 @@
 //     leases           expire, now that no client renews them
 //     a server         holds no socket, call, object or file for clients that are gone, and its memory has returned
 //     SIGTERM          ends open streams and completes other calls, and the server leaves nothing open
+//     a forced cluster has all data of the member that continues alone
 //
-// This is the last file of the program.
+// READ NEXT  Inspection.swift
 
 import Bytes
 import Disk
@@ -19,6 +20,7 @@ import Identifiers
 import Leases
 import Member
 import Protobuf
+import Raft
 import SimulatedKernel
 import Simulation
 import StateMachine
@@ -38,6 +40,10 @@ extension Operator {
         require(hasNoLeases, "leases do not expire")
         checkHashes()
         client.etcd.close()
+        waitUntilIdle()
+    }
+
+    func waitUntilIdle() {
         for server in servers {
             var held: String?
             // Connections of machines without power are reset after some seconds. Old files are deleted every 30 s.
@@ -47,9 +53,28 @@ extension Operator {
             }
             if let held { fail("without clients, \(server.name) still has \(held)") }
         }
+    }
+
+    func stopCluster() {
         checkShutdown(of: pick(servers))
         for server in servers { terminate(server) }
         for server in servers { server.checkExit() }
+        if chance(200) { forceNewCluster() }
+    }
+
+    /// The member with the newest log has every committed entry, so the history simply continues.
+    private func forceNewCluster() {
+        let survivor = servers.max { ($0.log.synced.last.term, $0.durable) < ($1.log.synced.last.term, $1.durable) }!
+        (run.servers, run.history.raft) = ([survivor], Raft.ClusterChecker())
+        for flags in [["--force-new-cluster"], []] {
+            survivor.start(with: flags)
+            waitForCluster()
+            client = Client(run)
+            client.insist(PutRequest(key: Client.lastKey, value: run.newValue()))
+            require(run.history.model.members.ids == [survivor.id], "a forced cluster has other members")
+            client.etcd.close()
+            crash(survivor)
+        }
     }
 
     private func checkHashes() {
@@ -119,7 +144,8 @@ extension Server {
         if !sockets.allSatisfy(\.isBetweenMembers) { return "a connection to a client" }
         // The v2 API has one watcher of its own.
         if has({ $0.watcherCount > (run.hasV2 ? 1 : 0) }) { return "watchers" }
-        if has({ $0.pinnedVersionCount > 0 }) { return "a pinned version of its database" }
+        if let held = read({ $0.leftover }) ?? nil { return held }
+        if has({ $0.isCompacting || $0.isDefragmenting }) { return "work" }
         if let used = memory?.used, used > (run.hasV2 ? 200 : 0) { return "\(used) bytes of memory for clients" }
         let files = (try? machine.disk.list("/data/member/snap")) ?? []
         if let file = files.first(where: { $0.hasPrefix("tmp") || $0.hasSuffix(".snap.db") }) {

@@ -27,6 +27,7 @@ enum Reply: Equatable {
 struct Model {
     var keys = ModelKeys()
     var users = ModelUsers()
+    var members = ModelMembers()
     /// The TTL of each lease.
     private(set) var leases: [LeaseID: Int64] = [:]
     private(set) var alarms: Set<AlarmMember> = []
@@ -59,6 +60,7 @@ struct Model {
         switch command {
         case .compaction(let request): try keys.compact(at: request.revision)
         case .leaseGrant(let request):
+            guard request.ttl <= 9_000_000_000 else { throw .leaseTTLTooLarge }
             guard leases[request.id] == nil else { throw .leaseExists }
             leases[request.id] = max(request.ttl, 2)
             return .lease(ttl: max(request.ttl, 2))

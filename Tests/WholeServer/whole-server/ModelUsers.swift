@@ -1,6 +1,6 @@
 // ModelUsers.swift: the users, roles and permissions of the model.
 //
-// READ NEXT  RandomRequests.swift
+// READ NEXT  ModelMembers.swift
 
 import Bytes
 import EtcdAPI
@@ -83,7 +83,16 @@ struct ModelUsers {
             let hasEverything = request.role == "root" && version >= "3.6"
             return .permissions(hasEverything ? [AuthPermission(permType: .readwrite, rangeEnd: [0])] : granted)
         case .clusterVersionSet(let request): version = request.ver
-        case .authEnable: isEnabled = true
+        case .authEnable:
+            guard let root = users["root"] else { throw .rootUserNotExist }
+            guard root.contains("root") else { throw .rootRoleNotGranted }
+            isEnabled = true
+        case .authUserDelete(.init(name: "root")) where isEnabled, .authRoleDelete(.init(role: "root")) where isEnabled,
+            .authUserRevokeRole(.init(name: "root", role: "root")) where isEnabled:
+            throw .invalidAuthManagement
+        case .authUserAdd(let request) where request.name.isEmpty: throw .userEmpty
+        case .authRoleAdd(let request) where request.name.isEmpty: throw .roleEmpty
+        case .authRoleGrantPermission(let request) where request.perm == nil: throw .permissionNotGiven
         default: if try change(command) { revision += 1 }
         }
         return .done

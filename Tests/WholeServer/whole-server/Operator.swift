@@ -14,11 +14,13 @@ import Simulation
 
 final class Operator {
     let run: Run
-    private(set) var client: Client!
+    var client: Client!
     private(set) var proxy: Process?
     /// The objects of a server that has not seen a client yet.
     private(set) var idleObjects: [String: Int] = [:]
     private var clients: [(kind: String, main: () -> Void, process: Process)] = []
+    /// Clients that a fault has started. Their calls must end, too.
+    var visitors: [Process] = []
     var servers: [Server] { run.servers }
 
     init(_ run: Run) { self.run = run }
@@ -106,11 +108,18 @@ final class Operator {
 
     func endFaults() {
         waitForCluster()
+        // Few runs have large values, and only those keep a read open until a snapshot arrives.
+        if run.hasLargeValues, let follower = servers.first(where: { !$0.isLeader }) {
+            run.disturb { makeLag(follower) }
+        }
+        kernel.sleep(max(0, servers.map(\.process.newThreadsWaitUntil).max()! - kernel.now))
+        waitForCluster()
         disarm()
         kernel.log("all faults have ended")
         run.faultsEndedAt = kernel.now
-        let isDone = kernel.poll(upTo: 45 * second) { clients.allSatisfy { $0.process.end != nil } }
-        require(isDone, "calls never end: \(clients.filter { $0.process.end == nil }.map(\.process.name))")
+        let processes = clients.map(\.process) + visitors
+        let isDone = kernel.poll(upTo: 45 * second) { processes.allSatisfy { $0.end != nil } }
+        require(isDone, "calls never end: \(processes.filter { $0.end == nil }.map(\.name))")
         // A member that has lost its power may wait some seconds for a snapshot.
         for server in servers {
             let client = Client(run, of: [server])

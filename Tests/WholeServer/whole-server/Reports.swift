@@ -48,8 +48,7 @@ extension Client {
     func checkMembers() {
         let (start, isLinearizable) = (start, chance(500))
         guard let listed = call(MemberListRequest(linearizable: isLinearizable))?.members.map(\.id) else { return }
-        let before = history.members.keys.filter { $0.rawValue <= start.index }.max() ?? .zero
-        let possible = history.members.filter { !isLinearizable || $0.key >= before }.values
+        let possible = history.steps[(isLinearizable ? start.index : 0)...].reversed().lazy.map(\.model.members.ids)
         // The proxy lists only itself.
         if !usesProxy, !possible.contains(listed.sorted()) { fail(.readsAreCorrect, "the members are not \(listed)") }
     }

@@ -1,13 +1,14 @@
 // Servers.swift: starts a server as the program `etcd` does, and checks it after each turn of its event loop.
 //
 //     Raft's rules            for each member, and between all members (RaftInvariants.swift)
-//     equal states            a member has the data of the model (StateChecks.swift), and the same members as the others
+//     equal states            a member has the data and the members of the model (StateChecks.swift)
+//     its parts agree         about what they hold (Member/MemberInvariants.swift)
 //     durable means durable   a restart finds every entry that the log thread has reported, and votes,
 //                             commits and acknowledgements wait for a sync (SyncedLogs.swift)
 //     a turn is short         it reads, writes, allocates and computes only so much
 //     memory has a limit      whatever greedy clients request, and however little they read
 //     an idle loop sleeps     it does not run turn after turn without doing anything
-//     a loop never syncs      once the server runs, only other threads wait for the disk
+//     a loop never syncs      once the server runs, only other threads wait for the disk, or free a replaced file
 //     a server keeps running  it exits only after a signal, its removal, or an error that the operator has caused
 //
 // READ NEXT  SyncedLogs.swift
@@ -99,8 +100,8 @@ final class Server {
         ] + run.optionalFlags
     }
 
-    func start() {
-        let flags = flags
+    func start(with more: [String] = []) {
+        let flags = flags + more
         (running, excusedExits, emptyTurns, checkedIndex) = (nil, [], (0, 0), nil)
         run.starts += 1
         run.history.raft.forget(id)
@@ -160,6 +161,7 @@ final class Server {
             checkTurn(running.member)
         case .before(.sync, let path):
             require(kernel.threadNumber != loopThread, "the event loop of \(name) waits for a sync of \(path)")
+        case .unmapped: require(kernel.threadNumber != loopThread, "the event loop of \(name) frees a database")
         default: break
         }
         trap?(step)
@@ -172,14 +174,10 @@ final class Server {
         } catch { fail("\(error)") }
         run.history.checkDurability(
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
-        if !member.isAway, case let applied = member.state.backend.applied.index,
-            exchange(&checkedIndex, with: applied) != applied
-        {
-            run.history.check(member.state, of: name)
-        }
-        let (applied, members) = (member.applied, member.membership.peers.map(\.id))
-        if exchange(&run.history.members[applied], with: members) ?? members != members {
-            fail(.equalEntriesMakeEqualStates, "after entry \(applied), only \(name) has the members \(members)")
+        if let broken = member.brokenRule { fail("\(name) has \(broken)") }
+        if !member.isAway, case let applied = member.applied, applied != checkedIndex {
+            run.history.check(member.state, of: name, since: exchange(&checkedIndex, with: applied))
+            run.history.checkMembers(in: member.state, of: name, after: applied)
         }
         if member.lastTurnWork > run.longestTurn {
             fail(.turnsAreShort, "a turn of \(name) did \(member.lastTurnWork) units of work")

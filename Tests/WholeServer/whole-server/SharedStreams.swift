@@ -60,6 +60,7 @@ private final class SharedStream {
         // A progress notification for the stream is a promise to all of its watchers.
         if id == -1, response.events.isEmpty { return checks.values.forEach { $0.take(.success(response)) } }
         guard let check = checks[id] else { fail(.watchersMissNothing, "a response for no watcher: \(response)") }
+        require(check.request.fragment || !response.fragment, "a watcher gets fragments without asking for them")
         response.events = (fragments.removeValue(forKey: id) ?? []) + response.events
         if response.fragment { fragments[id] = response.events } else { check.take(.success(response)) }
     }

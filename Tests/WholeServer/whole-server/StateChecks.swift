@@ -13,12 +13,15 @@ import EtcdAPI
 import Identifiers
 import Leases
 import MVCC
+import Membership
 import Protobuf
+import RaftMessages
 import Simulation
 import StateMachine
 
 extension History {
-    func check(_ state: borrowing StateMachine, of name: String) {
+    /// `checked` is the entry after which this state was last compared.
+    func check(_ state: borrowing StateMachine, of name: String, since checked: LogIndex? = nil) {
         let index = state.backend.applied.index
         require(index.rawValue < steps.count, "\(name) has applied entry \(index), which is not committed")
         let model = steps[Int(index.rawValue)].model
@@ -46,5 +49,33 @@ extension History {
         compare("the auth revision", state.auth.revision, model.users.revision)
         compare("the users", state.auth.userNames, model.users.users.keys.sorted())
         compare("the roles", state.auth.roleNames, model.users.roles.keys.sorted())
+        let before = checked.map { steps[Int($0.rawValue)].model }
+        if before?.users.revision != model.users.revision {
+            for (user, roles) in model.users.users {
+                compare("for \(user) the roles", try? state.auth.roles(of: .init(name: user)), roles.sorted())
+            }
+            for (role, granted) in model.users.roles {
+                compare("for \(role) the permissions", try? Set(state.auth.permissions(of: .init(role: role))), granted)
+            }
+        }
+        // This server takes its members from the log, but etcd reads these when it takes over the directory.
+        if before?.members != model.members, index > .zero {
+            compare("stored the members", try? ModelMembers(storedIn: state.backend), model.members)
+            compare("stored the configuration", state.backend.applied.confState, model.members.confState)
+        }
+    }
+
+    /// After a start, the members in memory are those of an earlier entry than the database.
+    func checkMembers(in state: borrowing StateMachine, of name: String, after index: LogIndex) {
+        let membership = state.membership
+        if index == state.backend.applied.index, let version = membership.version?.decided {
+            let stored = try? [
+                Membership.storedVersion(in: state.backend), Membership.storageVersion(in: state.backend),
+            ]
+            require(stored == [version, version > .v3_5 ? version : nil], "\(name) has not stored version \(version)")
+        }
+        let actual = ModelMembers(membership.peers, removed: membership.removed)
+        guard actual != steps[Int(index.rawValue)].model.members else { return }
+        fail(.equalEntriesMakeEqualStates, "after entry \(index), \(name) has the members \(actual)")
     }
 }

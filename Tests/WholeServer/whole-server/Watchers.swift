@@ -50,7 +50,7 @@ extension Client {
 }
 
 final class WatchCheck {
-    private let request: WatchCreateRequest
+    let request: WatchCreateRequest
     private let run: Run
     /// The first revision that no response has covered.
     private(set) var next: Int64

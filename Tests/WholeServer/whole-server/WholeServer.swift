@@ -8,6 +8,7 @@
 //
 //     start the members --> clients work while the operator injects faults --> all faults end --> last checks
 //     Servers.swift         Clients.swift, Watchers.swift, RawClients.swift    Operator.swift     Leftovers.swift
+//                                                                                                 Inspection.swift
 //
 // Standard error has the faults of the run, and the logs of all members. Standard output has the violation, or else
 // how often each kind of event happened. Tests/Interop/cases/whole_server.py runs many seeds.
@@ -61,6 +62,7 @@ final class Run {
         ["--experimental-corrupt-check-time=1s"], ["--experimental-initial-corrupt-check"],
         ["--experimental-compact-hash-check-enabled", "--experimental-compact-hash-check-time=1s"],
         ["--experimental-quota-counts-pages-in-use"], ["--pre-vote=false"], ["--experimental-early-election=false"],
+        ["--feature-gates=FastLeaseKeepAlive=false,PriorityRequest=true"],
     ].filter { _ in chance(150) }.flatMap(\.self)
     /// The limit with the usual thresholds. Small ones are far below the work of one large request.
     let longestTurn = WorkLimits().longestTurn
@@ -157,11 +159,13 @@ struct WholeServer {
         for _ in 0..<8 { person.injectFault() }
         person.endFaults()
         person.checkLeftovers()
+        person.inspect()
+        person.stopCluster()
         run.report()
     }
 
     private static func runOnlyMembers(_ seed: UInt64) -> Never {
-        let violation = Chaos(seed: seed).run()
+        let violation = Chaos(seed: seed, changesVersions: seed % 4 == 1).run()
         StandardStream.output.write(violation.map { "violation: \($0)\n" } ?? "no violation\n")
         endProgram(code: violation == nil ? 0 : 1)
     }

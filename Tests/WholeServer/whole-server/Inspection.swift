@@ -1,0 +1,84 @@
+// Inspection.swift: one client alone in a healthy cluster, where each call has exactly one right answer.
+//
+// During faults, almost any call may time out or be refused, and the checks have to allow that. A server that refused
+// too much would pass them all. The inspection allows nothing: each call must have the expected result at the first
+// attempt, and within a second.
+//
+// Unlike a unit test, it meets members that have been through the faults of this run, with its flags and thresholds.
+// The seed chooses some of the subjects, and for each one a member, which may lead or follow.
+//
+// READ NEXT  InspectedData.swift
+
+import Bytes
+import EtcdAPI
+import EtcdCaller
+import Identifiers
+import Member
+import Protobuf
+import SimulatedKernel
+
+extension Operator {
+    func inspect() {
+        let subjects: KeyValuePairs<String, (Inspection) -> () -> Void> = [
+            "invalid requests": Inspection.invalidRequests, "leases": Inspection.leases, "watches": Inspection.watches,
+            "space": Inspection.space, "quota": Inspection.quota, "status": Inspection.status,
+            "metrics": Inspection.metrics, "members": Inspection.members, "leadership": Inspection.leadership,
+            "users": Inspection.users,
+        ]
+        for (name, subject) in subjects.shuffled(using: &kernel.random).prefix(3) {
+            let server = pick(servers)
+            kernel.log("inspection of \(name): \(server.name)")
+            run.count("inspections of \(name)")
+            subject(Inspection(of: server, by: self))()
+        }
+        if run.hasLargeValues { Inspection(of: pick(servers), by: self).fragments() }
+        waitUntilIdle()
+    }
+}
+
+final class Inspection {
+    let person: Operator
+    let server: Server
+    private(set) var client: Client
+    var run: Run { person.run }
+    var model: Model { run.history.model }
+
+    init(of server: Server, by person: Operator, as user: String = "root", token: String? = nil) {
+        (self.server, self.person, client) = (server, person, Client(person.run, of: [server], as: user, token: token))
+    }
+
+    deinit { client.etcd.close() }
+
+    @discardableResult
+    func expect<Request: UnaryRequest>(_ request: Request, within limit: Int = second) -> Request.Response {
+        guard let response = client.call(request, within: limit) else {
+            fail("without a fault, \(request) fails: \(client.error?.text ?? "no response")")
+        }
+        if let header = Mirror(reflecting: response).descendant("header") as? ResponseHeader {
+            let isOwn = server.has {
+                ($0.id, $0.cluster, $0.term) == (header.memberID, header.clusterID, header.raftTerm)
+            }
+            require(isOwn, "the response to \(request) has \(header)")
+        }
+        return response
+    }
+
+    func expect(_ request: some UnaryRequest, fails error: APIError, within limit: Int = second) {
+        let response = client.call(request, within: limit)
+        require(client.error == error, "instead of \(error), \(request) has \(response ?? client.error as Any)")
+    }
+
+    func expect(_ what: String, within limit: Int = second, _ isTrue: () -> Bool) {
+        require(client.pause(limit, until: isTrue), "without a fault, it is not true that \(what)")
+    }
+
+    /// Crashes the member, and waits until the cluster is healthy again.
+    func restart() {
+        client.etcd.close()
+        kernel.kill(server.process)
+        person.waitForCluster()
+        kernel.sleep(second)
+        client = Client(run, of: [server])
+        client.insist(DeleteRangeRequest(key: "nothing"))
+    }
+}
