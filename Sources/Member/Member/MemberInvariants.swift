@@ -46,7 +46,7 @@ extension ServingHalf {
 
     fileprivate var leftover: String? {
         describe([
-            "requests": waiting.count, "bytes to propose": proposals.byteCount,
+            "requests": waiting.count, "entries to propose": proposals.count, "bytes to propose": proposals.byteCount,
             "bytes of transactions": expensive.transactionBytes, "closing streams": closingStreams.count,
             "calls about leases": leaseCalls.waiting.count,
             "operations on its file": pages.waitingCount + compacting.physical.count + defragmenting.clients.count,

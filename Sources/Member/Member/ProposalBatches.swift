@@ -153,6 +153,7 @@ struct Proposals {
     /// Until when a leader may collect entries for the next proposal.
     fileprivate var collectsUntil: Int64 = 0
 
+    var count: Int { pending.origins.count + current.origins.count }
     var byteCount: Int { pending.byteCount + current.byteCount }
     fileprivate var steps: Int { pending.steps + current.steps }
 }

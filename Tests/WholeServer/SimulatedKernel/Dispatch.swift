@@ -89,6 +89,8 @@ extension Kernel {
             process.observer?(.unmapped)
         case .readdir: return nextName(with)
         case .closedir: process.listings[with[0]] = nil
+        case .pthread_setname_np where with.text(1) == "etcd-job" && createdThreads[with[0]].body != nil:
+            createdThreads[with[0]].wakesAt = process.jobsWaitUntil
         case .sem_destroy: semaphores[with[0]] = nil
         case .getaddrinfo: return Int(UInt32(bitPattern: EAI_NONAME))
         case .fcntl where with.int(1) == Self.lockCommand, .fcntl64 where with.int(1) == Self.lockCommand: return nil
@@ -197,7 +199,6 @@ extension Kernel {
             let body = unsafe unsafeBitCast(with[2], to: (@convention(c) (Int) -> Int).self)
             with.store(createdThreads.count, 0)
             createdThreads.append(startThread(in: process) { [argument = with[3]] in _ = body(argument) })
-            createdThreads.last?.wakesAt = process.newThreadsWaitUntil
         case .pthread_join: wait { [thread = createdThreads[first]] in thread.hasEnded }
         case .sem_post:
             semaphores[first, default: 0] += 1

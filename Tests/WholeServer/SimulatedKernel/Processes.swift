@@ -61,9 +61,8 @@ package final class Process {
     package fileprivate(set) var end: End?
     /// None of its threads runs before this time.
     package var pausedUntil = 0
-    /// A thread that it creates begins at this time at the earliest. Computing takes no time here, so this stands for
-    /// long work.
-    package var newThreadsWaitUntil = 0
+    /// The thread of a job begins at this time at the earliest. Computing takes no time here, so this makes a job long.
+    package var jobsWaitUntil = 0
     /// How many descriptors it may have open.
     package var descriptorLimit = 1024
     /// Called on the thread that makes the step. It may kill the process, or sleep.

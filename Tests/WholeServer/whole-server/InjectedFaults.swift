@@ -55,7 +55,7 @@ extension Operator {
 
     /// An expensive entry takes long on all members.
     private func delayJobs(_: Server) {
-        for server in servers where server.isReady { server.process.newThreadsWaitUntil = kernel.now + someTime }
+        for server in servers where server.isReady { server.process.jobsWaitUntil = kernel.now + someTime }
     }
 
     private func hangDisk(_ server: Server) {
@@ -139,7 +139,7 @@ extension Operator {
     func makeLag(_ server: Server) {
         if run.hasLargeValues { visitors += beginLongCalls(at: server) }
         if server.isReady, chance(300) {
-            server.process.newThreadsWaitUntil = kernel.now + 2 * someTime
+            server.process.jobsWaitUntil = kernel.now + 2 * someTime
             client.call(DeleteRangeRequest(key: "k/", rangeEnd: "k0"), within: 100 * millisecond)
         }
         disconnect(server) { [self] in
@@ -151,9 +151,8 @@ extension Operator {
             others.pause(300 * millisecond)
             others.etcd.close()
         }
-        let reader = run.startClient("reader") { [run] in Client(run, of: [server]).readDuringSnapshot(of: server) }
+        visitors.append(run.startClient("reader") { [run] in Client(run, of: [server]).readDuringSnapshot(of: server) })
         kernel.sleep(300 * millisecond)
-        kernel.kill(reader)
     }
 
     /// These clients stop reading, so their calls are still open when the member replaces its database. So is a
@@ -213,16 +212,24 @@ extension Operator {
 }
 
 extension Client {
-    /// Keeps reads in slices going while the member replaces its database.
+    /// Keeps the member busy with a job, or with reads in slices, while it replaces its database.
     fileprivate func readDuringSnapshot(of server: Server) {
-        let request = RangeRequest(
-            key: "k/", rangeEnd: "k0", sortOrder: .descend, sortTarget: .value, serializable: true)
+        let range = RangeRequest(key: "k/", rangeEnd: "k0", sortOrder: .descend, sortTarget: .value, serializable: true)
         let hasSnapshot = {
-            (try? server.machine.disk.list("/data/member/snap"))?.contains { $0.hasSuffix(".snap.db") }
+            (try? server.machine.disk.list("/data/member/snap"))?.contains { $0.hasSuffix(".snap.db") } ?? false
         }
-        call(request)
-        kernel.poll(upTo: second, every: millisecond / 2) { hasSnapshot() == true }
-        for _ in 0..<30 { call(request) }
+        call(range)
+        guard kernel.poll(upTo: second, every: millisecond / 2, until: hasSnapshot) else { return }
+        guard chance(600) else { return (0..<30).forEach { _ in call(range) } }
+        // Once the file is renamed, the member opens it. The disk holds that up until the job has begun.
+        kernel.poll(upTo: 200 * millisecond, every: millisecond / 5) { !hasSnapshot() }
+        server.machine.diskHangsUntil = max(server.machine.diskHangsUntil, kernel.now + 30 * millisecond)
+        server.process.jobsWaitUntil = kernel.now + 300 * millisecond
+        let comparison = Compare(
+            result: .greater, target: .version, key: "k/", targetUnion: .version(-1), rangeEnd: "k0")
+        call(
+            TxnRequest(
+                compare: Array(repeating: comparison, count: 100), success: [RequestOp(request: .requestRange(range))]))
     }
 }
 

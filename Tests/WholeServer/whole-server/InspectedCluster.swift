@@ -90,9 +90,19 @@ extension Inspection {
         expect(MemberPromoteRequest(id: unknown), fails: .memberNotFound)
         expect(MemberRemoveRequest(id: unknown), fails: .memberNotFound)
         if run.servers.count == 1 { expect(MemberRemoveRequest(id: server.id), fails: .notEnoughStartedMembers) }
+        if run.servers.count == 3 { absentVoters() }
         if chance(500) { restart() }
         require(expect(MemberRemoveRequest(id: learner)).members.count == run.servers.count, "a learner is not removed")
         expect(MemberRemoveRequest(id: learner), fails: .memberNotFound)
+    }
+
+    /// Three running members are a quorum of five. They would not be one of six, and two are not one of four.
+    private func absentVoters() {
+        let additions = (60...62).map { MemberAddRequest(peerURLs: ["http://10.0.0.\($0):2380"]) }
+        let added = additions.prefix(2).map { expect($0).member!.id }
+        expect(additions[2], fails: .notEnoughStartedMembers)
+        expect(MemberRemoveRequest(id: server.id), fails: .notEnoughStartedMembers)
+        for id in added { expect(MemberRemoveRequest(id: id)) }
     }
 
     func leadership() {

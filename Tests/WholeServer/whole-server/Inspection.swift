@@ -51,7 +51,7 @@ final class Inspection {
 
     @discardableResult
     func expect<Request: UnaryRequest>(_ request: Request, within limit: Int = second) -> Request.Response {
-        guard let response = client.call(request, within: limit) else {
+        guard let response = call(request, within: limit) else {
             fail("without a fault, \(request) fails: \(client.error?.text ?? "no response")")
         }
         if let header = Mirror(reflecting: response).descendant("header") as? ResponseHeader {
@@ -64,12 +64,21 @@ final class Inspection {
     }
 
     func expect(_ request: some UnaryRequest, fails error: APIError, within limit: Int = second) {
-        let response = client.call(request, within: limit)
+        let response = call(request, within: limit)
         require(client.error == error, "instead of \(error), \(request) has \(response ?? client.error as Any)")
     }
 
     func expect(_ what: String, within limit: Int = second, _ isTrue: () -> Bool) {
         require(client.pause(limit, until: isTrue), "without a fault, it is not true that \(what)")
+    }
+
+    /// A follower can respond before the leader has applied the entry. Until it has, the leader drops a further change of
+    /// the members, or a proposal beyond its limit.
+    private func call<Request: UnaryRequest>(_ request: Request, within limit: Int) -> Request.Response? {
+        kernel.poll(upTo: second, every: millisecond) {
+            !run.servers.contains { $0.has { $0.isLeader && $0.applied < $0.committed } }
+        }
+        return client.call(request, within: limit)
     }
 
     /// Crashes the member, and waits until the cluster is healthy again.

@@ -112,7 +112,7 @@ final class Operator {
         if run.hasLargeValues, let follower = servers.first(where: { !$0.isLeader }) {
             run.disturb { makeLag(follower) }
         }
-        kernel.sleep(max(0, servers.map(\.process.newThreadsWaitUntil).max()! - kernel.now))
+        kernel.sleep(max(0, servers.map(\.process.jobsWaitUntil).max()! - kernel.now))
         waitForCluster()
         disarm()
         kernel.log("all faults have ended")
