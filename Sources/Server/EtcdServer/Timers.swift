@@ -1,6 +1,6 @@
 // Timers.swift: what the server does because time has passed.
 //
-//     tick     once per heartbeat interval: Raft's clock, and the checks that count ticks
+//     tick     once per heartbeat interval: Raft's clock, the checks that count ticks, and freeing replaced databases
 //     purge    every 30 seconds: deletes old files
 //     wake     begins a turn when the member has a deadline, or work left from the last turn
 //

@@ -73,7 +73,7 @@ extension Inspection {
         return lines.map { $0.split(separator: 32).map(Substring.init) }.reduce(into: [:]) { $0[$1[0]] = Double($1[1]) }
     }
 
-    /// Most of these errors come from a committed entry, which must have no effect in Raft, also when it is replayed.
+    /// Some of these errors come from a committed entry, which must have no effect in Raft, also when it is replayed.
     func members() {
         let (unknown, free, other) = (MemberID(rawValue: 7), ["http://10.0.0.50:2380"], ["http://10.0.0.51:2380"])
         // A member accepts an addition only when its connections are five seconds old.
@@ -96,7 +96,7 @@ extension Inspection {
         expect(MemberRemoveRequest(id: learner), fails: .memberNotFound)
     }
 
-    /// Three running members are a quorum of five. They would not be one of six, and two are not one of four.
+    /// With three of five voters running, adding a sixth or removing a running one would lose the quorum.
     private func absentVoters() {
         let additions = (60...62).map { MemberAddRequest(peerURLs: ["http://10.0.0.\($0):2380"]) }
         let added = additions.prefix(2).map { expect($0).member!.id }

@@ -65,7 +65,7 @@ extension Inspection {
         for request in allowed { _ = ann.expect(request) }
     }
 
-    /// One foreign key is enough to close a lease to a user.
+    /// To renew, list or revoke a lease, a user needs a permission for each of its keys.
     private func keysOfLeases(of ann: Inspection) {
         let (own, shared) = (ann.expect(LeaseGrantRequest(ttl: 60)).id, ann.expect(LeaseGrantRequest(ttl: 60)).id)
         let puts = (0..<pick([2, 40])).map {
