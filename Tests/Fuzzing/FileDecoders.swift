@@ -69,6 +69,7 @@ extension Decoder {
         let next = Entry(term: contents.last.term, index: contents.last.index.next, data: "one more")
         do {
             var log = try WriteAheadLog.open("wal", on: disk, segmentBytes: 1 << 18).takeLog()
+            try log.prepareForAppending()
             var batch = LogBatch()
             batch.add(next)
             try log.append(batch)

@@ -83,7 +83,7 @@ extension Member {
     }
 
     /// Throws if the database contains entries that are not in the log, or the log begins too late for it.
-    private static func checkFit(_ memory: Raft.PersistentState, _ applied: AppliedState) throws(StopReason) {
+    package static func checkFit(_ memory: Raft.PersistentState, _ applied: AppliedState) throws(StopReason) {
         let last = memory.entries.last?.index ?? memory.snapshot.index
         var why: String?
         if applied.index > last {

@@ -4,14 +4,15 @@
 //     2  cluster       only if there is no log yet: finds the other members (DNSDiscovery.swift), and requests their
 //                      list of members (AskingMembers.swift)
 //     3  database      opened, locked and mapped; waits here while another server uses the same directory
-//     4  log           created with the cluster's first entries, or read
-//     5  member        restores the index of the keys from the database
-//     6  threads       receive the log and the database, to write them
+//     4  log           read, if it exists
+//     5  member        restores the index of the keys from the database. All checks have passed after this step
+//     6  writing       creates or repairs the log; then threads receive the log and the database, to write them
 //     7  first turn    the only voter of a cluster becomes its leader without waiting for an election timeout
 //     8  ready         the cluster knows this member's name and has a version: clients are served (EtcdServer-E4)
 //
 // THE SERVER DOES NOT START, and logs the reason, if it finds
 //
+//     a hole in the synced log            acknowledged entries may be missing (WriteAheadLog/Recovery.swift)
 //     a database without its log          with a new log, the member could vote twice in the same term
 //     a later cluster version             than it supports, or than --cluster-version: the cluster may rely on it
 //     other data than a majority has      only with the gate InitialCorruptCheck (CheckingData.swift)
@@ -116,6 +117,7 @@ extension EtcdServer {
         } catch { if isNew { throw StartFailure(error.description + directory.hintAboutLog) } }
         log.announceStart(settings, isInitialized: !isNew)
         return try starting(in: settings) { () throws in
+            if !isNew, try !directory.hasDatabase() { try checkLogSuffices(in: directory) }
             try directory.prepare()
             let database = try openDatabase(directory, log)
             try directory.checkIsWritable()
@@ -134,18 +136,23 @@ extension EtcdServer {
                 if isEmpty {
                     log.warn("ignored --force-new-cluster, because this member has no data yet. Remove the flag")
                 } else {
-                    storage = try force(storage, settings, log)
+                    try force(&storage, settings, log)
                 }
             }
-            return try assemble(storage, directory, settings, log, listeners, reports)
+            return try assemble(&storage, directory, settings, log, listeners, reports)
         }
     }
 
+    /// A missing database is created, and filled from the log. If that cannot work, this throws before the file exists.
+    private static func checkLogSuffices(in directory: DataDirectory<FileSystem>) throws {
+        let stored = try directory.readLog(for: AppliedState())
+        if !stored.awaitsDatabase { try Member.checkFit(stored.memory, AppliedState()) }
+    }
+
     private static func assemble(
-        _ storage: consuming MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
+        _ storage: inout MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
         _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
     ) throws -> StartedParts {
-        for file in storage.damaged { log.warn("set a damaged snapshot aside") { $0.error(file) } }
         let (id, cluster) = (storage.owner.nodeID, storage.owner.clusterID)
         log.info("starting local member") {
             $0.text("local-member-id", "\(id)")
@@ -165,16 +172,17 @@ extension EtcdServer {
             let peers = members.after(storage.memory.entries).peers
             try listeners.peers.compareData(of: &member, with: peers, settings, log)
         }
-        let logThread = LogThread(storage.takeLog(), faults: listeners.peers.faults) { reports.post($0) }
+        let writer = try storage.beginWriting(report: log.report)
+        let logThread = LogThread(writer, faults: listeners.peers.faults) { reports.post($0) }
         let pageThread = PageThread(database, in: directory, faults: listeners.peers.faults) { reports.post($0) }
         let disks = Disks(directory, database, logThread, pageThread, reportingTo: reports)
         return StartedParts(member: member, disks: disks, listeners: listeners, trace: trace)
     }
 
-    /// Adds entries to the log that remove all other members from the cluster (Member/ForcedCluster.swift).
+    /// Plans entries for the log that remove all other members from the cluster (Member/ForcedCluster.swift).
     private static func force(
-        _ storage: consuming MemberStorage<FileSystem>, _ settings: Settings, _ log: ServerLog
-    ) throws -> MemberStorage<FileSystem> {
+        _ storage: inout MemberStorage<FileSystem>, _ settings: Settings, _ log: ServerLog
+    ) throws {
         log.warn("this member removes all others, because of --force-new-cluster")
         let forced = ForcedCluster(
             storage.memory, try storage.members(settings),
@@ -185,7 +193,7 @@ extension EtcdServer {
                     + "lack later writes. Use it on a member that was not removed, or restore a snapshot of the database."
             )
         }
-        return try storage.appending(forced.snapshot, forced.entries, leadingTo: forced.memory)
+        storage.append(forced.snapshot, forced.entries, leadingTo: forced.memory)
     }
 
     /// Opens and locks the database. If another process still has the lock, for example because it is shutting down,
@@ -300,6 +308,19 @@ extension MemberStorage {
 }
 
 extension ServerLog {
+    fileprivate func report(_ repair: Repair) {
+        switch repair {
+        case .removedTornWrite(let offset, let reason, let copy):
+            warn("repaired WAL") {
+                $0.number("removed-from-byte", offset)
+                $0.text("reason", reason)
+                $0.text("copy", copy)
+            }
+        case .setSnapshotAside(let damage): warn("set a damaged snapshot aside") { $0.error(damage) }
+        case .deletedLeftover(let name): info("deleted an incomplete temporary file") { $0.text("filename", name) }
+        }
+    }
+
     /// With a wrong `--data-dir`, a server would start as a new member without data.
     fileprivate func warnAboutOtherFiles(in directory: String) {
         let names = (try? FileSystem().list(directory)) ?? []

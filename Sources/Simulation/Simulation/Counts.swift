@@ -25,6 +25,8 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case powerFailuresAfterKill = "power failures after a kill"
     /// Crashes of both kinds during a disk operation, and starts after crashes.
     case tornCrashes = "crashes within a write", restarts
+    /// Logs that have lost synced bytes, and starts that were refused because of that.
+    case damagedLogs = "damaged logs", refusedStarts = "refused starts"
     /// Crashes after which too few voters were left to elect a leader.
     case quorumLosses = "quorum losses"
     /// Paused processes, and partitions or cut links.

@@ -99,6 +99,7 @@ package final class SimulatedMember {
     var wasKilled = false
     /// The data that must survive any crash.
     private(set) var synced = SyncedState()
+    private(set) var lastSyncs = LastSyncs()
     /// The time of the next planned turn, if there is one.
     var turnPlannedFor: Int?
     /// Whether the process is paused, as by SIGSTOP. `missed` contains the events since then.
@@ -170,22 +171,26 @@ package final class SimulatedMember {
         let unsynced =
             (flaws.contains(.reopensLogUnsynced) ? [".wal"] : [])
             + (flaws.contains(.reopensDatabaseUnsynced) ? ["/db"] : [])
-        try storing(ignoringSyncsOf: unsynced) { () throws(StorageError) in
+        let found = try storing(ignoringSyncsOf: unsynced) { () throws(StorageError) in
             try onDisk(directory.prepare())
-            let found = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
-            database = found.database
-            let backend = try found.database.backend(Self.limits)
-            do throws(StorageStop) { try synced.recover(found.memory, applied: backend.applied.index) } catch {
-                throw StorageError(error.reason)
+            var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
+            let backend = try storage.database.backend(Self.limits)
+            let applied = backend.applied
+            let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
+            do throws(StopReason) { try Member.checkFit(storage.memory, applied) } catch {
+                throw StorageError(error.description)
             }
-            let membership = try Self.membership(in: found, announces: !options.clientURLs.isEmpty)
+            // A member begins its trace when it is created, and a crash before that must not appear in it.
+            log = try storage.beginWriting()
+            database = storage.database
             do throws(StopReason) {
                 member = try Member(
-                    id: id, cluster: membership.clusterID, options: options, memory: found.memory, backend: backend,
+                    id: id, cluster: membership.clusterID, options: options, memory: storage.memory, backend: backend,
                     membership: membership, requestSeed: requestSeed, trace: trace)
             } catch { throw StorageError(error.description) }
-            log = found.takeLog()
+            return (memory: storage.memory, applied: applied.index)
         }
+        try synced.recover(found.memory, applied: found.applied)
         generation += 1
     }
 
@@ -258,7 +263,8 @@ package final class SimulatedMember {
         let durable = try storing(ignoringSyncsOf: skipsSync ? [".wal"] : []) { () throws(StorageError) in
             try log?.sync()
         }
-        guard let durable else { return }
+        guard let durable, let end = log?.position else { return }
+        lastSyncs.add(end)
         if let ticket = durable.ticket {
             synced.logBecameDurable(ticket)
             member.logDurable(ticket, into: &output)

@@ -8,7 +8,7 @@
 //
 // Each fault is also recorded in the trace of its member, so that diagrams can show it.
 //
-// READ NEXT  SyncedState.swift
+// READ NEXT  DamagedLogs.swift
 
 import Bytes
 import Disk
@@ -52,7 +52,15 @@ extension Cluster {
     /// Starts a member from the files on its disk.
     package func start(_ id: MemberID) {
         let member = self.member(id)
-        guard broken == nil, !member.isUp, !member.wasRemoved else { return }
+        guard broken == nil, !member.isUp, !member.wasRemoved, let error = tryToStart(member) else { return }
+        // A crash of the disk during the start is a crash like any other.
+        if member.disk.isCrashed { return crash(member, anySurvival(), torn: true) }
+        fail(.recoveryKeepsWhatWasSynced, "member \(id) cannot start: \(error.reason)")
+    }
+
+    /// Returns why the member does not run, or nil if it does.
+    func tryToStart(_ member: SimulatedMember) -> StorageStop? {
+        let id = member.id
         var options = settings.member
         options.raft.seed = choose(.electionTimeouts, of: id) { $0.next() }
         options.tickMilliseconds = Int64(settings.tickTime)
@@ -67,11 +75,7 @@ extension Cluster {
         }
         do throws(StorageStop) {
             try member.startProcess(options, requestSeed: UInt64(now) + 1_700_000_000_000, trace: trace)
-        } catch {
-            // The disk has crashed during the start. That is a crash like any other.
-            if member.disk.isCrashed { return crash(member, anySurvival(), torn: true) }
-            return fail(.recoveryKeepsWhatWasSynced, "member \(id) cannot start: \(error.reason)")
-        }
+        } catch { return error }
         if isRestart { counts[.restarts] += 1 }
         checkStorage(of: member)
         member.checkedState = .zero
@@ -80,6 +84,7 @@ extension Cluster {
         planTick(of: member, after: choose(.firstTick, of: id) { $0.roll(1...tickTime) })
         onExternalEvent?(.started(id))
         turn(member) { $0.start(into: &$1) }
+        return nil
     }
 
     /// Makes a random choice that the second run of a scenario repeats, whatever else has changed (WhatIf.swift).

@@ -9,7 +9,7 @@
 //
 //     processes    kills and power failures, between two turns or during any write, sync or rename; pauses; a majority
 //                  down at once; members that are down so long that the leader no longer has the entries they need
-//     disks        syncs that take long, or do not end for seconds
+//     disks        syncs that take long, or do not end for seconds; in runs of their own, damage to the log
 //     network      partitions, links cut in one direction, messages lost, late, reordered and repeated
 //     clocks       up to 25% too fast or 20% too slow
 //     operators    members added, promoted and removed; leadership transfers; unnecessary elections; alarms, during
@@ -49,12 +49,14 @@ package final class Chaos {
     private let changesJointly: Bool
     /// Whether the cluster has users.
     private let hasUsers: Bool
+    private let damagesLogs: Bool
     private var versionOperator: VersionOperator?
     private static let keys = (0..<8).map { "k\($0)" }
 
     /// Creates the run of a seed. The flaws are deliberate bugs, to test that the checks find them.
     package init(
-        seed: UInt64, requests: Int = 250, changesVersions: Bool = false, flaws: SimulatedMember.Flaws = [],
+        seed: UInt64, requests: Int = 250, changesVersions: Bool = false, damagesLogs: Bool = false,
+        flaws: SimulatedMember.Flaws = [],
         memberFlaws: Member.Flaws = [], raftFlaws: Raft.Flaws = []
     ) {
         var random = RandomGenerator(seed: seed)
@@ -98,6 +100,7 @@ package final class Chaos {
         cluster = Cluster(settings, seed: random.next())
         if changesVersions { versionOperator = VersionOperator(of: cluster, seed: random.next()) }
         self.requests = requests
+        self.damagesLogs = damagesLogs
         self.random = random
     }
 
@@ -281,6 +284,7 @@ package final class Chaos {
     private func planStart(_ id: MemberID) {
         let absence = isOver ? 1...100 : random.pick([1...500, 1...1500, 2000...5000])
         cluster.plan(after: random.roll(absence)) { [unowned self] in
+            if damagesLogs, !isOver, random.roll(2) == 0 { return cluster.startWithDamagedLog(id) }
             // The unsynced data of a killed process is lost only if the power fails before the next sync. Make that
             // likely.
             if !isOver, !cluster.member(id).isUp, cluster.member(id).wasKilled, random.happens(perMille: 800) {

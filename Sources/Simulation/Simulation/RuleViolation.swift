@@ -40,6 +40,8 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
         case versionsRiseOnRequest = "Simulation-C11"
         /// etcd of the storage version that a member reports can read its log.
         case storageVersionsAreTrue = "Simulation-C12"
+        /// A member that refuses to start leaves its files as they are.
+        case refusedStartsChangeNothing = "Simulation-C13"
         /// The revisions have no gaps, and each change follows from the state before it.
         case revisionsHaveNoGaps = "Simulation-K1"
         /// An acknowledged write is in the history, at its revision.
@@ -83,5 +85,7 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
 /// An error of a member's storage. The member stops immediately, before it can acknowledge data that is not durable.
 struct StorageStop: Error, CustomStringConvertible {
     let reason: String
+    /// Whether the member has accepted its files, although they lack data that was durable.
+    var hasForgotten = false
     var description: String { reason }
 }

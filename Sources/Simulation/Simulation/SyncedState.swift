@@ -78,7 +78,8 @@ package struct SyncedState {
                 reason:
                     "term \(state.term), vote \(state.vote), the log up to \(floor) and the database up to \(applied) "
                     + "were durable, but the disk has term \(now.term), vote \(now.vote), the log up to \(end.index) "
-                    + "and the database up to \(found)")
+                    + "and the database up to \(found)",
+                hasForgotten: true)
         }
         (last, applied, writes) = (end, found, [])
         keep(now)

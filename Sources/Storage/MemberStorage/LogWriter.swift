@@ -122,6 +122,9 @@ package struct LogWriter<Store: Disk>: ~Copyable {
         self.directory = directory
     }
 
+    /// The newest file of the log, and where its records end.
+    package var position: (segment: SegmentName, offset: Int) { log.position }
+
     /// Whether something was written that a crash must not lose.
     package var needsSync: Bool { log.needsSync || written.ticket != nil }
 

@@ -30,7 +30,7 @@
 // A LEADER'S SNAPSHOT replaces both the log and the database. No single write can replace two files, so the record in
 // the log decides which of the two states is valid (`DataDirectory.keepDatabase`).
 //
-// The type `MemberStorage`, the open files of a member, is in DataDirectory.swift.
+// The type `MemberStorage`, the open files of a member, is in Starting.swift.
 //
 // IN ETCD    server/storage/storage.go: Storage.
 // READ NEXT  LogWriter.swift

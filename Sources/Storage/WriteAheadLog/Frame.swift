@@ -59,18 +59,18 @@ package enum Frame {
         return head + 1 + varintSize(UInt64(dataBytes)) + dataBytes
     }
 
-    /// Whether the part of `body` in any one sector is all zero, which means that the write was torn. `offset` is the
+    /// Whether the part of `body` in any one sector is all zero, as after a torn write. `offset` is the
     /// position of `body` in the file.
     ///
     /// A disk writes single sectors of 512 bytes completely or not at all, but a record may span several of them. After
     /// a power failure, one sector in the middle may be missing. It reads as zeros, because the file contained zeros
-    /// before (WriteAheadLog-F4). A flipped bit leaves no such gap. This difference decides whether a record with a
-    /// wrong checksum was never acknowledged and can be removed, or whether the log is damaged (Recovery.swift).
+    /// before (WriteAheadLog-F4). A flipped bit leaves no such gap, so a record with a wrong checksum and without one
+    /// is damaged. With a gap, the records after it decide (SyncMarks.swift).
     ///
     ///     512          1024          1536          2048
     ///      |  [len|rec rec|rec rec rec rec|rec rec]  |
     ///                     |000000000000000|               one sector of the record is all zero:
-    ///                                                     the write was torn
+    ///                                                     the write may be torn
     package static func hasZeroSector(_ body: ByteView, at offset: Int) -> Bool {
         var start = 0
         while start < body.count {
@@ -101,17 +101,23 @@ extension ByteBuffer {
     /// chain continues from one file to the next (Segment.swift).
     package mutating func appendFrame(_ type: RecordType, _ data: ByteView?, continuing checksum: inout UInt32) {
         if let data { checksum = CRC32C.checksum(data, continuing: checksum) }
-        let size = Frame.recordBytes(checksum: checksum, dataBytes: data?.count)
+        let padding = appendFrameHead(type, checksum: checksum, dataBytes: data?.count)
+        if let data { append(data) }
+        append(zeros: padding)
+    }
+
+    /// Appends everything before the data of a record. Returns the number of zeros that have to follow the data.
+    mutating func appendFrameHead(_ type: RecordType, checksum: UInt32, dataBytes: Int?) -> Int {
+        let size = Frame.recordBytes(checksum: checksum, dataBytes: dataBytes)
         append(littleEndian: Frame.lengthWord(recordBytes: size))
         append(0x08)
         append(UInt8(type.rawValue))
         append(0x10)
         append(varint: UInt64(checksum))
-        if let data {
+        if let dataBytes {
             append(0x1A)
-            append(varint: UInt64(data.count))
-            append(data)
+            append(varint: UInt64(dataBytes))
         }
-        append(zeros: Frame.paddingBytes(after: size))
+        return Frame.paddingBytes(after: size)
     }
 }

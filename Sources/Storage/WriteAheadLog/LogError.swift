@@ -46,6 +46,8 @@ package enum Disorder: Hashable, Sendable {
     case metadataDiffers
     /// The checksum is correct, but the data cannot be decoded as its type.
     case undecodable(RecordType, reason: String)
+    /// An entry or a hard state has a lower term than the one before it.
+    case termDecreases(from: Term, to: Term)
     /// One or more entries are missing before `found`.
     case entryGap(expected: LogIndex, found: LogIndex)
     /// The log has no record of the snapshot that the member starts from.
@@ -99,6 +101,9 @@ extension Disorder {
         case .undecodable(let type, let reason):
             "the checksum of the \(type) record is correct, but its data cannot be decoded: \(reason). It was written by a "
                 + "later version of etcd or by another program. Start the program that wrote this directory."
+        case .termDecreases(let earlier, let term):
+            "this record has term \(term), but the one before it has term \(earlier): one of them is damaged. "
+                + Recovery.rebuild
         case .entryGap(let expected, let found):
             "the next entry should have index \(expected), but it has index \(found): entries are missing. \(restore)"
         case .snapshotMissing(let wanted):

@@ -9,6 +9,7 @@
 //     state                      replaces the hard state
 //     the chosen snapshot        must have the same term; may discard entries (`Collector`)
 //     any other snapshot         ignored here; `survey` lists them
+//     a sync mark                none
 //
 // Entries up to the newest snapshot are not needed. A snapshot counts only if two things are true. The log has a record
 // of it, which is written after the snapshot file was synced. And its index is not above the last commit index in the
@@ -56,7 +57,7 @@ package struct LogEnd: Sendable {
     package let checksum: UInt32
     /// Why the records end there. The row's verdict is never `reject`: that is thrown as an error.
     package let row: RecoveryRow
-    /// The number of valid records in all files that were read.
+    /// The number of valid records in all files that were read, including sync marks.
     package let records: Int
 }
 
@@ -201,7 +202,10 @@ private struct Collector {
             }
             if metadata == nil { metadata = ByteSlice(copying: record.data) }
         case .entry: try take(try LogReader.decode(Entry.self, record, file), at: record.offset, of: file)
-        case .state: state = try LogReader.decode(HardState.self, record, file)
+        case .state:
+            let newer = try LogReader.decode(HardState.self, record, file)
+            try check(newer.term, follows: state?.term, at: record.offset, of: file)
+            state = newer
         case .snapshot:
             let found = LogPosition(try LogReader.decode(SnapshotRecord.self, record, file))
             guard found.index == start.index else { break }
@@ -233,7 +237,15 @@ private struct Collector {
                 .entryGap(expected: expected, found: entry.index), file: file.description, offset: offset)
         }
         entries.removeSubrange(Int(place)...)
+        try check(entry.term, follows: entries.last?.term, at: offset, of: file)
         entries.append(entry)
+    }
+
+    /// No checksum covers the type of a record, and one flipped bit turns an entry into a hard state, or the reverse.
+    /// The numbers then have other meanings, which usually shows as a term that decreases.
+    private func check(_ term: Term, follows earlier: Term?, at offset: Int, of file: SegmentName) throws(LogError) {
+        guard let earlier, term < earlier else { return }
+        throw .disordered(.termDecreases(from: earlier, to: term), file: file.description, offset: offset)
     }
 
     func finish(at end: LogEnd) throws(LogError) -> LogContents {

@@ -7,33 +7,40 @@
 //     what is found where the next record should start      newest file    any earlier file
 //     ---------------------------------------------------   ------------   ----------------
 //     the file ends exactly there                           end            end
-//     a length word of zero                                 end            end
-//     fewer than 8 bytes                                    repair         reject
-//     a length under 10 MiB, beyond the end of the file     repair         reject
+//     only zeros                                            end            end
+//     a hole: a length word of zero, and then other bytes   repair         reject
+//             a record that the end of the file cuts off    repair         reject
+//             an invalid record with a sector of zeros      repair         reject
+//     a hole, and proof that it had been synced             reject         reject
 //     a length of 10 MiB or more, but no such record        reject         reject
-//     an invalid record, and one of its sectors is zero     repair         reject
 //     an invalid record, and none of its sectors is zero    reject         reject
 //     a valid record of an unknown type                     reject         reject
 //     a first checksum that does not continue the chain     reject         reject
 //
 //     end      nothing is wrong: the log ends here, or continues in the next file
-//     repair   remove the incomplete record, and start
+//     repair   copy the file, remove the incomplete write, and start
 //     reject   change nothing, and do not start
+//
+// ONE CASE CANNOT BE TOLD APART from a torn write: damage that reaches the last write, so that no later record remains
+// as proof. Small writes can share that last sector, and a file that was cut short has lost all proof. The member then
+// starts without entries that it may have acknowledged, unless its database contains them (StoredLog.swift).
 //
 // RULES    WriteAheadLog-T1  every finding in every place matches exactly one row.
 //          WriteAheadLog-T2  only the newest file is ever changed, and only after the last valid record.
-//          WriteAheadLog-T3  before anything is removed, the file is copied to `<name>.broken`.
+//          WriteAheadLog-T3  before anything but zeros is removed, the file is copied to a new `.broken` file.
 //          WriteAheadLog-T4  a log that is read has at least one file.
-// IN ETCD    server/storage/wal/wal.go: ReadAll, and Repair in repair.go.
-// READ NEXT LogReader.swift.
+// IN ETCD    server/storage/wal/wal.go: ReadAll, and Repair in repair.go. It removes every hole in the newest file.
+// READ NEXT SyncMarks.swift.
 // SHOWN BY RecoveryTableTests (each row, with real bytes), GoldenLogTests (compares the verdicts with etcd).
 
 /// What a reader can find where the next record should start.
 package enum Finding: Hashable, Sendable, CaseIterable {
     /// The file ends there.
     case fileEnds
-    /// A length word of zero: this part of the file was reserved but not written yet.
+    /// Zeros up to the end of the file: this part was reserved but not written yet.
     case zeroLength
+    /// A length word of zero, but later bytes are not zero.
+    case lengthMissing
     /// One to seven bytes, too few for a length word.
     case wordCut
     /// A possible length, but the file is shorter.
@@ -43,8 +50,13 @@ package enum Finding: Hashable, Sendable, CaseIterable {
     /// A length word is always within one sector (WriteAheadLog-F1), so a torn write cannot produce a wrong length.
     /// etcd 3.5.1 refuses such a log too; later 3.5 releases repair it.
     case lengthAbsurd
-    /// Not a valid record, and one of its sectors is all zero: that sector was never written.
+    /// Not a valid record, and one of its sectors is all zero.
     case sectorMissing
+    /// Bytes are missing in one of these ways, although they had been synced.
+    ///
+    /// A member that continued without them could help to elect a leader that lacks acknowledged entries. The paper
+    /// "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018) shows that many systems lose data this way.
+    case syncedBytesMissing
     /// Not a valid record, although every sector was written.
     ///
     /// A flipped bit is not repaired: the record was written completely, so it may have been acknowledged. Without it,
@@ -72,11 +84,10 @@ package enum Place: Hashable, Sendable, CaseIterable {
 package enum Verdict: Hashable, Sendable {
     /// Nothing is wrong: the records of this file end here.
     case end
-    /// A crash interrupted a write that was never acknowledged. Remove the incomplete record.
+    /// The hole is what a crash leaves of a write that was not synced yet. Remove it, and everything after it.
     ///
-    /// This is safe, because a record is acknowledged only after a sync that covers all of it. If a sector is missing,
-    /// that sync never finished, so the record was never acknowledged. Everything after it in the file was written
-    /// later and was not acknowledged either.
+    /// A record is acknowledged only after a sync that covers it and all records before it. If a crash has made the
+    /// hole, nothing from there on was acknowledged.
     case repair
     /// The log is damaged. Change nothing and report an error.
     case reject
@@ -95,9 +106,12 @@ package struct RecoveryRow: Sendable {
 }
 
 package enum Recovery {
-    private static let rebuild =
-        "Do not truncate or edit the file. Remove this member from the cluster and add it again with an empty data "
-        + "directory, or restore the cluster from a snapshot if this was its only copy."
+    /// What to do with a member whose log has lost records.
+    package static let rebuild =
+        "Do not truncate or edit the file. If a majority of the members works, remove this one (`etcdctl member remove`), "
+        + "add it again (`etcdctl member add`), and start it with an empty data directory. Otherwise stop all members, "
+        + "and give their data directories to `etcdutl recover`, which prints the next steps."
+    private static let torn = "A crash during a write leaves this, and no later record shows that it had been synced."
 
     /// The table at the top of this file. One row, `hole-in-earlier-file`, covers all missing bytes in earlier files.
     ///
@@ -108,19 +122,27 @@ package enum Recovery {
             meaning: "The file ends after a complete record."),
         RecoveryRow(
             name: "end-of-records", findings: [.zeroLength], verdict: .end,
-            meaning: "The rest of the file was never written, or never reached the disk."),
+            meaning: "The rest of the file contains only zeros."),
+        RecoveryRow(
+            name: "torn-length", findings: [.lengthMissing], places: [.newestFile], verdict: .repair,
+            meaning: "The length of a record is missing. \(torn)"),
         RecoveryRow(
             name: "cut-length", findings: [.wordCut], places: [.newestFile], verdict: .repair,
-            meaning: "The file ends inside a length word, because extending it was interrupted."),
+            meaning: "The file ends inside a length word. \(torn)"),
         RecoveryRow(
             name: "cut-record", findings: [.recordCut], places: [.newestFile], verdict: .repair,
-            meaning: "The file ends inside a record, because extending it was interrupted."),
+            meaning: "The file ends inside a record. \(torn)"),
         RecoveryRow(
             name: "torn-record", findings: [.sectorMissing], places: [.newestFile], verdict: .repair,
-            meaning: "A sector of the record was never written, because the machine stopped during the write."),
+            meaning: "A sector of a record is missing. \(torn)"),
         RecoveryRow(
-            name: "hole-in-earlier-file", findings: [.wordCut, .recordCut, .sectorMissing], places: [.earlierFile],
-            verdict: .reject,
+            name: "hole-in-synced-part", findings: [.syncedBytesMissing], verdict: .reject,
+            meaning: "These bytes were on the disk and have been lost since, so this is damage and not an interrupted "
+                + "write. The records from here on may have been acknowledged.",
+            remedy: rebuild),
+        RecoveryRow(
+            name: "hole-in-earlier-file", findings: [.lengthMissing, .wordCut, .recordCut, .sectorMissing],
+            places: [.earlierFile], verdict: .reject,
             meaning:
                 "Bytes are missing in a file that was complete and synced before the next one was created. A crash "
                 + "of the server cannot cause this.",

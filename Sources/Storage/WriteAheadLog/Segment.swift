@@ -21,7 +21,7 @@
 // MEMORY. A file is read through a buffer of 256 KiB, or more if a single record is longer. The buffer never grows
 // beyond the size of the file, even if a damaged length word claims more.
 //
-// COST     a scanner reads its file once, from front to back, with one checksum pass.
+// COST     a scanner reads its file once, from front to back, with one checksum pass over the records.
 // READ NEXT Recovery.swift: what to do when the next bytes are not a valid record.
 
 package import Bytes
@@ -78,7 +78,7 @@ package func paddedHex(_ number: UInt64) -> String {
 /// One valid record in a file. `data` points into the scanner's buffer and is valid until the next call of `next`.
 package struct LogRecord: Sendable {
     package let type: RecordType
-    /// Empty for the first record of a file.
+    /// Empty for the first record of a file, whose type is `crc`. Later records of that type are sync marks.
     package let data: ByteView
     /// Where the record's length word starts in the file.
     package let offset: Int
@@ -101,6 +101,9 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
     private(set) var offset = 0
     /// The running checksum after the last valid record.
     private(set) var checksum: UInt32
+    /// The number of valid records so far, and whether a sync mark was among them.
+    private var records = 0
+    private var hasMarks = false
     private var window = ByteBuffer()
     private var windowStart = 0
     private let windowBytes = threshold(256 << 10, atLeast: 64)
@@ -121,6 +124,37 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
 
     /// Returns the next record, or why no valid record follows. After a `stop`, `offset` no longer changes.
     mutating func next() throws(DiskError) -> Step {
+        let step = try readRecord()
+        guard case .stop(let finding, let seen) = step else { return step }
+        return try examine(finding, seen: seen)
+    }
+
+    /// If bytes are missing at `offset`, the rest of the file decides what that means.
+    private mutating func examine(_ finding: Finding, seen: String) throws(DiskError) -> Step {
+        guard [.fileEnds, .zeroLength, .wordCut, .recordCut, .sectorMissing].contains(finding) else {
+            return .stop(finding, seen: seen)
+        }
+        guard records >= 2 else {
+            return .stop(.syncedBytesMissing, seen: seen + ", but a file gets its name only after its head is synced")
+        }
+        let remains = try Remains(of: file, after: offset, hasMarks: hasMarks)
+        if remains == .zeros { return .stop(finding, seen: seen) }
+        if try isBeingWritten() { return .stop(.zeroLength, seen: seen) }
+        guard case .synced(let proof) = remains else {
+            return .stop(finding == .zeroLength ? .lengthMissing : finding, seen: seen)
+        }
+        return .stop(.syncedBytesMissing, seen: seen + ", but the record at byte \(proof) shows a sync after that")
+    }
+
+    /// Whether a valid record has appeared at `offset` meanwhile. Tools also read the logs of running members.
+    private func isBeingWritten() throws(DiskError) -> Bool {
+        var again = try SegmentScanner(file, continuing: checksum)
+        again.offset = offset
+        guard case .record = try again.readRecord() else { return false }
+        return true
+    }
+
+    private mutating func readRecord() throws(DiskError) -> Step {
         let left = sizeBytes - offset
         if left == 0 { return .stop(.fileEnds, seen: "the file ends") }
         if left < Frame.wordBytes {
@@ -146,7 +180,12 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
         guard let found = try? Record.View(decoding: body.prefix(recordBytes)) else {
             return stopInside(body, seen: "these \(recordBytes) bytes are not a record")
         }
-        if found.type == .crc {
+        if found.type == .crc, offset > 0 {
+            guard found.crc == checksum else {
+                return stopInside(body, seen: "a sync mark stores the checksum \(hex(found.crc)), not \(hex(checksum))")
+            }
+            hasMarks = true
+        } else if found.type == .crc {
             // If this is the first file that was read, there is no checksum to compare with.
             guard checksum == 0 || checksum == found.crc else {
                 return .stop(
@@ -172,6 +211,7 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
             type: found.type, data: found.data, offset: offset, recordBytes: recordBytes, paddingBytes: paddingBytes,
             checksum: checksum)
         offset = record.end
+        records += 1
         return .record(record)
     }
 

@@ -140,11 +140,8 @@ package enum SnapshotFiles {
     }
 
     /// Returns the newest snapshot that is in `recorded` (WriteAheadLog-S1) and has an intact file. If it returns nil,
-    /// the member has to read its log from the beginning. Renames damaged files and passes their errors to
-    /// `reportDamage`.
-    ///
-    /// A damaged file that the log mentions is renamed to `.broken`, so that an operator can examine it. The member
-    /// then tries the next older snapshot. This is why several are kept.
+    /// the member has to read its log from the beginning. If a file is damaged, it passes the error to
+    /// `reportDamage` and tries the next older one, which is why several are kept. It changes no file.
     package static func newest<Store: Disk>(
         among recorded: [LogPosition], in directory: String, on disk: Store,
         reportDamage: (SnapshotFileError) -> Void = { _ in }
@@ -154,14 +151,15 @@ package enum SnapshotFiles {
         for position in present where known.contains(position) {
             switch try read(position, in: directory, on: disk) {
             case .success(let snapshot): return snapshot
-            case .failure(let error):
-                let path = joinPath(directory, error.file)
-                try onDisk("setting \(error.file) aside") { () throws(DiskError) in
-                    try disk.rename(path, to: path + ".broken")
-                }
-                reportDamage(error)
+            case .failure(let error): reportDamage(error)
             }
         }
         return nil
+    }
+
+    /// Renames a damaged file to `.broken`, so that no start reads it and an operator can still examine it.
+    package static func setAside(_ name: String, in directory: String, on disk: some Disk) throws(DiskError) {
+        let path = joinPath(directory, name)
+        try disk.rename(path, to: disk.unusedBrokenName(for: path))
     }
 }

@@ -51,6 +51,10 @@ package struct WriteAheadLog<Store: Disk>: ~Copyable {
     private var mayPrepare = true
     /// Where the records end in the last file, in bytes.
     private var offset: Int
+    /// Where they ended at the last sync.
+    private var syncedOffset = 0
+    /// What `open` has found at the end of the newest file, until `prepareForAppending` has dealt with it.
+    private var foundEnd: LogEnd?
     /// The checksum over all records up to `offset` (Frame.swift).
     private var checksum: UInt32
     /// The bytes of the last file from the start of the page that contains `offset`. New records are added here.
@@ -117,12 +121,13 @@ extension WriteAheadLog {
             try disk.rename(temporary, to: directory)
             try disk.syncDirectory(parentPath(of: directory))
             log.needsSync = false
+            log.syncedOffset = log.offset
             return log
         } catch { throw .disk(error, doing: "creating \(directory)") }
     }
 
-    /// Opens an existing log for writing: locks its files, reads them from `start`, repairs the end of the newest file
-    /// if the table in Recovery.swift allows it, and syncs, so that everything that was read is durable.
+    /// Locks the files of an existing log and reads them from `start`. It changes nothing, so the caller can still
+    /// refuse to start. Otherwise its next call is `prepareForAppending`.
     package static func open(
         _ directory: String, on disk: Store, from start: LogPosition = LogPosition(),
         segmentBytes limit: Int = segmentBytes
@@ -137,7 +142,7 @@ extension WriteAheadLog {
             disk: disk, directory: directory, limitBytes: limit, metadata: contents.metadata, held: held,
             offset: end.offset, checksum: end.checksum, state: contents.state, appended: contents.last,
             durable: contents.last)
-        try onDisk("repairing \(end.segment)") { () throws(DiskError) in try log.prepareForAppending(end) }
+        log.foundEnd = end
         return Opened(log: log, contents: contents)
     }
 
@@ -160,30 +165,55 @@ extension WriteAheadLog {
         return Held(name: name, file: file)
     }
 
-    /// Prepares the newest file for appending: only zeros after the last record, and everything before that durable.
+    /// Repairs the end of the newest file if the table in Recovery.swift asks for it, and makes everything durable that
+    /// `open` has read. Before a repair, it copies the file and calls `report`.
+    package mutating func prepareForAppending(report: (LogEnd, _ copy: String) -> Void = { _, _ in }) throws(LogError) {
+        guard let end = foundEnd.take() else { return }
+        do throws(DiskError) {
+            if end.row.verdict == .repair {
+                let path = joinPath(directory, end.segment.description)
+                let copy = try disk.unusedBrokenName(for: path)
+                let damaged = try disk.contents(of: path, limit: end.sizeBytes)
+                try disk.replace(copy, with: damaged.view)
+                report(end, copy)
+            }
+            try clearEnd()
+        } catch { throw stop(error, "repairing \(end.segment)") }
+    }
+
+    /// Leaves only zeros after the last record, and makes everything before that durable.
     ///
-    /// Even an intact file is cleared, because a torn write may have lost the sector with the record's length but saved
-    /// later sectors. The reader stops at the zero length and does not see them. A new record could end right before
-    /// such a remnant, and the next reader would take the remnant for a record.
+    /// A torn write may have saved later sectors than the one with the hole. A new record could end right before such a
+    /// remnant, and the next reader would take the remnant for a record.
     ///
     /// If the process was killed between an append and its sync, the records that we just read may exist only in the
     /// operating system's cache. `durable` will include them, so they have to be on the disk.
-    private mutating func prepareForAppending(_ end: LogEnd) throws(DiskError) {
+    private mutating func clearEnd() throws(DiskError) {
         let newest = held[held.count - 1].file
-        if end.row.verdict == .repair {
-            let damaged = try disk.contents(of: newest.path, limit: end.sizeBytes)
-            try disk.replace(newest.path + ".broken", with: damaged.view)
-        }
         let pageStart = offset - offset % Self.pageBytes
         let got = try newest.read(offset - pageStart, at: pageStart, into: &tail)
         guard got == offset - pageStart else { throw DiskError(.read, newest.path, .inputOutput) }
         try newest.truncate(to: offset)
         try newest.preallocate(limitBytes)
         try newest.sync()
+        syncedOffset = offset
         // The names of the files have to be durable too. `cut` and `create` rename a file and then sync its directory,
         // and the process may have been killed between the two.
         try disk.syncDirectory(directory)
         try disk.syncDirectory(parentPath(of: directory))
+    }
+}
+
+extension Disk {
+    /// A name for the copy of a damaged file. It never replaces an earlier copy, because that is evidence too.
+    func unusedBrokenName(for path: String) throws(DiskError) -> String {
+        var name = path + ".broken"
+        var number = 1
+        while try status(of: name) != nil {
+            number += 1
+            name = "\(path).\(number).broken"
+        }
+        return name
     }
 }
 
@@ -194,6 +224,7 @@ extension WriteAheadLog {
     package mutating func append(_ batch: borrowing LogBatch) throws(LogError) {
         try checkRunning()
         guard !batch.isEmpty else { return }
+        tail.appendSyncMark(at: offset, synced: syncedOffset, checksum: checksum)
         frame(batch)
         do throws(DiskError) { try writeTail() } catch { throw stop(error, "appending to \(directory)") }
     }
@@ -207,6 +238,7 @@ extension WriteAheadLog {
             if offset >= limitBytes { try cut() } else { try held[held.count - 1].file.syncData() }
         } catch { throw stop(error, "syncing \(directory)") }
         needsSync = false
+        syncedOffset = offset
         durable = appended
         return durable
     }
@@ -234,6 +266,7 @@ extension WriteAheadLog {
     }
 
     private func checkRunning() throws(LogError) {
+        precondition(foundEnd == nil, "WriteAheadLog-L5: the log was opened, but not prepared for appending")
         if let failure { throw .stopped(because: failure) }
     }
 

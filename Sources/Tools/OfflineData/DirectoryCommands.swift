@@ -68,10 +68,8 @@ struct StoppedMember {
     /// Reads the newest snapshot file and the log after it.
     func read(log: String) throws -> (Snapshot?, LogContents) {
         let disk = FileSystem()
-        let recorded = Set(try LogReader.survey(log, on: disk))
-        let files = joinPath(directory, "member/snap")
-        let snapshot = try SnapshotFiles.list(in: files, on: disk).lazy.filter(recorded.contains)
-            .compactMap { try? SnapshotFiles.read($0, in: files, on: disk).get() }.first
+        let recorded = try LogReader.survey(log, on: disk)
+        let snapshot = try SnapshotFiles.newest(among: recorded, in: joinPath(directory, "member/snap"), on: disk)
         let start = LogPosition(snapshot?.metadata ?? SnapshotMetadata())
         return (snapshot, try LogReader.read(log, on: disk, from: start))
     }

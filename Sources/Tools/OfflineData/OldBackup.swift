@@ -26,6 +26,7 @@ internal import Protobuf
 internal import Raft
 internal import RaftMessages
 internal import V2API
+internal import WriteAheadLog
 
 extension StoppedMember {
     /// `target` and `targetLog` must be empty.
@@ -34,7 +35,12 @@ extension StoppedMember {
         for _ in 1...10 {
             let before = try metaPages()
             try copyFiles(to: target, log: log, to: targetLog)
-            if try metaPages() == before { return try Self.deleteOtherKeys(in: target, log: targetLog) }
+            // A log that grows while it is copied can have a hole in the copy. Damage to the original is an error.
+            if (try? LogReader.survey(targetLog, on: disk)) == nil {
+                _ = try LogReader.survey(log, on: disk)
+            } else if try metaPages() == before {
+                return try Self.deleteOtherKeys(in: target, log: targetLog)
+            }
             for path in [target, targetLog] where disk.contains(path) { try disk.removeTree(path) }
         }
         throw CommandFailure(
@@ -52,7 +58,7 @@ extension StoppedMember {
     private static func deleteOtherKeys(in directory: String, log: String) throws {
         let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 1 << 30)
         let database = try files.openDatabase().get()
-        let storage = try files.open(database, beginningWith: nil)
+        var storage = try files.open(database, beginningWith: nil)
         let forced = ForcedCluster(
             storage.memory, try Membership(of: storage.owner, storage.snapshot), peerURLs: ["http://localhost:2380"],
             database: try database.backend().applied)
@@ -60,7 +66,8 @@ extension StoppedMember {
         var memory = forced.memory
         memory.hardState.commit = memory.hardState.commit.next
         let entry = Entry(type: .normal, term: memory.hardState.term, index: memory.hardState.commit, data: deletion)
-        _ = try storage.appending(forced.snapshot, forced.entries + [entry], leadingTo: memory)
+        storage.append(forced.snapshot, forced.entries + [entry], leadingTo: memory)
+        _ = try storage.beginWriting()
     }
 
     private static var deletion: ByteSlice {

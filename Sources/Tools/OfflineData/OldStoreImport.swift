@@ -240,8 +240,9 @@ struct OldStoreImport {
             entries[place].data = ByteSlice()
         }
         let empty = FirstEntries(of: owner.nodeID, in: owner.clusterID, [], HardState())
-        let storage = try files.open(database, beginningWith: empty, acceptsAnyDatabase: true)
-        _ = try storage.appending(snapshot, entries, leadingTo: memory)
+        var storage = try files.open(database, beginningWith: empty, acceptsAnyDatabase: true)
+        storage.append(snapshot, entries, leadingTo: memory)
+        _ = try storage.beginWriting()
     }
 
     private func replaceFiles() throws {

@@ -217,9 +217,9 @@ package struct Restore {
         snapshot.data = members.snapshotData
         snapshot.metadata = SnapshotMetadata(
             confState: members.confState, index: bootstrap.hardState.commit, term: bootstrap.hardState.term)
-        let storage = try files.open(database, beginningWith: first, acceptsAnyDatabase: true)
-        let memory = storage.memory
-        _ = try storage.appending(snapshot, [], leadingTo: memory)
+        var storage = try files.open(database, beginningWith: first, acceptsAnyDatabase: true)
+        storage.append(snapshot, [], leadingTo: storage.memory)
+        _ = try storage.beginWriting()
     }
 }
 

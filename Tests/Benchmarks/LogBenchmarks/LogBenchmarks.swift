@@ -122,9 +122,9 @@ struct LogBenchmarks {
         try withExtendedLifetime(Counters()) { counters in
             let files = DataDirectory(path, on: FileSystem(), reserving: 1 << 20)
             try files.prepare()
-            let storage = try files.open(
+            var storage = try files.open(
                 files.openDatabase().get(), beginningWith: FirstEntries(of: 1, in: 1, [], HardState()))
-            let thread = LogThread(storage.takeLog()) { report in
+            let thread = LogThread(try storage.beginWriting()) { report in
                 guard case .logDurable(let writes, _) = report else { return }
                 counters.stored.store(writes.last.index.rawValue, ordering: .releasing)
                 counters.syncs.add(1, ordering: .relaxed)

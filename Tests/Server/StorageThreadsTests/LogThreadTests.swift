@@ -17,7 +17,7 @@ extension OnRealFiles {
     @Suite("Log thread")
     struct LogThreadTests {
         private func start(in folder: Folder, segmentBytes: Int = 1 << 20, _ inbox: Inbox) throws -> LogThread {
-            LogThread(try folder.directory(segmentBytes: segmentBytes).open().takeLog(), report: inbox.reporter)
+            LogThread(try folder.directory(segmentBytes: segmentBytes).openLog(), report: inbox.reporter)
         }
 
         @Test("batches are reported in order, once they are durable")
@@ -52,7 +52,7 @@ extension OnRealFiles {
         func faults() throws {
             let folder = try Folder()
             let (inbox, faults) = (Inbox(), Faults())
-            let log = try folder.directory(segmentBytes: 1 << 20).open().takeLog()
+            let log = try folder.directory(segmentBytes: 1 << 20).openLog()
             let thread = LogThread(log, faults: faults, report: inbox.reporter)
             let hang = faults.begin(Fault(.hangDisk))
             var writes = LogWrites.entries(1...2, ticket: 1)

@@ -90,9 +90,9 @@ extension OnRealFiles {
             snapshot.metadata.confState.voters = [1]
             do {
                 let inbox = Inbox()
-                let storage = try files.open()
+                var storage = try files.open()
                 let pages = PageThread(storage.database, in: files, report: inbox.reporter)
-                let log = LogThread(storage.takeLog(), report: inbox.reporter)
+                let log = LogThread(try storage.beginWriting(), report: inbox.reporter)
                 let incoming = files.incomingDatabase(1)
                 let content = try leadersDatabase(in: folder)
                 try FileSystem().open(incoming, .creatingNew).write(content.view, at: 0)

@@ -135,11 +135,11 @@ extension OnRealFiles {
         private func write(_ parts: Parts, to directory: String, puts: Int) throws -> LogPosition {
             let files = DataDirectory(directory, on: FileSystem(), reserving: 1 << 30, segmentBytes: 16 << 10)
             let owner = try Metadata(decoding: parts.contents.metadata)
-            let storage = try files.open(owner.nodeID, in: owner.clusterID)
+            var storage = try files.open(owner.nodeID, in: owner.clusterID)
             try write(parts, to: storage.database, in: files)
 
             let inbox = Inbox()
-            let log = LogThread(storage.takeLog(), report: inbox.reporter)
+            let log = LogThread(try storage.beginWriting(), report: inbox.reporter)
             let start = parts.contents.start
             // The log of a member that received a snapshot begins like this, with a record of it and a hard state that
             // includes it.
@@ -238,6 +238,7 @@ extension OnRealFiles {
             let wal = joinPath(directory, "member/wal")
             let opened = try WriteAheadLog.open(wal, on: FileSystem(), from: contents.start)
             var log = opened.takeLog()
+            try log.prepareForAppending()
             var state = try #require(contents.state)
             let next = contents.last.index.next
             var batch = LogBatch()

@@ -55,6 +55,11 @@ extension DataDirectory {
         try prepare()
         return try open(openDatabase().get(), beginningWith: FirstEntries(of: member, in: cluster, [], HardState()))
     }
+
+    func openLog() throws -> LogWriter<Store> {
+        var storage = try open()
+        return try storage.beginWriting()
+    }
 }
 
 /// Collects reports, and lets a test wait for one.

@@ -99,10 +99,10 @@ struct Miniature: ~Copyable {
         let files = DataDirectory(directory, on: disk, reserving: 1 << 30, segmentBytes: 256 << 10)
         try files.prepare()
         let promised = try disk.open(joinPath(directory, "promised"), .creatingIfMissing)
-        let storage = try files.open(
+        var storage = try files.open(
             files.openDatabase().get(), beginningWith: FirstEntries(of: 1, in: 1, [], HardState()))
         let (memory, database) = (storage.memory, storage.database)
-        let log = LogThread(storage.takeLog()) { inbox.put($0) }
+        let log = LogThread(try storage.beginWriting()) { inbox.put($0) }
 
         var tree = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
         let bucket = try Self.bucket(in: &tree)

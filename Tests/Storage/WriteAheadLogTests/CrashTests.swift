@@ -232,7 +232,8 @@ enum RandomLog {
         guard start.index >= promised.index else {
             throw Loss(description: "it starts at \(start), but the snapshot at \(promised) was acknowledged")
         }
-        let opened = try WriteAheadLog.open(LogFixture.directory, on: disk, from: start, segmentBytes: segmentBytes)
+        var opened = try WriteAheadLog.open(LogFixture.directory, on: disk, from: start, segmentBytes: segmentBytes)
+        try opened.log.prepareForAppending()
         let contents = opened.contents
         guard model.explains(contents) else {
             throw Loss(

@@ -78,7 +78,9 @@ struct GoldenLogTests {
     }
 
     /// Not for 3.4: its snapshot records do not contain the configuration, which this log always writes.
-    @Test("writing the same records produces the same file", arguments: ["single", "single-3.6"])
+    @Test(
+        "writing the same records produces the same frames, with a sync mark before each write",
+        arguments: ["single", "single-3.6"])
     func rewritten(folder: String) throws {
         let golden = try Golden.bytes("\(folder)/log.bytes")
         let source = try LogFixture.disk()
@@ -108,8 +110,11 @@ struct GoldenLogTests {
         let name = segments[0].description
         let written = try target.contents(of: joinPath(LogFixture.directory, name), limit: 1 << 30)
         #expect(written.count == 64_000_000)
-        #expect(written.prefix(golden.count) == golden)
-        #expect(log.position.offset >= golden.count)
+        var frames = ByteBuffer()
+        _ = try LogReader.walk(segments, in: LogFixture.directory, on: target) { (_, record) throws(LogError) in
+            if record.type != .crc || record.offset == 0 { frames.append(written.view[record.offset..<record.end]) }
+        }
+        #expect(frames.slice().prefix(golden.count) == golden)
     }
 
     @Test("a log with two files is read completely")
@@ -144,7 +149,8 @@ struct GoldenLogTests {
         arguments: try! Golden.table("damaged/verdicts.txt"))
     func damaged(row: [String]) throws {
         let length = try #require(Int(row[1]))
-        let (starts, repaired) = (row[2] == "true", row[3] == "true")
+        // etcd removes the bytes after a length of zero without a copy.
+        let (starts, repaired) = (row[2] == "true", row[3] == "true" || row[0] == "garbage-after-end")
         let disk = try LogFixture.disk()
         try place(try Golden.bytes("damaged/\(row[0]).bytes"), length: length, on: disk)
         var last = LogIndex.zero
@@ -174,6 +180,22 @@ struct GoldenLogTests {
             #expect(found.name == (reason.contains("crc mismatch") ? "changed-bytes" : "absurd-length"))
             #expect(place.offset == end)
             #expect(try LogFixture.bytes(of: segments[0].description, on: disk) == before)
+        }
+    }
+
+    @Test(
+        "a lost sector in a log of etcd is damage if a later write shows that it had been synced",
+        arguments: ["single", "single-3.4", "single-3.6"])
+    func lostSector(folder: String) throws {
+        let golden = try Golden.bytes("\(folder)/log.bytes").array
+        // The last two sectors have the last writes.
+        for sector in 0..<(golden.count / 512 - 2) {
+            var bytes = golden
+            bytes.replaceSubrange((sector * 512)..<(sector * 512 + 512), with: repeatElement(0, count: 512))
+            let disk = try LogFixture.disk()
+            try place(ByteSlice(bytes), length: golden.count + 4096, on: disk)
+            let error = #expect(throws: LogError.self, "sector \(sector)") { _ = try LogFixture.open(on: disk) }
+            #expect(error?.description.contains("(hole-in-synced-part)") != false)
         }
     }
 

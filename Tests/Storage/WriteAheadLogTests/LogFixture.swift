@@ -29,7 +29,9 @@ enum LogFixture {
     static func open(
         on disk: SimulatedDisk, from start: LogPosition = LogPosition(), segmentBytes: Int = 16 << 10
     ) throws -> WriteAheadLog<SimulatedDisk>.Opened {
-        try WriteAheadLog.open(directory, on: disk, from: start, segmentBytes: segmentBytes)
+        var opened = try WriteAheadLog.open(directory, on: disk, from: start, segmentBytes: segmentBytes)
+        try opened.log.prepareForAppending()
+        return opened
     }
 
     static func entry(_ index: UInt64, term: UInt64 = 1, data: ByteSlice = "payload") -> Entry {

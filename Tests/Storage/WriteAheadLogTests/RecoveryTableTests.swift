@@ -76,8 +76,8 @@ struct RecoveryTableTests {
         (.longLengthIntoZeros, "absurd-length", "absurd-length"),
         (.unknownType, "unknown-type", "unknown-type"),
         (.brokenChain, "broken-chain", "broken-chain"),
-        (.garbageAfterEnd, "end-of-records", "end-of-records"),
-        (.lengthWordLost, "end-of-records", "end-of-records"),
+        (.garbageAfterEnd, "torn-length", "hole-in-earlier-file"),
+        (.lengthWordLost, "torn-length", "hole-in-earlier-file"),
     ]
 
     @Test("damage in the newest file", arguments: cases)
@@ -148,20 +148,15 @@ struct RecoveryTableTests {
         let row = try #require(Recovery.table.first { $0.name == name })
         let result = Result { try LogFixture.open(on: disk).contents }
         switch (damage, result) {
-        case (.none, .success(let contents)), (.cutAfterLast, .success(let contents)),
-            (.garbageAfterEnd, .success(let contents)):
+        case (.none, .success(let contents)), (.cutAfterLast, .success(let contents)):
             #expect(contents.entries.count == 22)
         case (.brokenChain, .failure(LogError.damaged(let found, let place))):
             // This is the first file that is read, so its first checksum is not compared. The next record does not
             // match it.
             #expect(found.name == "changed-bytes" && place.offset == 16)
-        case (.lengthWordLost, .failure(let error as LogError)):
-            // Nothing in this file shows that a record is missing, but the checksum at the start of the next file does
-            // not match.
-            guard case .damaged(let found, _) = error else { return #expect(Bool(false), "\(error)") }
-            #expect(found.name == "broken-chain")
         case (_, .failure(LogError.damaged(let found, let place))):
-            #expect(row.verdict == .reject && found.name == name && place.file == file && place.offset == last)
+            #expect(row.verdict == .reject && found.name == name && place.file == file)
+            #expect(place.offset == (damage == .garbageAfterEnd ? end : last))
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
         default: #expect(Bool(false), "\(damage): \(result)")
         }

@@ -55,7 +55,7 @@ struct SnapshotFileTests {
             try disk.status(of: "/member/" + SnapshotFiles.name(of: LogFixture.position(5, 1)))?.permissions == .shared)
     }
 
-    @Test("a damaged snapshot file is renamed, and the previous one is used")
+    @Test("the snapshot before a damaged one is used, and each damaged file is kept under a name of its own")
     func damaged() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(5, term: 1), in: directory, on: disk)
@@ -77,9 +77,9 @@ struct SnapshotFileTests {
             ) { reasons.append("\($0)") }
             #expect(found?.metadata.index == 5)
             #expect(reasons.count == 1 && reasons[0].contains(word) && reasons[0].contains(name), "\(reasons)")
-            #expect(try disk.list(directory).contains(name + ".broken"))
-            try disk.remove("/member/\(name).broken")
+            try SnapshotFiles.setAside(name, in: directory, on: disk)
         }
+        #expect(try disk.list(directory).count { $0.hasPrefix(name) && $0.hasSuffix(".broken") } == 6)
     }
 
     @Test("a crash does not damage a snapshot that is saved again")

@@ -92,7 +92,7 @@ struct WriteAheadLogTests {
         _ = try LogReader.walk([names[1]], in: LogFixture.directory, on: disk) { (_, record) throws(LogError) in
             kinds.append(record.type)
         }
-        #expect(kinds.prefix(4) == [.crc, .metadata, .state, .entry])
+        #expect(kinds.prefix(5) == [.crc, .metadata, .state, .crc, .entry])
         let contents = try LogReader.read(LogFixture.directory, on: disk)
         #expect(contents.entries.count == 7 && contents.entries.allSatisfy { $0.data == data })
         // Reading from a later file does not need the earlier ones.

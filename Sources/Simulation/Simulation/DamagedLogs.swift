@@ -1,0 +1,104 @@
+// DamagedLogs.swift: a disk loses bytes of the log that it had synced.
+//
+// Crashes only affect data that is not synced, and Raft is designed for that. Damage to older data is another kind of
+// fault: a member that started without noticing it would have forgotten its promises. While a member is down, this file
+// zeroes a sector of its log, or flips a bit. One of two things must then happen at its next start:
+//
+//     it starts     with everything that it had synced, because the damage is harmless      Simulation-C2
+//     it refuses    and no file has changed. The operator then brings an undamaged copy      Simulation-C13
+//
+// The last sync is spared, because damage there looks like a torn write (WriteAheadLog/Recovery.swift).
+//
+// READ NEXT  SyncedState.swift
+
+package import Bytes
+package import Disk
+package import Identifiers
+package import RandomGenerator
+package import WriteAheadLog
+
+/// Where the last two syncs of a log have ended.
+package struct LastSyncs {
+    package typealias End = (segment: SegmentName, offset: Int)
+
+    private var last: End?
+    private var beforeLast: End?
+
+    package init() {}
+
+    package mutating func add(_ end: End) {
+        if let last, last == end { return }
+        beforeLast = last
+        last = end
+    }
+
+    /// Damages a sector that was complete before the last sync. Returns false if there is none.
+    package func damage(
+        logIn directory: String, on disk: SimulatedDisk, random: inout RandomGenerator
+    ) throws(DiskError) -> Bool {
+        guard let beforeLast else { return false }
+        let segments = try SegmentName.list(in: directory, on: disk).filter { $0 <= beforeLast.segment }
+        guard let newest = segments.last else { return false }
+        let segment = random.pick([newest, newest, random.pick(segments)])
+        let file = try disk.open(joinPath(directory, segment.description), .writing)
+        let sectors = try (segment == beforeLast.segment ? beforeLast.offset : file.size()) / Frame.sectorBytes
+        guard sectors > 0 else { return false }
+        // The last sector has the fewest witnesses.
+        let start = random.pick([sectors - 1, random.roll(sectors)]) * Frame.sectorBytes
+        var bytes = ByteBuffer()
+        if random.roll(3) > 0 {
+            bytes.append(zeros: Frame.sectorBytes)
+        } else {
+            _ = try file.read(Frame.sectorBytes, at: start, into: &bytes)
+            var changed = (0..<bytes.count).map { bytes.view[$0] }
+            // A lower bit could turn the type of a record into another valid one, and no checksum covers that field.
+            changed[random.roll(changed.count)] ^= 1 << random.roll(3...7)
+            bytes.removeAll()
+            bytes.append(changed)
+        }
+        try file.write(bytes.view, at: start)
+        try file.sync()
+        return true
+    }
+}
+
+extension SimulatedDisk {
+    /// The content of all files in these directories, by their paths.
+    package func files(in directories: [String]) throws(DiskError) -> [String: ByteSlice] {
+        var files: [String: ByteSlice] = [:]
+        for directory in directories {
+            for name in try list(directory) {
+                let path = joinPath(directory, name)
+                files[path] = try contents(of: path, limit: .max)
+            }
+        }
+        return files
+    }
+}
+
+extension Cluster {
+    /// Damages the log of a member that is down, and starts it.
+    package func startWithDamagedLog(_ id: MemberID) {
+        let member = self.member(id)
+        guard broken == nil, !member.isUp, !member.wasRemoved else { return }
+        let folders = ["/data/member/wal", "/data/member/snap"]
+        let undamaged = member.disk.afterCrash(.killed, random: &random)
+        member.disk.crashAt(point: .max)
+        do throws(DiskError) {
+            guard try member.lastSyncs.damage(logIn: folders[0], on: member.disk, random: &random) else {
+                return start(id)
+            }
+            counts[.damagedLogs] += 1
+            let before = try member.disk.files(in: folders)
+            guard let refusal = tryToStart(member) else { return }
+            if refusal.hasForgotten { return fail(.recoveryKeepsWhatWasSynced, "member \(id): \(refusal)") }
+            guard try member.disk.files(in: folders) == before else {
+                return fail(.refusedStartsChangeNothing, "member \(id) has changed its files, although \(refusal)")
+            }
+        } catch { preconditionFailure("the simulated disk of member \(id) has failed: \(error)") }
+        counts[.refusedStarts] += 1
+        member.endProcess(.killed, random: &random)
+        member.disk = undamaged
+        onExternalEvent?(.crashed(id, torn: false))
+    }
+}

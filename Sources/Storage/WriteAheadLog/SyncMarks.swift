@@ -1,0 +1,115 @@
+// SyncMarks.swift: how a reader finds out whether a hole in the log had been synced.
+//
+// A power failure can leave a hole of zeros in a write that was never acknowledged. A bad sector leaves the same hole
+// among records that were. The bytes before the hole are equal in both cases, so the evidence has to come after it.
+// Each write therefore begins with a sync mark, which says how far the file was synced at that time:
+//
+//     byte     0            900                 2100                3000
+//              | ... entry 6 | mark: 900, entry 7 | mark: 2100, entry 8 | zeros
+//                                     ^ hole         ^ proves that the hole had been synced
+//
+// A mark is a record of type `crc` with two numbers as its data: its own offset, and the end of the last sync. etcd
+// accepts such a record anywhere and ignores its data. The offset keeps a copy of a log inside a client's value from
+// counting as evidence. (A value that is built for its exact offset can only make a member refuse a torn write.)
+//
+// etcd writes no marks, but it syncs each write that has entries before it begins the next one, and ends a write with
+// the hard state. In its files, an entry, a hard state and one more record in a row prove a sync in the same way.
+// A commit index proves nothing, because one write can carry entries and their commit.
+//
+// COST      at most 32 bytes per write. A start reads the unused part of the newest file.
+// READ NEXT LogReader.swift.
+// SHOWN BY  SyncMarkTests, CrashTests (no crash looks like damage), DamagedLogTests (no damage looks like a crash).
+
+internal import Bytes
+internal import Disk
+internal import RaftMessages
+
+extension ByteBuffer {
+    /// Appends the mark that will be at `offset` in a file whose first `synced` bytes are durable.
+    mutating func appendSyncMark(at offset: Int, synced: Int, checksum: UInt32) {
+        let dataBytes = varintSize(UInt64(offset)) + varintSize(UInt64(synced))
+        let padding = appendFrameHead(.crc, checksum: checksum, dataBytes: dataBytes)
+        append(varint: UInt64(offset))
+        append(varint: UInt64(synced))
+        append(zeros: padding)
+    }
+}
+
+/// What a file contains after its last valid record.
+enum Remains: Equatable {
+    case zeros
+    /// Other bytes, which a torn write may have left.
+    case unsynced
+    /// The record at this offset was written after the hole had been synced.
+    case synced(provedAt: Int)
+
+    /// Searches from the hole to the end of the file. `hasMarks` is whether a mark comes before the hole.
+    init(of file: some DiskFile, after hole: Int, hasMarks: Bool) throws(DiskError) {
+        let partBytes = 256 << 10
+        var search = ProofSearch(hole: hole, hasMarks: hasMarks)
+        var buffer = ByteBuffer()
+        self = .zeros
+        for start in stride(from: hole, to: try file.size(), by: partBytes) {
+            buffer.removeAll()
+            // The parts overlap, so that the head of each frame is complete in one of them.
+            _ = try file.read(partBytes + FrameHead.longestBytes, at: start, into: &buffer)
+            if buffer.view.isAllZero { continue }
+            self = .unsynced
+            // The lengths in the hole are lost, so a frame can begin at any multiple of 8 (WriteAheadLog-F1).
+            for place in stride(from: -start & 7, to: min(partBytes, buffer.count), by: 8) {
+                guard let head = FrameHead(buffer.view.dropFirst(place)), search.isProof(head, at: start + place)
+                else { continue }
+                self = .synced(provedAt: start + place)
+                return
+            }
+        }
+    }
+}
+
+/// Looks at the frames after a hole. Their checksums cannot be compared, because the hole has broken the chain.
+private struct ProofSearch {
+    let hole: Int
+    let hasMarks: Bool
+    /// Where the last entry ends, and the last hard state that directly follows an entry.
+    var entryEnd: Int?
+    var writeEnd: Int?
+
+    mutating func isProof(_ head: FrameHead, at offset: Int) -> Bool {
+        if head.type == .crc {
+            var data = ByteCursor(head.data)
+            guard (try? data.readVarint()) == UInt64(offset), let synced = try? data.readVarint() else { return false }
+            return synced > UInt64(hole)
+        }
+        if hasMarks { return false }
+        if offset == writeEnd { return true }
+        if head.type == .state, offset == entryEnd { writeEnd = offset + head.frameBytes }
+        if head.type == .entry { entryEnd = offset + head.frameBytes }
+        return false
+    }
+}
+
+/// The beginning of a frame whose length word agrees with the fields of its record. Other bytes rarely look like that.
+private struct FrameHead {
+    /// Enough for any head, and for a whole sync mark.
+    static let longestBytes = 64
+
+    let type: RecordType
+    let frameBytes: Int
+    /// The first bytes of the record's data.
+    let data: ByteView
+
+    init?(_ bytes: ByteView) {
+        guard bytes.count > Frame.wordBytes else { return nil }
+        var record = ByteCursor(bytes.dropFirst(Frame.wordBytes))
+        guard (try? record.readByte()) == 0x08, let number = try? record.readByte(),
+            let type = RecordType.named.first(where: { $0.rawValue == number }),
+            (try? record.readByte()) == 0x10, (try? record.readVarint()) != nil,
+            (try? record.readByte()) == 0x1A, let length = try? record.readVarint(), length < 1 << 30
+        else { return nil }
+        let recordBytes = record.position + Int(length)
+        guard bytes.littleEndian(at: 0) == Frame.lengthWord(recordBytes: recordBytes) else { return nil }
+        self.type = type
+        frameBytes = Frame.wordBytes + recordBytes + Frame.paddingBytes(after: recordBytes)
+        data = record.rest.prefix(min(record.remaining, Int(length)))
+    }
+}
