@@ -19,6 +19,7 @@ extension Operator {
             ("KillFailpoint", crash), ("SIGTERM", terminate), ("paused", pause), ("hanging disk", hangDisk),
             ("disk error", breakDisk), ("no descriptors", takeDescriptors), ("broken client connections", breakClients),
             ("alarm", raiseAlarm), ("full database", fillDatabase), ("long jobs", delayJobs),
+            ("damaged log", damageLog),
         ]
         if run.hasProxy { any.append(("restarted proxy", { [self] _ in startProxy() })) }
         guard servers.count > 1 else { return any }
@@ -71,6 +72,27 @@ extension Operator {
         if operation == .write { server.hadWriteErrors = true }
         kernel.poll(upTo: someTime) { !server.isRunning }
         kernel.cutPower(of: server.process)
+    }
+
+    /// A member that starts must have all its durable entries, as at any start. One that refuses must change no file,
+    /// and then gets its undamaged disk back.
+    private func damageLog(_ server: Server) {
+        guard server.isReady, !run.hasLyingDisks else { return }
+        kernel.kill(server.process)
+        let (disk, folders) = (server.machine.disk, ["/data/member/wal", "/data/member/snap"])
+        let undamaged = disk.afterCrash(.killed, random: &kernel.random)
+        guard try! server.log.lastSyncs.damage(logIn: folders[0], on: disk, random: &kernel.random) else { return }
+        let before = try! disk.files(in: folders)
+        server.start()
+        server.excusedExits = [1]
+        let isDecided = kernel.poll(upTo: 30 * second) { !server.isRunning || server.has { _ in true } }
+        require(isDecided, "\(server.name) neither starts nor refuses")
+        guard !server.isRunning else { return server.excusedExits = [] }
+        run.count("refused starts")
+        if try! server.machine.disk.files(in: folders) != before {
+            fail(.refusedStartsChangeNothing, "\(server.name) has changed its files")
+        }
+        server.machine.disk = undamaged
     }
 
     private func takeDescriptors(_ server: Server) {

@@ -17,17 +17,22 @@ import WriteAheadLog
 /// The write-ahead log on one disk.
 final class SyncedLog {
     private(set) var synced = SyncedState()
+    private(set) var lastSyncs = LastSyncs()
     /// The name of the newest file, and how far it was read.
     private var name: Substring?
     private var offset = 0
 
     /// A start may remove a torn end of the file, so the next `read` begins again.
-    func rewind() { name = nil }
+    func rewind() {
+        name = nil
+        lastSyncs = LastSyncs()
+    }
 
     func read(_ path: String, on disk: SimulatedDisk) {
         if exchange(&name, with: path.split(separator: "/").last) != name { offset = 0 }
         let file = try! disk.open(path, .reading)
         do { while let record = try nextRecord(in: file) { try keep(record) } } catch { fail("\(path): \(error)") }
+        if let segment = SegmentName(String(name ?? "")) { lastSyncs.add((segment, offset)) }
     }
 
     private func nextRecord(in file: SimulatedFile) throws -> Record? {
