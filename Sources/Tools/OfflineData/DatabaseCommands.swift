@@ -135,9 +135,7 @@ extension SavedDatabase {
     }
 
     fileprivate func checkEverything(_ output: inout Printout) throws {
-        try checkTree()
-        // Reading the keys as a server does also checks each revision.
-        let store = try Store(restoring: try backend(), seed: 0)
+        let store = try checkedStore()
         let compaction = store.compacted > .zero ? "compacted up to \(store.compacted)" : "not compacted"
         output.line("No problems. \(store.keyCount) keys, revision \(store.revision), \(compaction).")
     }

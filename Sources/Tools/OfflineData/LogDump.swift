@@ -4,6 +4,7 @@
 //     state          term 2, vote a3e83f3a1a14fb1f, committed 5        everything up to entry 5 is committed
 //     snapshot 121@2                                                   a .snap file lists the members at entry 121
 //
+// The last line says why the records end. If the log is damaged, that is an error with the words of a refused start.
 // Passwords are left out, and values of keys too, because they can be long or secret.
 //
 // READ NEXT  DatabaseCommands.swift

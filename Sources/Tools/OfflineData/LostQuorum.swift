@@ -10,17 +10,23 @@
 // DATA CAN BE LOST. An entry is committed when a majority has it. With less than a majority of the disks, there can be
 // committed entries that none of them has. Their number is unknown.
 //
+// A DAMAGED DIRECTORY does not count, because no member can start from it. Each one is checked as a start would do it.
+//
 // This command changes nothing. It prints the commands with which to continue.
 //
 // READ NEXT  StartCommand.swift
 
+internal import Backend
 internal import Bytes
 package import CommandTree
 internal import Disk
 internal import Files
 internal import Identifiers
+internal import MVCC
+internal import Member
+internal import MemberStorage
 internal import Membership
-internal import Protobuf
+internal import Raft
 internal import RaftMessages
 internal import WriteAheadLog
 
@@ -40,15 +46,34 @@ extension Command {
         guard logs.isEmpty || logs.count == invocation.arguments.count else {
             throw CommandFailure("--wal-dir needs one directory for each data directory", .arguments)
         }
-        let members = try attempt {
-            try invocation.arguments.enumerated().map { try RemainingMember($1, log: logs.isEmpty ? nil : logs[$0]) }
+        var report = LostQuorum()
+        for (place, directory) in invocation.arguments.enumerated() {
+            try report.examine(directory, log: logs.isEmpty ? nil : logs[place])
         }
-        let report = try LostQuorum(members)
         Printout.write { report.write(to: &$0) }
+        if report.members.isEmpty { throw CommandFailure(exitCode: 1) }
     }
 }
 
-/// A member whose data directory still exists.
+/// A database without damage to its structure. (Its pages have no checksums, so a changed value would not show.)
+private struct CheckedDatabase {
+    let path: String
+    var applied = AppliedState()
+    /// The newest revision, which may lack the last entries of the log.
+    var revision = Revision.zero
+
+    /// A missing database counts as an empty one, because a start creates it and fills it from the log.
+    init(_ path: String) throws {
+        self.path = path
+        guard try FileSystem().status(of: path)?.size ?? 0 > 0 else { return }
+        let saved = try SavedDatabase(path)
+        revision = try saved.checkedStore().revision
+        applied = try saved.backend().applied
+        withExtendedLifetime(saved) {}
+    }
+}
+
+/// A member that can start from its data directory.
 private struct RemainingMember {
     let directory: String
     /// Nil if the log is in the data directory.
@@ -58,20 +83,24 @@ private struct RemainingMember {
     let last: LogPosition
     /// The last entry that this member knew to be committed.
     let committed: LogIndex
-    /// The newest revision in the database, which may lack the last entries of the log.
     let revision: Revision
+    let hasTornWrite: Bool
 
-    init(_ directory: String, log other: String?) throws {
+    /// Throws what a start would throw.
+    init(_ directory: String, log: String?, _ database: CheckedDatabase) throws {
+        let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 0)
+        let stored = try files.readLog(for: database.applied)
+        let memory = stored.memory
+        if !stored.awaitsDatabase { try Member.checkFit(memory, database.applied) }
+        var cluster = try Membership(of: stored.owner, stored.snapshot).after(memory.entries)
+        cluster.readAttributes(in: memory.entries)
         self.directory = directory
-        self.log = other
-        let member = try StoppedMember(directory)
-        revision = try SavedDatabase(member.databasePath).revision()
-        let (snapshot, contents) = try member.read(log: StoppedMember.log(of: directory, elsewhere: other))
-        var cluster = try Membership(of: Metadata(decoding: contents.metadata), snapshot).after(contents.entries)
-        cluster.readAttributes(in: contents.entries)
+        self.log = log
         self.cluster = cluster
-        last = contents.last
-        committed = contents.state?.commit ?? contents.start.index
+        last = memory.entries.last.map { LogPosition(term: $0.term, index: $0.index) } ?? LogPosition(memory.snapshot)
+        committed = memory.hardState.commit
+        revision = database.revision
+        hasTornWrite = stored.end.row.verdict == .repair
     }
 
     var name: String { cluster.own.map(\.name) ?? "" }
@@ -79,10 +108,31 @@ private struct RemainingMember {
 
 private struct LostQuorum {
     /// The newest one first.
-    let members: [RemainingMember]
+    private(set) var members: [RemainingMember] = []
+    private var damaged: [(directory: String, reason: String)] = []
+    /// The newest database among those of the damaged directories.
+    private var spareDatabase: CheckedDatabase?
 
-    init(_ members: [RemainingMember]) throws(CommandFailure) {
-        self.members = members.sorted { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
+    mutating func examine(_ directory: String, log: String?) throws(CommandFailure) {
+        let path = joinPath(directory, "member/snap/db")
+        if !FileSystem().contains(log ?? joinPath(directory, "member/wal")) {
+            _ = try StoppedMember(directory)
+            _ = try StoppedMember.log(of: directory, elsewhere: log)
+        }
+        if FileSystem().contains(path) { try attempt { _ = try SavedDatabase.lock(path) } }
+        var database: CheckedDatabase?
+        do {
+            database = try CheckedDatabase(path)
+            members.append(try RemainingMember(directory, log: log, database!))
+        } catch {
+            let details =
+                "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
+            // The rest of the error is advice for an operator who has a working cluster.
+            let reason = "\(error)".split(separator: ". ").first ?? ""
+            damaged.append((directory, database == nil ? details : "\(reason)."))
+            if database?.applied.index ?? .zero > spareDatabase?.applied.index ?? .zero { spareDatabase = database }
+        }
+        members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
         for member in members where member.cluster.clusterID != members[0].cluster.clusterID {
             throw CommandFailure(
                 "\(members[0].directory) belongs to the cluster \(members[0].cluster.clusterID), but \(member.directory) to "
@@ -91,20 +141,51 @@ private struct LostQuorum {
     }
 
     func write(to output: inout Printout) {
-        output.table(
-            ["directory", "member", "last entry", "committed", "revision"],
-            members.map { [$0.directory, $0.name, "\($0.last)", "\($0.committed)", "\($0.revision)"] })
-        let newest = members[0]
+        if !members.isEmpty {
+            output.table(
+                ["directory", "member", "last entry", "committed", "revision"],
+                members.map { [$0.directory, $0.name, "\($0.last)", "\($0.committed)", "\($0.revision)"] })
+        }
+        for (directory, reason) in damaged {
+            output.line("\(directory) is damaged. Keep it, but do not start a member with it: \(reason)")
+        }
+        for member in members where member.hasTornWrite {
+            output.line(
+                "The log of \(member.directory) ends in an incomplete write, which a start removes. If its machine has not "
+                    + "crashed, suspect the disk: that write may have been confirmed.")
+        }
+        guard let newest = members.first else { return writeRestore(to: &output) }
         let voters = newest.cluster.voters
         let present = Set(members.map(\.cluster.ownID)).intersection(voters).count
-        let isMajority = present > voters.count / 2
-        output.line("\(present) of \(voters.count) voting members are here, and \(voters.count / 2 + 1) are needed.")
-        guard !isMajority else {
+        let state = damaged.isEmpty ? "here" : "intact"
+        output.line(
+            "\(present) of \(voters.count) voting members are \(state), and \(voters.count / 2 + 1) are needed.")
+        guard present <= voters.count / 2 else {
+            let them = damaged.isEmpty ? "them as usual" : "only the intact ones"
             let rest = present < voters.count ? ", and then replace the others one by one" : ""
-            output.line("A majority has every confirmed write. Start them as usual\(rest).")
-            return
+            return output.line("A majority has every confirmed write. Start \(them)\(rest).")
         }
-        output.line("If the others cannot come back, continue with \(newest.directory), which has the newest log.")
+        guard newest.last.index >= spareDatabase?.applied.index ?? .zero else { return writeRestore(to: &output) }
+        writeForcedStart(of: newest, to: &output)
+    }
+
+    /// For the case that no intact log reaches as far as the database of a damaged directory.
+    private func writeRestore(to output: inout Printout) {
+        guard let spareDatabase else {
+            return output.line("If no other member can come back, restore a backup: etcdutl snapshot restore --help")
+        }
+        let last = spareDatabase.applied.index
+        output.line(
+            "If no other member can come back, continue with the newest database, which contains entry \(last).")
+        output.line("Writes after that entry are lost, if there were any, unless you have a newer backup.")
+        output.line("This command changes no existing file. Add the flags for the members, as for any backup:")
+        let restore = ["etcdutl", "snapshot", "restore", spareDatabase.path, "--data-dir", "restored.etcd"]
+        output.line("     " + commandLine(restore))
+    }
+
+    private func writeForcedStart(of newest: RemainingMember, to output: inout Printout) {
+        let kind = damaged.isEmpty ? "log" : "intact log"
+        output.line("If the others cannot come back, continue with \(newest.directory), which has the newest \(kind).")
         output.line("Writes after entry \(newest.last.index) are lost, if there were any.")
         output.line()
         output.line("1. Keep a copy:")

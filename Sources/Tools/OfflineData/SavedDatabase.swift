@@ -42,21 +42,24 @@ package struct SavedDatabase {
                 "open \(path): is a directory",
                 hint: disk.contains(database) ? "The database of this data directory is \(database)." : nil)
         }
-        mapping = try attempt {
-            let file = try disk.open(path, .reading)
-            guard try file.tryLock(.shared) else {
-                throw CommandFailure(
-                    "\(path) is in use by a running server",
-                    hint: "Save a snapshot with `etcdctl snapshot save FILE`, or stop the server first.")
-            }
-            return try file.map(reserving: status.size)
-        }
+        mapping = try attempt { try Self.lock(path).map(reserving: status.size) }
         let hasDigest = status.size % 512 == 32
         let length = status.size - (hasDigest ? 32 : 0)
         digest = hasDigest ? ByteSlice(copying: mapping[length..<status.size]) : nil
         do throws(BoltError) {
             version = try FrozenVersion(mapping: mapping[0..<length], fileLength: length)
         } catch { throw CommandFailure("invalid database", hint: Self.explanation(of: path) ?? "\(path), \(error)") }
+    }
+
+    /// Opens the file for reading. Throws if a server uses it.
+    static func lock(_ path: String) throws -> FileSystem.File {
+        let file = try FileSystem().open(path, .reading)
+        guard try file.tryLock(.shared) else {
+            throw CommandFailure(
+                "\(path) is in use by a running server",
+                hint: "Save a snapshot with `etcdctl snapshot save FILE`, or stop the server first.")
+        }
+        return file
     }
 
     /// What a file with this name is, if it is another one of a member's files.
@@ -101,6 +104,12 @@ package struct SavedDatabase {
         }
         // A correct tree can still lack the buckets of a database.
         try attempt { _ = try backend() }
+    }
+
+    /// Checks the tree, and then reads the keys as a server does, which checks each revision.
+    func checkedStore() throws -> Store {
+        try checkTree()
+        return try Store(restoring: try backend(), seed: 0)
     }
 
     /// The newest revision of the keys.
