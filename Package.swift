@@ -156,10 +156,8 @@ let testing = [
     test("Tests/Visualizer/visualizerTests", "Diagrams Simulation"),
     test("Tests/Benchmarks/LogBenchmarks", "StorageThreads"),
     test("Tests/Benchmarks/StoreBenchmarks", "MVCC"),
-    test("Tests/Benchmarks/TreeBenchmarks", "LMDBReference StorageThreads"),
     target("Tests/Net/RawClient", "EventLoop"),
     target("Tests/Benchmarks/AllocationCounter"),
-    target("Tests/Benchmarks/LMDBReference", linking: [.linkedLibrary("lmdb")]),
     target("Tests/WholeServer/SystemCalls"),
     target("Tests/WholeServer/SimulatedKernel", "EventLoop Simulation SystemCalls", hot),
     program("Tests/WholeServer/whole-server", "GRPCProxy OptionReader SimulatedKernel", replacing: replaced),
@@ -170,14 +168,11 @@ let testing = [
     program("Tests/Benchmarks/loader", "EtcdAPI GRPC RandomGenerator"),
     [
         .executableTarget(
-            name: "netfloor", path: "Tests/Interop/lib/netfloor", swiftSettings: strict,
-            linkerSettings: [inRelease(["-static-stdlib"])]),
-        .executableTarget(
             name: "fuzz",
             dependencies: list("Crypt GRPC Peers Simulation YAML" + (fuzzing.isEmpty ? "" : " CLibFuzzer")),
             path: "Tests/Fuzzing", exclude: names("CLibFuzzer fuzz.sh replay.sh floors.txt"),
             swiftSettings: strict + (fuzzing.isEmpty ? [] : [.define("LIBFUZZER")]),
-            linkerSettings: [inRelease(fuzzing.isEmpty ? ["-static-stdlib"] : fuzzing + ["-use-ld=lld"])]),
+            linkerSettings: [inRelease(fuzzing.isEmpty ? ["-static-stdlib"] : fuzzing + ["-use-ld=lld"])])
     ],
     fuzzing.isEmpty ? [] : [.systemLibrary(name: "CLibFuzzer", path: "Tests/Fuzzing/CLibFuzzer")],
 ]
@@ -214,15 +209,11 @@ func program(_ path: String, _ uses: String, _ settings: [SwiftSetting] = [], re
     return [program]
 }
 
-func target(
-    _ path: String, _ uses: String = "", _ settings: [SwiftSetting] = [], embedding: String = "",
-    linking: [LinkerSetting]? = nil
-) -> [Target] {
+func target(_ path: String, _ uses: String = "", _ settings: [SwiftSetting] = [], embedding: String = "") -> [Target] {
     [
         .target(
             name: name(path), dependencies: list(uses), path: path, exclude: exclusions(path),
-            resources: names(embedding).map { .embedInCode($0) }, swiftSettings: strict + settings,
-            linkerSettings: linking)
+            resources: names(embedding).map { .embedInCode($0) }, swiftSettings: strict + settings)
     ]
 }
 

@@ -41,7 +41,6 @@ protobuf-compiler  | reads .proto files, and checks our encoding against its own
 etcd-client        | the real etcdctl 3.4, driven against our server
 etcd-server        | the real etcd 3.4, whose gateway ours is compared with
 nghttp2-client     | h2load, for the load in benchmarks
-liblmdb-dev        | another B+tree file, to compare ours with
 dnsmasq-base       | a DNS server, for tests of discovery
 curl               | an HTTP client, for tests
 prometheus         | reads our metrics in tests
@@ -182,11 +181,6 @@ build() {
         # The default linker fails with the sections that AddressSanitizer adds. The toolchain's own linker, lld, works.
         flags+=("--sanitize=$ETCD_TEST_SANITIZE" --scratch-path "$built" -Xswiftc -use-ld=lld)
     fi
-    # Without LMDB's header, reference.c is empty. The build does not notice when the header appears.
-    local object
-    for object in "$built"/*/release/LMDBReference.build/reference.c.o; do
-        grep -qs lmdb_reference_open "$object" || rm -f "$object"
-    done
 
     # In the background, because bash handles a signal only between commands.
     python3 Tests/Runner/sessions.py "$limit" swift build "${flags[@]}" --build-tests >"$logs/build.log" 2>&1 &

@@ -21,7 +21,7 @@ key=${SWIFT_KEY:-https://www.swift.org/keys/release-key-swift-6.x.asc}
 fingerprint=${SWIFT_FINGERPRINT:-52BB7E3DE28A71BE22EC05FFEF80A866B47A981F} # as on https://www.swift.org/keys/active
 
 packages=(libuv1-dev libnghttp2-dev libssl-dev zlib1g-dev libcrypt-dev libyaml-dev libgraphviz-dev pkg-config)
-packages+=(liblmdb-dev fonts-liberation) # `swift build` without --product needs the first, and archive.sh the second.
+packages+=(fonts-liberation) # archive.sh needs it.
 packages+=(curl jq openssl fonts-dejavu-core) # The pages of the tutorial use them.
 # For a new toolchain: programs that download and check it, and what it uses itself.
 toolchain_packages=(ca-certificates gpg git g++ libcurl4-openssl-dev libncurses-dev libsqlite3-dev libxml2-dev)

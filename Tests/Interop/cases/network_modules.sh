@@ -13,7 +13,6 @@ set -uo pipefail
 shopt -s lastpipe  # so that `... | check` counts in this shell
 cd "$(dirname "$0")/../../.."
 server=${NETSERVER:-.build/${ETCD_TEST_SANITIZE:+$ETCD_TEST_SANITIZE/}release/netserver}
-floor=${NETFLOOR:-$(dirname "$server")/netfloor}
 work=$(mktemp -d)
 raw=${ETCD_BENCH_DIR:-.build/tests}
 mkdir -p "$raw"
@@ -44,7 +43,7 @@ logged() {
 # start NAME ARGUMENTS...: starts a server on a free port. Its output is in $work/NAME.log.
 start() {
     local name=$1; shift
-    "${program:-$server}" --listen 127.0.0.1:0 "$@" >"$work/$name.log" 2>&1 &
+    "$server" --listen 127.0.0.1:0 "$@" >"$work/$name.log" 2>&1 &
     pid=$!
     pids+=("$pid")
     for _ in $(seq 1200); do
@@ -323,20 +322,13 @@ load() {
 part_load() {
     [[ -n ${ETCD_TEST_SANITIZE:-} ]] && return
     certificates
-    local n=20000 one=3000 plain bare
+    local n=20000 one=3000 plain
     [[ -n ${ETCD_BENCH:-} ]] && n=400000 one=100000
     printf '\0\0\0\0\5hello' >"$work/request"
     local grpc=(-d "$work/request" -H 'content-type: application/grpc' -H 'te: trailers')
-    # netfloor makes only the necessary system calls. Its cost is the lower limit for any server on this machine.
-    program=$floor start floor
-    together
-    load floor-c1m1 99 $one 1 1 "http://127.0.0.1:$port/fixed"
-    bare=$least
     start load
     together
     load c1m1 10 $one 1 1 "http://127.0.0.1:$port/fixed"
-    printf 'load  c1m1: %d.%02d us of this are ours; the rest is the cost of the system calls\n' \
-        $(((least - bare) / 100)) $(((least - bare) % 100))
     load grpc-c1m1 99 $one 1 1 "http://127.0.0.1:$port/test.Test/Fixed" "${grpc[@]}"
     apart
     load c16m16 1.6 $n 16 16 "http://127.0.0.1:$port/fixed"
