@@ -76,25 +76,32 @@ struct EarlyRequests {
         /// A copy, because the network reuses its buffer.
         var message: ByteSlice
         var credentials: Credentials
+        var connection: ClientConnection
         var login: LogIndex
         var since: Int64
     }
 
-    fileprivate var waiting: [Waiting] = []
+    fileprivate private(set) var waiting: [Waiting] = []
+    private var streams: Set<WatchStreamID> = []
+    private var byteCount = 0
 
     /// When the first of them began to wait.
     var oldestSince: Int64? { waiting.first?.since }
 
-    func contains(_ stream: WatchStreamID) -> Bool {
-        waiting.contains { if case .watch(stream) = $0.kind { true } else { false } }
+    func contains(_ stream: WatchStreamID) -> Bool { streams.contains(stream) }
+
+    fileprivate mutating func append(_ request: Waiting) {
+        waiting.append(request)
+        byteCount += request.message.count
+        if case .watch(let stream) = request.kind { streams.insert(stream) }
     }
 
     /// Whether they need so much memory that further ones are rejected. A client without a user can send them, too.
-    fileprivate var isFull: Bool {
-        waiting.count >= Self.limit || waiting.reduce(0) { $0 + $1.message.count } >= 16 << 20
+    fileprivate func areFull(for connection: ClientConnection) -> Bool {
+        waiting.count >= connection.limit(Self.limit) || byteCount >= connection.limit(16 << 20)
     }
-    private static let limit = threshold(1000, atLeast: 1)
 
+    private static let limit = threshold(1000, atLeast: 1)
 }
 
 extension ServingHalf {
@@ -221,31 +228,31 @@ extension ServingHalf {
     private mutating func postpone(
         _ kind: EarlyRequests.Kind, _ message: ByteView, _ credentials: Credentials, until login: LogIndex
     ) -> APIError? {
-        if early.isFull { return .tooManyRequests }
+        if early.areFull(for: connection) { return .tooManyRequests }
         if case .call(_, let id) = kind { waiting.add(id, .none, at: now, .login) }
-        early.waiting.append(
+        early.append(
             .init(
-                kind: kind, message: ByteSlice(copying: message), credentials: credentials, login: login, since: now))
+                kind: kind, message: ByteSlice(copying: message), credentials: credentials, connection: connection,
+                login: login, since: now))
         return nil
     }
 
     /// Continues the requests whose login is applied, and rejects those that have waited too long.
     mutating func continueEarlyRequests(into output: inout Output) {
         guard !early.waiting.isEmpty else { return }
-        let requests = early.waiting
-        early.waiting = []
-        for request in requests {
+        for request in exchange(&early, with: EarlyRequests()).waiting {
             let isLate = now >= request.since + options.requestMilliseconds
             guard isLate || request.login <= applied else {
-                early.waiting.append(request)
+                early.append(request)
                 continue
             }
-            let credentials = isLate ? .invalid : request.credentials
+            let (message, credentials) = (request.message.view, isLate ? .invalid : request.credentials)
             switch request.kind {
             case .call(let method, let id):
                 guard waiting.take(id) != nil else { continue }
-                self.request(method, request.message.view, as: id, from: credentials, into: &output)
-            case .watch(let stream): watchRequest(stream, request.message.view, from: credentials, into: &output)
+                self.request(method, message, as: id, from: credentials, over: request.connection, into: &output)
+            case .watch(let stream):
+                watchRequest(stream, message, from: credentials, over: request.connection, into: &output)
             }
             withExtendedLifetime(request) {}
         }

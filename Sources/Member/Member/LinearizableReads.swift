@@ -38,7 +38,7 @@ struct LinearizableRead {
     /// A copy, because the network reuses its buffer.
     let message: ByteSlice
     let identity: Identity
-    let connection: UInt64
+    let connection: ClientConnection
     /// The trace event that reported the wait.
     let waitEvent: EventSequence
 }
@@ -94,7 +94,9 @@ struct LinearizableReads {
     fileprivate static let retryMilliseconds: Int64 = 500
 
     /// Whether so many reads wait, for example without a leader, that more are rejected.
-    fileprivate func areFull(limit: Int) -> Bool { count >= limit || byteCount >= Self.byteLimit }
+    fileprivate func areFull(limit: Int, for connection: ClientConnection) -> Bool {
+        count >= connection.limit(limit) || byteCount >= connection.limit(Self.byteLimit)
+    }
 
     fileprivate mutating func add(_ read: LinearizableRead) {
         count += 1
@@ -128,7 +130,7 @@ extension ServingHalf {
     mutating func waitForReadIndex(
         _ method: Method, _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
     ) {
-        if reads.areFull(limit: options.waitingRequests) {
+        if reads.areFull(limit: options.waitingRequests, for: connection) {
             return reject(id, .tooManyRequests, name: name, into: &output)
         }
         let event = trace.emit(

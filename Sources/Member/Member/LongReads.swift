@@ -18,7 +18,8 @@
 // applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
 //
 // MEMORY. A cursor keeps at most 128 KB of pairs, and the keys that it sorts. If all cursors together exceed their limit,
-// the one that has just begun or grown gets `too many requests`.
+// the one that has just begun or grown gets `too many requests`. If its connection holds little, the connections with
+// the most memory lose their reads instead.
 //
 // IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
 // READ NEXT  PacedReads.swift
@@ -65,7 +66,7 @@ struct LongRead {
     /// The trace event that caused the read.
     let cause: EventSequence
     /// The connection of its client. Connections take turns with their slices.
-    fileprivate let connection: UInt64
+    fileprivate let connection: ClientConnection
 
     /// The memory that it holds now.
     fileprivate var heldBytes: Int {
@@ -202,11 +203,8 @@ extension ServingHalf {
         because cause: EventSequence, into output: inout Output
     ) {
         guard let cursor else { return reply(id, since: start, name: name, because: cause, into: &output) }
-        guard cursor.heldBytes == 0 || longReads.heldBytes + cursor.heldBytes <= options.readBytes else {
-            state.store.abandon(cursor)
-            return reject(id, LongRead.Operation.response(cursor).lackOfMemory, name: name, into: &output)
-        }
         read(.response(cursor), id, name, because: cause)
+        if cursor.heldBytes > 0 { limitMemory(after: id, into: &output) }
     }
 
     /// Begins to compute the hash of all keys.
@@ -241,7 +239,9 @@ extension ServingHalf {
         schedule(read, id)
     }
 
-    mutating func schedule(_ read: LongRead, _ id: RequestID) { longReads.queue.append(id, of: read.connection) }
+    mutating func schedule(_ read: LongRead, _ id: RequestID) {
+        longReads.queue.append(id, of: read.connection.number)
+    }
 
     /// Rejects an invalid read. If the file could not be read, stops the member.
     mutating func readFailed(
@@ -282,11 +282,9 @@ extension ServingHalf {
         switch result {
         case .success(.finished): finish(read, request, into: &output)
         case .success where isPaused(request.id): break
-        case .success where read.heldBytes <= before || longReads.heldBytes <= options.readBytes:
-            schedule(read, request.id)
         case .success:
-            end(read, request.id)
-            reject(request.id, read.operation.lackOfMemory, name: request.name, into: &output)
+            schedule(read, request.id)
+            if read.heldBytes > before { limitMemory(after: request.id, into: &output) }
         case .failure(let error):
             end(read, request.id)
             readFailed(error, request.id, since: start, name: request.name, into: &output)
@@ -355,6 +353,33 @@ extension ServingHalf {
             output.effects.append(.compareHash(cursor.result))
             longReads.comparison = nil
         } catch { fail("the database cannot be read: \(error)", into: &output) }
+    }
+
+    // MARK: Memory
+
+    /// Call this when a read has begun or grown. It ends reads if all of them together exceed their limit.
+    private mutating func limitMemory(after id: RequestID, into output: inout Output) {
+        guard longReads.heldBytes > options.readBytes, case .slices(let grown)? = waiting[id]?.work else { return }
+        guard grown.connection.holdsLittle, grown.heldBytes <= options.readBytes / 2 else {
+            return endForLackOfMemory(id, into: &output)
+        }
+        var (reads, bytes) = ([(id: RequestID, connection: UInt64)](), [UInt64: Int]())
+        for request in waiting.all {
+            guard case .slices(let read) = request.work, read.heldBytes > 0 else { continue }
+            reads.append((request.id, read.connection.number))
+            bytes[read.connection.number, default: 0] += read.heldBytes
+        }
+        reads.sort { bytes[$0.connection, default: 0] > bytes[$1.connection, default: 0] }
+        // It frees an eighth of the limit, so that the reads need not be sorted again for the next one.
+        for read in reads where longReads.heldBytes > options.readBytes - options.readBytes / 8 {
+            endForLackOfMemory(read.id, into: &output)
+        }
+    }
+
+    private mutating func endForLackOfMemory(_ id: RequestID, into output: inout Output) {
+        guard let request = waiting[id], case .slices(let read) = request.work else { return }
+        end(read, id)
+        reject(id, read.operation.lackOfMemory, name: request.name, into: &output)
     }
 
     // MARK: Ending

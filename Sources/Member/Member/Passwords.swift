@@ -60,6 +60,7 @@ struct PasswordCall {
     var revision: UInt64 = 0
     /// For a login: whether the shell signs the token.
     var isSigned = false
+    fileprivate var connection = ClientConnection()
 
     /// The size of the texts in the request, in bytes.
     fileprivate var byteCount: Int {
@@ -78,7 +79,9 @@ struct Passwords {
 
     private static let limit = threshold(1000, atLeast: 2)
 
-    fileprivate var areFull: Bool { count >= Self.limit || byteCount >= 16 << 20 }
+    fileprivate func areFull(for connection: ClientConnection) -> Bool {
+        count >= connection.limit(Self.limit) || byteCount >= connection.limit(16 << 20)
+    }
 }
 
 extension ServingHalf {
@@ -109,9 +112,11 @@ extension ServingHalf {
     }
 
     private mutating func begin(_ call: PasswordCall, _ task: PasswordTask, into output: inout Output) {
-        guard !passwords.areFull else {
+        guard !passwords.areFull(for: connection) else {
             return reject(call.request, .tooManyRequests, name: call.name, into: &output)
         }
+        var call = call
+        call.connection = connection
         passwords.count += 1
         passwords.byteCount += call.byteCount
         waiting.add(call.request, call.name, at: now, .password(call))
@@ -134,6 +139,7 @@ extension ServingHalf {
     private mutating func takeCall(_ id: RequestID) -> PasswordCall? {
         guard let request = waiting.take(id), case .password(let call) = request.work else { return nil }
         forget(call)
+        connection = call.connection
         return call
     }
 
@@ -194,6 +200,7 @@ extension ServingHalf {
         guard case .logIn(let request) = call.kind else { return output.bytes.truncate(to: start) }
         guard call.revision == state.auth.revision else {
             output.bytes.truncate(to: start)
+            connection = call.connection
             return logIn(request, id, name: call.name, into: &output)
         }
         guard call.isSigned else { return reply(id, since: start, name: call.name, because: event, into: &output) }

@@ -34,7 +34,7 @@ extension ServingHalf {
 
     /// Whether further backups, hashes and defragmentations are rejected.
     var isBusyWithFile: Bool {
-        pinnedVersionCount + pages.waitingCount + defragmenting.clients.count >= Self.fileRequestLimit
+        pinnedVersionCount + pages.waitingCount + defragmenting.clients.count >= connection.limit(Self.fileRequestLimit)
     }
 
     mutating func pin(as id: RequestID) { waitForPages(to: .copy(id), id, .none) }

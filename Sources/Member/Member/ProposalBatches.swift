@@ -77,7 +77,10 @@ private struct PendingEntries {
     private static let byteLimit = threshold(64 << 20, atLeast: 500)
 
     var isEmpty: Bool { entries.count == droppedCount }
-    func isFull(limit: Int) -> Bool { entries.count - droppedCount >= limit || byteCount >= Self.byteLimit }
+
+    func isFull(limit: Int, for connection: ClientConnection) -> Bool {
+        entries.count - droppedCount >= connection.limit(limit) || byteCount >= connection.limit(Self.byteLimit)
+    }
 
     mutating func add(_ entry: consuming Entry, _ number: UInt64, for request: RequestID?) {
         byteCount += entry.data.count
@@ -162,9 +165,9 @@ extension ServingHalf {
     /// The error for new writes while applying lags too far behind committing or too many entries are pending.
     func backlogRejection(of kind: Command.Kind) -> APIError? {
         let backlog = raft.committed > applied ? raft.committed - applied : 0
-        let isFull = proposals.pending.isFull(limit: options.waitingRequests)
+        let isFull = proposals.pending.isFull(limit: options.waitingRequests, for: connection)
         let limit = options.backlogEntries * (kind == .leaseRevoke && options.prefersRevocations ? 2 : 1)
-        return backlog > limit || isFull ? .tooManyRequests : nil
+        return backlog > connection.limit(limit) || isFull ? .tooManyRequests : nil
     }
 
     // MARK: Requests of clients

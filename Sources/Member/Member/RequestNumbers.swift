@@ -21,7 +21,7 @@
 //
 // COST     Adding and finding a request: a few nanoseconds, and no allocation unless the ring must grow.
 // IN ETCD    pkg/idutil/id.go: Generator.
-// READ NEXT  WaitingRequests.swift
+// READ NEXT  ClientConnection.swift
 
 import Bytes
 import Identifiers

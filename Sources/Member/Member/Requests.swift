@@ -54,7 +54,7 @@ extension Member {
 extension ServingHalf {
     mutating func request(
         _ method: Method, _ message: ByteView, as id: RequestID, from credentials: Credentials,
-        over connection: UInt64 = 0, into output: inout Output
+        over connection: ClientConnection, into output: inout Output
     ) {
         self.connection = connection
         if checksUsers {

@@ -66,7 +66,7 @@ struct ServingHalf: ~Copyable {
     var turn: TurnWork
     /// The user and the connection of the request that is being handled.
     var identity = Identity()
-    var connection: UInt64 = 0
+    var connection = ClientConnection()
 
     // Requests.
 

@@ -41,11 +41,10 @@ extension Member {
     // MARK: Calls
 
     /// Starts a call. The output receives exactly one response or error for `id`, now or in a later turn, unless the
-    /// call is cancelled. `message` is not used after this function returns. `connection` is any number that differs
-    /// from those of other clients.
+    /// call is cancelled. `message` is not used after this function returns.
     package mutating func request(
         _ method: Method, _ message: ByteView, as id: RequestID, from credentials: Credentials = .none,
-        over connection: UInt64 = 0, into output: inout Output
+        over connection: ClientConnection = ClientConnection(), into output: inout Output
     ) {
         if hasFailed { return output.reject(id, .stopped) }
         if !isBusy {
@@ -72,21 +71,22 @@ extension Member {
     // MARK: Watches
 
     /// While inputs wait, a stream is opened only with its first message, so that empty streams cannot fill the inbox.
-    package mutating func openWatch(_ stream: WatchStreamID) {
-        if isBusy { inbox.unopenedStreams.insert(stream.rawValue) } else { serving.openWatch(stream) }
+    package mutating func openWatch(_ stream: WatchStreamID, over connection: ClientConnection = ClientConnection()) {
+        if isBusy { inbox.unopenedStreams.insert(stream.rawValue) } else { serving.openWatch(stream, over: connection) }
     }
 
     /// Handles a client's message on a watch stream: create a watcher, cancel one, or request progress.
     package mutating func watchRequest(
-        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials = .none, into output: inout Output
+        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials = .none,
+        over connection: ClientConnection = ClientConnection(), into output: inout Output
     ) {
         if hasFailed { return }
         if inbox.isFull(options), !credentials.isServer {
             return output.effects.append(.rejectWatch(stream, .tooManyRequests))
         }
-        if inbox.unopenedStreams.remove(stream.rawValue) != nil { pass { $0.openWatch(stream) } }
-        if !isBusy { return serving.watchRequest(stream, message, from: credentials, into: &output) }
-        postpone(message, into: &output) { $0.watchRequest(stream, $1, from: credentials, into: &$2) }
+        if inbox.unopenedStreams.remove(stream.rawValue) != nil { pass { $0.openWatch(stream, over: connection) } }
+        if !isBusy { return serving.watchRequest(stream, message, from: credentials, over: connection, into: &output) }
+        postpone(message, into: &output) { $0.watchRequest(stream, $1, from: credentials, over: connection, into: &$2) }
     }
 
     /// Reports that everything in the outputs for this stream was sent.

@@ -69,6 +69,9 @@ extension Member {
     /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
     package var bytesForClients: Int? { isAway ? nil : serving.longReads.heldBytes + serving.hub.watcherBytes }
 
+    /// Whether watchers wait because other clients have not read their events (Watch/WatchClients.swift).
+    package var watchersLackMemory: Bool { !isAway && serving.hub.lacksMemory }
+
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.
     package var isClosed: Bool { !isAway && serving.isClosed }
 

@@ -127,6 +127,9 @@ struct WaitingRequests {
         return Request(id: id, name: slots[id.slot].name, since: slots[id.slot].since, work: work)
     }
 
+    /// Visits all slots.
+    var all: [Request] { slots.compactMap { $0.id == Self.free ? nil : self[$0.id] } }
+
     func contains(_ id: RequestID) -> Bool { id.slot < slots.count && slots[id.slot].id == id }
 
     /// Replaces `work` while the request continues to wait. Its deadline stays the same.

@@ -10,8 +10,8 @@
 // Usually, a write's response and its events leave in the same turn, the response first. A long response, a lagging
 // watcher or very many events need more turns. Clients must not rely on the order, which etcd does not guarantee.
 //
-// BACKPRESSURE. The hub counts the bytes that it has passed to the shell for each stream, and stops at a limit. The
-// shell calls `watchDrained` when all of them were sent.
+// BACKPRESSURE. The hub counts the bytes that it has passed to the shell for each stream and connection, and stops
+// at a limit. The shell calls `watchDrained` when all of them were sent.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
 // READ NEXT  PageBatches.swift
@@ -30,13 +30,19 @@ import Watch
 import Work
 
 extension ServingHalf {
-    mutating func openWatch(_ stream: WatchStreamID) { hub.open(stream, nowMilliseconds: now) }
+    mutating func openWatch(_ stream: WatchStreamID, over connection: ClientConnection) {
+        hub.open(stream, over: connection.number, nowMilliseconds: now)
+    }
 
     mutating func watchRequest(
-        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials, into output: inout Output
+        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials,
+        over connection: ClientConnection, into output: inout Output
     ) {
+        self.connection = connection
         if options.flaws.contains(.watchesFromNow), let flawed = withoutStartRevision(message) {
-            return withExtendedLifetime(flawed) { watchRequest(stream, flawed.view, from: credentials, into: &output) }
+            return withExtendedLifetime(flawed) {
+                watchRequest(stream, flawed.view, from: credentials, over: connection, into: &output)
+            }
         }
         if early.contains(stream) { return keepOrder(on: stream, message, credentials, into: &output) }
         let header = header

@@ -84,6 +84,9 @@ package final class GRPCChannel {
         nextEndpoint = 0
     }
 
+    /// A channel to the same endpoints, with connections of its own.
+    package func duplicate() -> GRPCChannel { GRPCChannel(to: addresses, tls: tls, options: options, on: loop) }
+
     /// The number of connected endpoints.
     package var readyCount: Int { endpoints.count { $0.isReady } }
 

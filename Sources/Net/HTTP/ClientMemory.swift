@@ -14,7 +14,7 @@
 //     M2  REFUSE   A connection that holds more than is free gets `too many requests`.
 //     M3  CLOSE    Some bytes can neither wait nor be refused, such as the response to a write that was executed. If they
 //                  exceed the limit, the largest connections are closed.
-//     M4           While memory is scarce, a connection that reads nothing is closed after ten seconds.
+//     M4  EVICT    If work waits for memory that slow connections hold, the largest are closed (Shortages.swift).
 //
 // A connection that holds little is never refused, so health checks and short requests continue. Network switches share
 // their buffers among their ports in the same way ("dynamic thresholds", Choudhury and Hahne, 1998).
@@ -48,6 +48,10 @@ package final class ClientMemory {
     /// Memory for clients that belongs to no account. Its owner must keep it far below the limit.
     package var sharedBytes = 0 { didSet { if sharedBytes != oldValue { add(sharedBytes - oldValue) } } }
 
+    /// Whether events wait because other clients have not read theirs. The owner of the events keeps that queue.
+    package var eventsLackMemory = false { didSet { if eventsLackMemory { checkSoon() } } }
+    var shortage = Shortage()
+
     private let loop: EventLoop
     /// The accounts of the open connections, by their numbers.
     private var accounts: [Int: MemoryAccount] = [:]
@@ -56,7 +60,9 @@ package final class ClientMemory {
     private var leaving = 0
     /// The accounts with waiting work, in the order in which they are served.
     private var waiting = Queue<MemoryAccount>()
+    private var lastPlaceInLine = 0
     private let alarm = Deadline()
+    private let nextCheck = Deadline()
     private var reportedAt: [Measure: UInt64] = [:]
 
     package init(limit: Int = 1 << 30, on loop: EventLoop) {
@@ -65,6 +71,7 @@ package final class ClientMemory {
         alarm.action = { [weak self] in
             if let self { self.loop.admit(for: self) { self.serveWaiting() } }
         }
+        nextCheck.action = { [weak self] in self?.check() }
     }
 
     // MARK: The rules
@@ -72,10 +79,15 @@ package final class ClientMemory {
     /// The most that can be reserved.
     package var reservable: Int { limit - limit / 4 }
 
-    /// M1.
-    func admits(_ bytes: Int, for account: MemoryAccount) -> Bool {
-        let unread = account.held[.responses] + account.held[.conversions]
-        return unread + bytes <= Self.littleBytes || used + bytes + 32 * unread <= reservable
+    /// What is used, and will not be free soon.
+    var staying: Int { used - leaving }
+
+    /// M1. The events of one connection may take half of the space.
+    func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
+        let (unread, events) = (account.unreadBytes, use == .events ? account.held[.events] : 0)
+        if unread + bytes <= Self.littleBytes { return true }
+        let promised = shortage.first === account ? 0 : shortage.promisedBytes
+        return used + promised + bytes + 32 * unread + events <= reservable
     }
 
     /// M2.
@@ -83,16 +95,27 @@ package final class ClientMemory {
 
     /// M3. It frees an eighth of the limit, so that the accounts need not be sorted again for the next byte.
     private func closeLargest() {
-        for account in largest(above: 0) where used - leaving > limit - limit / 8 {
-            count(.closed, account)
-            account.closeConnection()
-        }
+        for account in largest(above: 0) where staying > limit - limit / 8 { close(becauseOfShortage: account) }
     }
 
-    /// M4.
-    var isScarce: Bool { used > limit / 4 }
+    func close(becauseOfShortage account: MemoryAccount) {
+        count(.closed, account)
+        account.closeConnection()
+    }
+
+    /// M4. The checks begin long before a shortage, so that the slow connections are known by then.
+    private func check() {
+        let promised = shortage.promisedBytes
+        relieveShortage()
+        if shortage.promisedBytes != promised { wakeSoon() }
+        if used > limit / 16 || eventsLackMemory || shortage.first != nil { checkSoon() }
+    }
+
+    private func checkSoon() { if !nextCheck.isArmed { loop.deadlines?.arm(nextCheck, after: Shortage.checkInterval) } }
 
     // MARK: Accounts
+
+    var openAccounts: some Collection<MemoryAccount> { accounts.values }
 
     /// The accounts of the open connections that hold more than `bytes`, the largest first.
     package func largest(above bytes: Int) -> [MemoryAccount] {
@@ -120,7 +143,8 @@ package final class ClientMemory {
 
     private func add(_ bytes: Int) {
         used += bytes
-        if used - leaving > limit { closeLargest() }
+        if used > limit / 16 { checkSoon() }
+        if staying > limit { closeLargest() }
         if bytes < 0, !waiting.isEmpty { wakeSoon() }
     }
 
@@ -133,7 +157,24 @@ package final class ClientMemory {
 
     // MARK: Waiting
 
-    func wait(_ account: MemoryAccount) { waiting.append(account) }
+    func wait(_ account: MemoryAccount) {
+        waiting.append(account)
+        moveToEnd(account)
+        checkSoon()
+    }
+
+    private func moveToEnd(_ account: MemoryAccount) {
+        lastPlaceInLine += 1
+        account.placeInLine = lastPlaceInLine
+    }
+
+    /// Call this after slow connections were closed. Thousands more of their kind may be waiting, and a client that has
+    /// just arrived would otherwise wait until each of them has had its two seconds.
+    func serveNewestFirst() {
+        var line: [MemoryAccount] = []
+        while let account = waiting.popFirst() { line.append(account) }
+        for account in line.sorted(by: { $0.placeInLine > $1.placeInLine }) { waiting.append(account) }
+    }
 
     /// Memory is released in the middle of other work, so the waiting work begins in a later turn.
     func wakeSoon() { if !alarm.isArmed { loop.deadlines?.arm(alarm, after: 0) } }
@@ -148,6 +189,8 @@ package final class ClientMemory {
                 passedOver += 1
             }
             guard hasBegun else { continue }
+            if shortage.first === account { shortage = Shortage() }
+            moveToEnd(account)
             passedOver = 0
             loop.count(work: 1)
             if !loop.admitsWork { return wakeSoon() }

@@ -111,6 +111,9 @@ final class HTTP2ServerConnection {
         return more
     }
 
+    /// The bytes of all streams that wait to be sent.
+    var outgoingBytes: Int { session.outgoingBytes }
+
     /// With HTTP/2, a client that closes its sending side cannot use the connection any more.
     func reachedEnd() { owner.close() }
 
@@ -154,11 +157,10 @@ final class HTTP2ServerConnection {
         if let since = headerBlockSince, now - since > limits.headTime {
             return end(.headTime, "did not finish a header block in time", "slow_headers")
         }
-        // A client may leave a few streams unread, as long as others do not need the memory.
-        let tolerated = info.account.isInTheWay ? 1 : 1 << 20
-        if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < tolerated {
+        // A client may leave a few streams unread, as long as others do not need the memory (Shortages.swift).
+        if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < 1 << 20 {
             bodyProgress = (session.sentBodyBytes, now)
-        } else if now - bodyProgress.at > info.account.patience(limits.writeTime) {
+        } else if now - bodyProgress.at > limits.writeTime {
             return end(.writeTime, "read none of \(session.outgoingBytes) waiting bytes", "slow_reader")
         }
         if session.openStreams == 0 { session.trim() }

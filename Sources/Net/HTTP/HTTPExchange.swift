@@ -130,18 +130,30 @@ package final class HTTPExchange {
         }
         guard !isEnded else { return true }
         waitingWork = (bytes, use, begin)
-        if account.admits(bytes) { _ = beginWaitingWork() } else { account.wait(self) }
+        if account.admits(bytes, as: use) { _ = beginWaitingWork() } else { account.wait(self) }
         return true
     }
 
-    /// Whether `reserve` would begin at once.
-    package func mayReserve(_ bytes: Int) -> Bool { connection.account.admits(bytes) }
+    /// Whether `reserve` would begin a response at once.
+    package func mayReserve(_ bytes: Int) -> Bool { connection.account.admits(bytes, as: .responses) }
+
+    /// Call this between two parts of a long response. It calls `resume` at once, unless other clients wait for memory.
+    /// They then get the reservation of this exchange, which waits for a new one.
+    package func yieldReservation(then resume: @escaping () -> Void) {
+        let (account, bytes) = (connection.account, held[.responses])
+        guard waitingWork == nil else { return }
+        guard bytes > ClientMemory.littleBytes, !isEnded, let first = account.memory.shortage.first, first !== account
+        else { return resume() }
+        waitingWork = (bytes, .responses, resume)
+        account.wait(self)
+        hold(0, for: .responses)
+    }
 
     /// Whether the connection holds so much that its client must get `too many requests`.
     package func isRefusedMemory() -> Bool { connection.account.refuses() }
 
     /// Nil if nothing waits for memory.
-    var wantedBytes: Int? { waitingWork?.bytes }
+    var wanted: (bytes: Int, use: MemoryUse)? { waitingWork.map { ($0.bytes, $0.use) } }
 
     /// Returns false if the exchange has ended while it waited.
     func beginWaitingWork() -> Bool {

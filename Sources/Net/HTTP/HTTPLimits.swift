@@ -13,7 +13,7 @@
 //     writeTime              clients that do not read their responses    closed
 //     bodyTime               HTTP/1.1 bodies that do not arrive          408
 //     headerListBytes        huge header lists                           431
-//     connections            too many connections                        new ones are closed
+//     connections            too many connections                        closed: new ones, or the largest host's
 //     the token buckets      floods of frames (see HTTP2Server.swift)    GOAWAY with ENHANCE_YOUR_CALM
 //     pings                  gRPC clients that ping too often            GOAWAY with "too_many_pings"
 //

@@ -48,6 +48,8 @@ package final class HTTPServer {
     let checkInterval: UInt64
     private var listeners: [Listener] = []
     private var connections: [ObjectIdentifier: ServerConnection] = [:]
+    /// How many connections each host has. Clients on a Unix socket have no host.
+    private var countsByHost: [String?: Int] = [:]
     private var whenEnded: (() -> Void)?
     private let grace = Deadline()
 
@@ -82,7 +84,7 @@ package final class HTTPServer {
 
     package func accept(_ socket: Socket, tls: TLSContext? = nil, acceptsPlain: Bool = false) {
         counters.accepted += 1
-        guard connections.count < limits.connections, whenEnded == nil else {
+        guard whenEnded == nil, connections.count < limits.connections || makeRoom(for: socket.peer.host) else {
             if whenEnded == nil {
                 reached(.connections, socket.peer, "is above the limit of \(limits.connections) connections; closed")
             }
@@ -103,12 +105,30 @@ package final class HTTPServer {
         }
         let connection = ServerConnection(socket, session: session, server: self)
         connections[ObjectIdentifier(connection)] = connection
+        countsByHost[connection.account.peer.host, default: 0] += 1
         counters.open = connections.count
         connection.open(acceptsPlain: acceptsPlain)
     }
 
+    /// Closes the newest connection of the host that has the most, if `host` has less than an equal share.
+    private func makeRoom(for host: String?) -> Bool {
+        let own = countsByHost[host, default: 0]
+        guard own < limits.connections / (countsByHost.count + 1) else { return false }
+        loop.count(input: 4 * connections.count)
+        let candidates = connections.values.lazy.map(\.account).filter { !$0.isClosed }
+        let most = countsByHost.values.max() ?? 0
+        let hosts = Set(countsByHost.filter { $0.value == most }.keys)
+        guard let newest = candidates.filter({ hosts.contains($0.peer.host) }).max(by: { $0.number < $1.number })
+        else { return false }
+        reached(.connections, newest.peer, "has \(most) of \(limits.connections) connections; closed one")
+        newest.closeConnection()
+        return true
+    }
+
     func forget(_ connection: ServerConnection) {
         connections[ObjectIdentifier(connection)] = nil
+        let host = connection.account.peer.host
+        countsByHost[host] = countsByHost[host].flatMap { $0 > 1 ? $0 - 1 : nil }
         counters.open = connections.count
         if connections.isEmpty { reportEnd() }
     }

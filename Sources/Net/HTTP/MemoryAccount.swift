@@ -6,10 +6,11 @@
 //
 //     HTTPExchange, the buffers of a connection --> MemoryCharge --> MemoryAccount --> ClientMemory
 //
-// READ NEXT  CertificateWarnings.swift
+// READ NEXT  Shortages.swift
 
 internal import Containers
 package import EventLoop
+internal import Work
 
 /// What memory is held for. The names appear in logs and metrics.
 package enum MemoryUse: Int, CaseIterable, Sendable {
@@ -38,7 +39,15 @@ package final class MemoryAccount {
     package private(set) var held = HeldBytes()
     /// The sum of `held`.
     package private(set) var total = 0
-    let number: Int
+    /// No other connection has had this number.
+    package let number: Int
+    /// The events that count as unread for their owner, who learns only when a whole stream is drained.
+    package var undrainedEventBytes = 0 { didSet { if undrainedEventBytes < oldValue { memory.shortage.noteDrain() } } }
+    /// Whether bytes wait for the client to read them.
+    var hasOutput: () -> Bool = { false }
+    var pace = Pace()
+    /// Greater if its next work began to wait later.
+    var placeInLine = 0
     let memory: ClientMemory
     /// Nil when the connection is closed.
     private var socket: Socket?
@@ -67,10 +76,18 @@ package final class MemoryAccount {
         return true
     }
 
-    /// How long the client may read nothing, in nanoseconds (M4).
-    func patience(_ usual: UInt64) -> UInt64 { isInTheWay ? min(usual, 10_000_000_000) : usual }
+    /// Whether the connection has only a few short requests in progress, about two dozen.
+    package var hasFewRequests: Bool { held[.requests] <= Self.fewRequestBytes }
+    private static let fewRequestBytes = threshold(32 << 10, atLeast: 0)
 
-    var isInTheWay: Bool { memory.isScarce && total > ClientMemory.littleBytes }
+    /// The responses that delay further ones (M1).
+    var unreadBytes: Int { held[.responses] + held[.conversions] }
+
+    /// What the client is responsible for (M4). It cannot read a response that the server is still preparing.
+    var bytesAwaitingClient: Int {
+        let most = max(total, undrainedEventBytes)
+        return most > held[.requests] && hasOutput() ? most : held[.requests]
+    }
 
     /// Closes the connection at once. It may be closed already.
     package func closeConnection() {
@@ -83,7 +100,10 @@ package final class MemoryAccount {
     // MARK: Waiting
 
     /// Whether so many bytes can be reserved now. The work of one connection begins in its order.
-    func admits(_ bytes: Int) -> Bool { next == nil && memory.admits(bytes, for: self) }
+    func admits(_ bytes: Int, as use: MemoryUse) -> Bool { next == nil && memory.admits(bytes, as: use, for: self) }
+
+    /// What the first waiting work needs. Nil if nothing waits.
+    var wantedBytes: Int? { next?.wanted?.bytes }
 
     func wait(_ exchange: HTTPExchange) {
         guard !isClosed else { return }
@@ -96,7 +116,7 @@ package final class MemoryAccount {
     /// Begins the first waiting work if it fits, and returns whether it has.
     func beginNext() -> Bool {
         while let exchange = next {
-            if let bytes = exchange.wantedBytes, !memory.admits(bytes, for: self) { return false }
+            if let (bytes, use) = exchange.wanted, !memory.admits(bytes, as: use, for: self) { return false }
             next = later.popFirst()
             if exchange.beginWaitingWork() { return true }
         }

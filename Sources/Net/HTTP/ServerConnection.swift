@@ -29,7 +29,7 @@ final class ServerConnection {
     private var http1: HTTP1ServerConnection?
     private var http2: HTTP2ServerConnection?
     private var info: ConnectionInfo!
-    private let account: MemoryAccount
+    let account: MemoryAccount
     /// For the bytes that the kernel has not accepted yet.
     private var charge: MemoryCharge
     private let acceptedAt: UInt64
@@ -47,6 +47,7 @@ final class ServerConnection {
         charge = MemoryCharge(on: account)
         socket.reportUnsent = { [weak self] in self?.charge[.responses] = $0 }
         transport = Transport(accepted: socket, session: session, scratch: server.scratch, handler: self)
+        account.hasOutput = { [weak self] in self?.hasOutput ?? false }
         watchdog.action = { [unowned self] in check() }
         rearm()
     }
@@ -58,6 +59,8 @@ final class ServerConnection {
     private func rearm() { transport.loop.deadlines.arm(watchdog, after: server.checkInterval) }
 
     private var isUndecided: Bool { http1 == nil && http2 == nil }
+
+    private var hasOutput: Bool { transport.socket.queuedBytes > 0 || http2?.outgoingBytes ?? 0 > 0 }
 
     // MARK: Called by the protocols
 
@@ -79,7 +82,7 @@ final class ServerConnection {
         let now = transport.loop.now
         let waiting = transport.socket.queuedBytes
         if waiting == 0 || waiting != queued.bytes { queued = (waiting, now) }
-        let patience = account.patience(server.limits.writeTime)
+        let patience = server.limits.writeTime
         if waiting > 0, now - queued.since > patience {
             reached(.writeTime, "read none of \(waiting) waiting bytes in \(patience / 1_000_000) ms; closed")
             return close()
@@ -135,6 +138,7 @@ extension ServerConnection: TransportHandler {
 
     func transport(_ transport: Transport, received bytes: ByteView) {
         server.counters.receivedBytes &+= UInt64(bytes.count)
+        account.pace.transferredBytes &+= bytes.count
         if isUndecided { return decide(bytes) }
         http2?.receive(bytes)
         http1?.receive(bytes)
@@ -148,7 +152,10 @@ extension ServerConnection: TransportHandler {
 
     func transport(_ transport: Transport, produce output: inout ByteBuffer, limit: Int) -> Bool {
         let before = output.count
-        defer { server.counters.sentBytes &+= UInt64(output.count - before) }
+        defer {
+            server.counters.sentBytes &+= UInt64(output.count - before)
+            account.pace.transferredBytes &+= output.count - before
+        }
         return http2?.produce(into: &output, limit: limit) ?? http1?.produce(into: &output, limit: limit) ?? false
     }
 

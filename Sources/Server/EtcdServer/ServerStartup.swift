@@ -391,7 +391,7 @@ extension Settings {
         options.raft.seed = UInt64(bitPattern: SystemClock.wallNanoseconds)
         options.tickMilliseconds = Int64(heartbeatMilliseconds)
         options.requestLimitBytes = Int(maxRequestBytes)
-        // The member fills these parts of the budget without asking, because it knows nothing about connections.
+        // The member fills these parts of the budget without asking, and shares each among the connections itself.
         options.readBytes = threshold(clientMemoryBytes / 4, atLeast: 64 << 10)
         options.watches.watcherBytes = clientMemoryBytes / 4
         options.watches.totalBytes = threshold(clientMemoryBytes / 4, atLeast: 256 << 10)

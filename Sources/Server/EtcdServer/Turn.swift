@@ -64,6 +64,7 @@ extension EtcdServer: TurnParticipant {
         // The work also counts as input, so that a busy member reads fewer new requests in this turn.
         loop.count(input: member.lastTurnWork * 16)
         if let bytes = member.bytesForClients { clientMemory.sharedBytes = bytes }
+        clientMemory.eventsLackMemory = member.watchersLackMemory
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
         slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)

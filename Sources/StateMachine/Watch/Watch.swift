@@ -78,9 +78,9 @@ package struct WatchHub: ~Copyable {
         package var fragmentBytes = 1_572_864 + 524_288
         /// How many bytes a client may leave unread before its stream is blocked.
         package var streamBytes = threshold(512 << 10, atLeast: 50)
-        /// The same limit for all streams together.
+        /// How many bytes of events all clients together may leave unread (WatchClients.swift).
         package var totalBytes = 256 << 20
-        /// The memory for all watchers and their keys. A stream may use at most half of what the others leave free.
+        /// The memory for all watchers and their keys.
         package var watcherBytes = Int.max
         /// The maximum number of revisions in one response to a lagging watcher.
         package var revisionsInReply = threshold(1_000, atLeast: 1)
@@ -117,8 +117,12 @@ package struct WatchHub: ~Copyable {
     var streamPlaces = GradualDictionary<WatchStreamID, UInt32>()
     /// The streams that have lagging watchers and are not blocked, in the order in which they are served.
     var waiting = Queue<UInt32>()
-    /// The bytes that all clients together have not taken yet.
-    var outstandingBytes = 0
+    /// The clients with open streams, by their connections.
+    var clients = GradualDictionary<UInt64, WatchClient>()
+    /// The clients whose streams may be waiting outside the queue.
+    var blockedClients: [WatchClient] = []
+    /// The bytes of events that all clients together have not taken yet.
+    var eventBytes = 0
     /// When the next progress notifications are due.
     var nextProgress: Int64?
     /// The state of `advance` between two slices.
@@ -166,10 +170,10 @@ package struct WatchHub: ~Copyable {
     // MARK: Streams
 
     /// Call this when a client opens a watch stream.
-    package mutating func open(_ name: WatchStreamID, nowMilliseconds: Int64) {
+    package mutating func open(_ name: WatchStreamID, over connection: UInt64, nowMilliseconds: Int64) {
         precondition(streamPlaces[name] == nil, "stream \(name.rawValue) is open already")
         now = max(now, nowMilliseconds)
-        let stream = WatchStream(name: name)
+        let stream = WatchStream(name: name, of: join(connection))
         if let place = freeStreams.popLast() {
             streams[place] = stream
             streamPlaces[name] = place
@@ -193,10 +197,9 @@ package struct WatchHub: ~Copyable {
             remove(slot)
         }
         streamPlaces[name] = nil
-        outstandingBytes -= streams[place].outstandingBytes
-        streams[place].outstandingBytes = 0
-        pendingEvents -= exchange(&streams[place].outstandingEvents, with: 0)
         streams[place].isOpen = false
+        releaseResponses(of: place)
+        leave(streams[place].client)
         // If the stream is still in the queue, `gatherReaders` removes it there and then frees its row.
         if !streams[place].isWaiting { freeStreams.append(place) }
         return .finished
@@ -213,15 +216,8 @@ package struct WatchHub: ~Copyable {
         if streams[place].outstandingBytes > limits.streamBytes {
             trace.emit(WatchStreamDrained(stream: name.rawValue))
         }
-        outstandingBytes -= streams[place].outstandingBytes
-        streams[place].outstandingBytes = 0
-        pendingEvents -= exchange(&streams[place].outstandingEvents, with: 0)
+        releaseResponses(of: place)
         wait(place)
-    }
-
-    /// Whether events may be sent to a stream, that is, whether neither its own limit nor the common one is exceeded.
-    func hasCapacity(_ place: UInt32) -> Bool {
-        streams[place].outstandingBytes <= limits.streamBytes && outstandingBytes <= limits.totalBytes
     }
 
     /// Adds a stream to the queue if it has lagging watchers and is not blocked.
@@ -235,7 +231,7 @@ package struct WatchHub: ~Copyable {
     // MARK: Time
 
     /// Whether to call `catchUp`.
-    package var hasWork: Bool { !waiting.isEmpty && outstandingBytes <= limits.totalBytes }
+    package var hasWork: Bool { !waiting.isEmpty && eventBytes <= limits.totalBytes }
 
     /// Whether to call `advance` again at once.
     package var isSendingProgress: Bool { progress != nil }

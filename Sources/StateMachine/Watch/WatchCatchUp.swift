@@ -91,8 +91,9 @@ extension WatchHub {
                 freeStreams.append(stream)
                 continue
             }
-            turns.append(stream)
             examinations -= 1
+            if blockWithClient(stream) { continue }
+            turns.append(stream)
             guard hasCapacity(stream) else { continue }
             var slot = streams[stream].lagging.first
             while slot != WatchList.none, readers.count < limits.readersInSlice, examinations > 0 {

@@ -40,7 +40,7 @@ extension WatchHub {
         var siblings = 0
         for place in streams.indices where streams[place].isOpen {
             let stream = streams[place]
-            bytes += stream.outstandingBytes
+            bytes += stream.eventBytes
             var (slot, active, synced) = (stream.newest, 0, 0)
             while slot != WatchList.none {
                 precondition(
@@ -60,7 +60,7 @@ extension WatchHub {
             precondition(
                 stream.isWaiting || !shouldWait, "Watch-W1: stream \(stream.name.rawValue) is not in the queue")
         }
-        precondition(bytes == outstandingBytes, "\(bytes) bytes are outstanding, counted \(outstandingBytes)")
+        precondition(bytes == eventBytes, "\(bytes) bytes of events are unread, counted \(eventBytes)")
         precondition(
             siblings == (0..<watchers.count).count(where: { watchers[$0].state != .free }),
             "Watch-W3: a watcher without a stream")

@@ -95,7 +95,7 @@ extension WatchHub {
             let (slot, hits) = (EventBatch.receiver(batch.hits[start]), start..<batch.endOfGroup(from: start))
             start = hits.upperBound
             guard watchers[slot].state == .synced else { continue }
-            if hasCapacity(watchers[slot].stream) {
+            if hasCapacity(watchers[slot].stream) || isLittle(hits, of: batch, for: watchers[slot].stream) {
                 send(slot, hits, of: batch, revision, header)
             } else {
                 fallBehind(slot, next: revision)

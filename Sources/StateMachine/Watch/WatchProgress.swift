@@ -16,7 +16,7 @@
 // A notification contains the revision `notified`. Only synced watchers receive one, and only if their start revision
 // is not in the future, which guarantees that all their later events have greater revisions (Watch-W4).
 //
-// READ NEXT  WatchInvariants.swift: checking the rules.
+// READ NEXT  WatchClients.swift: how clients share the memory.
 
 import Bytes
 import Containers

@@ -120,6 +120,7 @@ extension Slab<Watcher> {
 
 struct WatchStream {
     let name: WatchStreamID
+    let client: WatchClient
     /// The watcher created last. It is linked to the others.
     var newest = WatchList.none
     /// The lagging watchers, in the order in which they are served.
@@ -132,20 +133,22 @@ struct WatchStream {
     var latestStart = Revision.zero
     /// Where the search for a free ID begins.
     var nextID: Int64 = 0
-    /// Its part of `WatchHub.watcherBytes`.
-    var watcherBytes = 0
     /// The bytes that the client has not taken yet.
     var outstandingBytes = 0
-    /// The events that they contain.
+    /// The events that they contain, and the size of the responses with those events.
     var outstandingEvents = 0
+    var eventBytes = 0
     /// The number of watchers that want progress notifications, and when the next ones are due.
     var progressCount = 0
     var nextProgress: Int64 = 0
-    /// Whether the stream is in the queue `waiting`.
+    /// Whether the stream is in the queue `waiting`, or is blocked with its client and will return to it.
     var isWaiting = false
     var isOpen = true
 
-    init(name: WatchStreamID) { self.name = name }
+    init(name: WatchStreamID, of client: WatchClient) {
+        self.name = name
+        self.client = client
+    }
 }
 
 // MARK: - Adding and removing watchers, and changing their state
@@ -226,10 +229,17 @@ extension WatchHub {
     }
 
     private mutating func countMemory(of slot: UInt32, sign: Int) {
-        let range = watchers[slot].range
-        let bytes = sign * (96 + ranges.key(range).count + ranges.end(range).count)
+        let bytes = sign * byteCount(ofWatcher: slot)
         watcherBytes += bytes
-        streams[watchers[slot].stream].watcherBytes += bytes
+        streams[watchers[slot].stream].client.watcherBytes += bytes
+    }
+
+    /// The approximate memory of a watcher without its keys.
+    static let bytesOfWatcher = 96
+
+    func byteCount(ofWatcher slot: UInt32) -> Int {
+        let range = watchers[slot].range
+        return Self.bytesOfWatcher + ranges.key(range).count + ranges.end(range).count
     }
 
     /// Removes a watcher from the list for its state (Watch-W3).

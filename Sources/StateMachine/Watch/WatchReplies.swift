@@ -164,6 +164,9 @@ extension WatchHub {
     private mutating func send(_ response: EventsResponse, to watcher: Watcher, _ revision: Revision) {
         let size = response.encodedSize
         add(size > limits.longReplyBytes ? .long(response.parts) : .short(response.encoded()), size, watcher.stream)
+        eventBytes += size
+        streams[watcher.stream].eventBytes += size
+        streams[watcher.stream].client.eventBytes += size
         trace.emit(
             WatchEventsSent(
                 stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: revision,
@@ -180,7 +183,6 @@ extension WatchHub {
     private mutating func add(_ message: WatchReply.Message, _ byteCount: Int, _ stream: UInt32) {
         let wasBlocked = streams[stream].outstandingBytes > limits.streamBytes
         streams[stream].outstandingBytes += byteCount
-        outstandingBytes += byteCount
         replies.append(WatchReply(stream: streams[stream].name, message: message))
         if !wasBlocked, streams[stream].outstandingBytes > limits.streamBytes {
             trace.emit(

@@ -40,7 +40,9 @@ extension WatchHub {
         case .createRequest(let request):
             if let error { return refuse(error.watchText, on: place, store, header) }
             create(request, on: place, store, header)
-        case .cancelRequest(let request): cancel(request.watchID, on: place, store, header)
+            for slot in excessWatchers(&budget) { cancel(slot, because: .noMemory, store, header) }
+        case .cancelRequest(let request):
+            if let slot = watcher(request.watchID, on: place) { cancel(slot, because: nil, store, header) }
         case .progressRequest: sendProgress(on: place, header, &budget)
         case nil: break
         }
@@ -48,7 +50,7 @@ extension WatchHub {
 
     // MARK: Create
 
-    /// The reasons for not creating a watcher, with etcd's messages.
+    /// The reasons for not creating a watcher, or for ending one, with etcd's messages.
     private enum Rejection: String {
         case emptyRange = "mvcc: watcher range is empty"
         case duplicateID = "mvcc: duplicate watch ID provided on the WatchStream"
@@ -103,9 +105,8 @@ extension WatchHub {
         if max(first.count, request.rangeEnd.count) > KeyArena.maximumLength { return .tooLarge }
         if case .before(let end) = end, end <= first.view { return .emptyRange }
         if request.watchID != 0, watcher(request.watchID, on: stream) != nil { return .duplicateID }
-        let wanted = streams[stream].watcherBytes + first.count + request.rangeEnd.count
-        if wanted > limits.watcherBytes - watcherBytes { return .noMemory }
-        return nil
+        let bytes = Self.bytesOfWatcher + first.count + request.rangeEnd.count
+        return mayAddWatcher(ofBytes: bytes, to: stream) ? nil : .noMemory
     }
 
     private func options(of request: WatchCreateRequest) -> WatcherOptions {
@@ -142,17 +143,21 @@ extension WatchHub {
 
     // MARK: Cancel
 
+    /// `reason` is nil if the client has asked for it.
     private mutating func cancel(
-        _ id: Int64, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields
+        _ slot: UInt32, because reason: Rejection?, _ store: borrowing Store, _ header: HeaderFields
     ) {
-        guard let slot = watcher(id, on: stream) else { return }
+        let (id, stream) = (watchers[slot].id, watchers[slot].stream)
         remove(slot)
         reply(
-            WatchResponse(header: header.response(at: store.revision), watchID: id, canceled: true),
+            WatchResponse(
+                header: header.response(at: store.revision), watchID: id, canceled: true,
+                cancelReason: reason?.rawValue ?? ""),
             to: stream)
         trace.emit(
             WatcherCancelled(
-                stream: streams[stream].name.rawValue, watcher: Int(id), why: "the client asked for it"))
+                stream: streams[stream].name.rawValue, watcher: Int(id),
+                why: reason == nil ? "the client asked for it" : "another client needs its memory"))
     }
 
     /// Cancels a lagging watcher whose next revisions have been compacted (Watch-W5). As in etcd, the header's revision

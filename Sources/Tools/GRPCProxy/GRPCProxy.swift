@@ -40,6 +40,7 @@ final class GRPCProxy {
     let watches: SharedWatches
     let renewals: RenewalRounds
     let memory: ClientMemory
+    let logIns = LogInQueue()
 
     var loop: EventLoop { client.loop }
 

@@ -138,7 +138,8 @@ final class ProxiedWatchCall: GRPCCallHandler {
         }
         let (memory, little) = (proxy.memory, ClientMemory.littleBytes)
         let bytes = batch.encoded.count
-        if memory.used + bytes <= memory.reservable || call.exchange.connection.account.total + bytes <= little {
+        let account = call.exchange.connection.account
+        if memory.used + account.held[.events] + bytes <= memory.reservable || account.total + bytes <= little {
             return true
         }
         // More than a little, so that it does not begin at once. What never fits is sent all the same.

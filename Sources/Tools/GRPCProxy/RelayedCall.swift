@@ -7,13 +7,14 @@
 // The proxy repeats a call by the same rules as any client (UnaryCall.swift): a write whose member has failed ends
 // with an error, because the member may have executed it.
 //
-// A snapshot has many replies. If its client reads slowly, the proxy stops reading this stream from the member.
+// A snapshot has many replies. If its client reads slowly, the proxy stops reading this stream from the member. Such a
+// call has a connection of its own, because a member holds back the large responses of a connection that does not read.
 //
 // MEMORY. The proxy receives a whole reply before it passes it on, and learns its size only from its first bytes. If a
 // read has a long reply for which there is no memory now, the proxy cancels it, waits, and asks the member again
 // (HTTP/ClientMemory.swift). Reading it slowly instead would make the member hold back the replies of all other clients.
 //
-// READ NEXT  ReadCache.swift
+// READ NEXT  LogInQueue.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -45,6 +46,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// `ReadCache.newest` when the request arrived.
     private var newest = Revision.zero
     private var attempt: GRPCClientCall?
+    /// The connection of the attempt, if the call has many replies.
+    private var ownChannel: GRPCChannel?
     private var attemptedAt: UInt64 = 0
     private var pauses = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
     /// The reply of a unary call, until its status has arrived.
@@ -63,10 +66,13 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
             request = try proxy.namespace.request(ByteSlice(copying: message), of: schema.path)
         } catch { return call.finish(GRPCStatus(malformed: error)) }
         if let problem = proxy.problem(withRequestOf: request.count) { return call.finish(problem) }
-        let isLarge =
-            schema.path == "/etcdserverpb.Maintenance/Snapshot" || schema.path == "/etcdserverpb.KV/RangeStream"
-        guard isLarge else { return begin() }
+        if schema.path == AuthenticateRequest.path { return proxy.logIns.add(call) { [self] in begin() } }
+        guard hasManyReplies else { return begin() }
         call.exchange.reserve(Self.streamBytes, for: .responses) { [self] in begin() }
+    }
+
+    private var hasManyReplies: Bool {
+        schema.path == "/etcdserverpb.Maintenance/Snapshot" || schema.path == "/etcdserverpb.KV/RangeStream"
     }
 
     private func begin() {
@@ -117,6 +123,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     func callDrained(_ call: GRPCServerCall) { attempt?.releaseMessages() }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
+        if schema.path == AuthenticateRequest.path { proxy.logIns.remove(call) }
         // A reply that has begun can be cancelled at once: a member does not count that as a flood of resets.
         if reservedBytes > 0 { attempt?.cancel() }
         // The member has to learn that the client is gone, or it would keep its place in the queue of a lock.
@@ -133,7 +140,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         attemptedAt = proxy.loop.now
         let timeLeft = call.deadline.map { max($0, attemptedAt + GRPCProxy.shortestCall) - attemptedAt }
         let fields = Caller(call).fields + (call.requiresLeader ? [("hasleader", "true")] : [])
-        let attempt = proxy.client.channel.call(
+        if hasManyReplies { ownChannel = proxy.client.channel.duplicate() }
+        let attempt = (ownChannel ?? proxy.client.channel).call(
             schema.path, metadata: HeaderList(fields), timeout: timeLeft, handler: self)
         guard !attempt.isEnded else { return }
         self.attempt = attempt
@@ -156,6 +164,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
 
     func callEnded(_ attempt: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {
         self.attempt = nil
+        // The connection is still in the middle of reporting this.
+        if let channel = ownChannel.take() { proxy.loop.deadlines.arm(Deadline { channel.close() }, after: 0) }
         if waitsForMemory { return }
         // A write that has failed may have been executed, too.
         if attempt.reachedServer { proxy.cache.remove(changedBy: request, schema) }

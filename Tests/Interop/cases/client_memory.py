@@ -41,10 +41,10 @@ LIST = pb.RangeRequest(key=b"k", range_end=b"l")
 GET, GET_SHORT = pb.RangeRequest(key=b"large"), pb.RangeRequest(key=b"short")
 
 
-def call(server, name, request):
+def call(server, name, request, token=None, timeout=10 * PATIENCE):
     with server.channel() as channel:
-        return METHODS[name].response.FromString(
-            channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=10 * PATIENCE))
+        return METHODS[name].response.FromString(channel.unary_unary(METHODS[name].path)(
+            request.SerializeToString(), timeout=timeout, metadata=token and [("token", token)]))
 
 
 def start(*flags):
@@ -105,6 +105,15 @@ class Peak(threading.Thread):
         return f"{(self.most - self.before) // MB} MB more memory"
 
 
+def framed(message):
+    return b"\0" + message.ByteSize().to_bytes(4, "big") + message.SerializeToString()
+
+
+def data(stream, body, flags=0):
+    return b"".join(frame(0, flags if start + 16384 >= len(body) else 0, stream, body[start:start + 16384])
+                    for start in range(0, len(body), 16384))
+
+
 class Connection:
     """HTTP/2 by hand, which counts the bytes of the responses without keeping them."""
 
@@ -115,14 +124,15 @@ class Connection:
         #: The streams whose responses have begun.
         self.begun = set()
 
-    def request(self, path, message=None, times=1):
+    def request(self, path, message=None, times=1, body=None):
+        """`body` replaces the message, and leaves the request incomplete."""
         fields = {b":method": b"POST" if message else b"GET", b":scheme": b"http", b":path": path.encode(), b":authority": b"x"}
         if message:
             fields[b"content-type"] = b"application/grpc"
         head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
-        body = message and b"\0" + message.ByteSize().to_bytes(4, "big") + message.SerializeToString()
+        flags, body = 0 if body else 1, body or message and framed(message)
         streams = range(self.next, self.next + 2 * times, 2)
-        self.socket.sendall(b"".join(frame(1, 4, stream, head) + frame(0, 1, stream, body) if body else frame(1, 5, stream, head)
+        self.socket.sendall(b"".join(frame(1, 4, stream, head) + data(stream, body, flags) if body else frame(1, 5, stream, head)
                                      for stream in streams))
         self.sizes.update(dict.fromkeys(streams, 0))
         self.open, self.next = self.open + times, streams.stop
@@ -411,10 +421,144 @@ def stalled(_):
     server.kill()
 
 
+@contextlib.contextmanager
+def trickling(connections, step=frame(8, 0, 1, (1).to_bytes(4, "big"))):
+    """Lets each connection read one byte of its first stream twice a second, so that none of them is ever silent."""
+    over = threading.Event()
+
+    def trickle():
+        while not over.wait(0.5):
+            for connection in connections:
+                with contextlib.suppress(OSError):
+                    connection.socket.sendall(step)
+    thread = threading.Thread(target=trickle, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+        for connection in connections:
+            connection.socket.close()
+
+
+@contextlib.contextmanager
+def watching(server, key, token=None):
+    """Returns a function that waits for the value of the next event."""
+    with server.channel() as channel, contextlib.ExitStack() as stack:
+        request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)).SerializeToString()
+        responses = channel.stream_stream(METHODS["Watch"].path)(iter([request]), timeout=2 * PATIENCE, metadata=token and [("token", token)])
+        stack.callback(responses.cancel)
+        expect(not pb.WatchResponse.FromString(next(responses)).canceled, "the watcher was not created")
+        yield lambda: pb.WatchResponse.FromString(next(responses)).events[0].kv.value
+
+
+def gets_large_value(server):
+    expect(len(call(server, "Range", GET, timeout=PATIENCE).kvs[0].value) == LARGE, "the large value is wrong")
+
+
+def log_in(server):
+    return call(server, "Authenticate", pb.AuthenticateRequest(name="root", password="secret"), timeout=PATIENCE).token
+
+
+@contextlib.contextmanager
+def with_users():
+    """A server of its own with auth enabled, and the token of root."""
+    server = Server("ours", flags=[*STEADY, f"--max-client-memory-bytes={BUDGET}"]).start()
+    call(server, "UserAdd", pb.AuthUserAddRequest(name="root", password="secret"))
+    call(server, "UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
+    call(server, "AuthEnable", pb.AuthEnableRequest())
+    yield server, log_in(server)
+    server.kill()
+
+
+def trickling_readers(server):
+    """Most of them wait for memory themselves, and the other client must not wait for all of those."""
+    count = 10 * BUDGET // LARGE
+    connections = [Connection(server, window=0).request(METHODS["Range"].path, GET) for _ in range(min(count, 900))]
+    with trickling(connections):
+        wait_for(lambda: measures(server, "waited") >= len(connections) - BUDGET // LARGE, "that the budget is full")
+        gets_large_value(server)
+        return f"a get of 1.4 MB is served while {len(connections)} clients read a byte at a time; {measures(server, 'closed')} were closed"
+
+
+def small_holders(server):
+    """clients that each hold little, in unread responses or in half of a request, do not keep a large response waiting"""
+    half = framed(pb.PutRequest(key=b"half", value=bytes(LARGE)))[:60_000]
+    for request, step in [(dict(path=METHODS["Range"].path, message=GET_SHORT, times=10), {}),
+                          (dict(path=METHODS["Put"].path, message=GET, body=half), dict(step=frame(0, 0, 1, b"\0")))]:
+        connections = []
+        with trickling(connections, **step):
+            while metric(server, "bytes") < BUDGET * 3 // 4 and not measures(server, "closed") and len(connections) < 900:
+                connections += [Connection(server, window=0).request(**request) for _ in range(20)]
+            gets_large_value(server)
+        server.kill()
+        server.start()
+
+
+def unread_events(server):
+    """a watcher gets its events while others read a byte at a time: on 200 streams of one connection, or on 8 connections"""
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
+    for clients, streams in (1, 200), (8, 10):
+        connections = [Connection(server, window=0).request(METHODS["Watch"].path, request, times=streams) for _ in range(clients)]
+        for connection in connections:
+            connection.read_heads()
+        with trickling(connections), watching(server, b"large") as next_value:
+            for number in range(2):
+                call(server, "Put", pb.PutRequest(key=b"large", value=bytes([number]) * LARGE))
+                expect(next_value() == bytes([number]) * LARGE, "an event is wrong")
+            expect(clients > 1 or not measures(server, "closed"), "one connection was enough to make others wait")
+        is_released(server)
+
+
+def rejected_watches(_):
+    """clients without a login, which do not read the rejections of their watchers, do not stop the watcher of root"""
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
+    with with_users() as (server, token), watching(server, b"k", token) as next_value:
+        connections = [Connection(server, window=0).request(METHODS["Watch"].path, request, times=12, body=framed(request) * 1_000)
+                       for _ in range(BUDGET // 4 // MB)]
+        with trickling(connections):
+            wait_for(lambda: metric(server, 'bytes{use="events"') > BUDGET // 4, "the rejections")
+            for value in b"1", b"2":
+                call(server, "Put", pb.PutRequest(key=b"k", value=value), token)
+                expect(next_value() == value, "an event is wrong")
+
+
+def logins(_):
+    """a login is not rejected because of 1,500 wrong passwords, and does not wait for them, also behind the proxy"""
+    wrong = pb.AuthenticateRequest(name="root", password="wrong")
+    with with_users() as (server, _):
+        proxy = Proxy([server]).start()
+        for target in proxy, server:
+            connection = Connection(target).request(METHODS["Authenticate"].path, wrong, times=1_500)
+            with connection.socket:
+                while not connection.begun:
+                    connection.read()
+                log_in(target)
+                expect(metric(target, 'bytes{use="requests"') > 500 << 10, "the login has waited for most of the others")
+            is_released(target)
+        proxy.kill()
+
+
+def proxied_backups(server):
+    """backups that are read a byte at a time through the proxy do not delay the large responses for its other clients"""
+    # The first proxy has memory for all of them, and the second one for five.
+    for budget in 1024 * MB, 28 * MB:
+        proxy = Proxy([server], [f"--max-client-memory-bytes={budget}"]).start()
+        connections = [Connection(proxy, window=0).request(METHODS["Snapshot"].path, pb.SnapshotRequest()) for _ in range(10)]
+        with trickling(connections):
+            wait_for(lambda: metric(proxy, "bytes") >= 20 * MB, "the backups")
+            connections[0].read_heads()
+            gets_large_value(proxy)
+        is_released(proxy)
+        proxy.kill()
+
+
 def main():
     server = start()
     for scenario in results.chosen([lists, transaction, large_values, short_responses, tiny_responses, backups, watched_keys, writes,
-                                    v2_watchers, proxied_gets, proxied_events, metrics, json_lists, stalled]):
+                                    v2_watchers, proxied_gets, proxied_events, metrics, json_lists, stalled, trickling_readers,
+                                    small_holders, unread_events, rejected_watches, logins, proxied_backups]):
         def run():
             # A process keeps some of the memory that it has freed.
             server.kill()

@@ -67,6 +67,10 @@ struct PacedReadTests {
         for _ in 0..<10 { shell.send(.txn, request) }
         shell.runUntilIdle()
         #expect(shell.pieces.count == 3 && shell.errors.values.count { $0 == .tooManyRequests } == 7)
+        // The connection that holds the memory loses one of its reads to another client.
+        let other = shell.send(.txn, request, over: ClientConnection(number: 1, holdsLittle: true))
+        shell.runUntilIdle()
+        #expect(shell.errors[other] == nil && shell.errors.count > 7)
     }
 
     @Test("a client that reads nothing loses its response: soon if a compaction waits, and otherwise after a minute")

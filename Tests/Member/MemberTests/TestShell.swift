@@ -271,13 +271,14 @@ final class TestShell {
 
     @discardableResult
     func send(
-        _ method: Member.Method, _ message: some WireMessage, from credentials: Credentials = .none
+        _ method: Member.Method, _ message: some WireMessage, from credentials: Credentials = .none,
+        over connection: ClientConnection = ClientConnection()
     ) -> RequestID {
         let id = RequestID(rawValue: nextRequest)
         nextRequest += 1
         methods[id.rawValue] = method
         let bytes = message.encoded()
-        member.request(method, bytes.view, as: id, from: credentials, into: &output)
+        member.request(method, bytes.view, as: id, from: credentials, over: connection, into: &output)
         withExtendedLifetime(bytes) {}
         return id
     }

@@ -70,6 +70,46 @@ extension TestServer {
         #expect(test.loop.run(forAtMost: 60) { memory.used == 0 })
     }
 
+    @Test(
+        "work that waits closes the connections that do not read, but not small ones, nor those that wait for the server"
+    )
+    func slowReaders() throws {
+        let test = try TestServer(memory: 16 * megabyte)
+        let (slow, idle, converting) = (
+            try test.open(streams: 4), try test.open(streams: 20), try test.open(streams: 1)
+        )
+        let other = try test.open(streams: 1)
+        converting.exchanges[0].hold(6 * megabyte, for: .conversions)
+        for exchange in slow.exchanges { exchange.send { $0.append(zeros: megabyte) } }
+        var hasBegun = false
+        other.exchanges[0].reserve(5 * megabyte, for: .responses) { hasBegun = true }
+        #expect(!hasBegun)
+        #expect(test.loop.run(forAtMost: 60) { slow.exchanges.allSatisfy(\.isEnded) })
+        #expect(test.server.clientMemory.counts[.closed] == 1)
+        #expect(!idle.exchanges[0].isEnded && !converting.exchanges[0].isEnded)
+    }
+
+    @Test("between their parts, long responses give way to work that waits, even if it needs the memory of several")
+    func yielding() throws {
+        let test = try TestServer(memory: 16 * megabyte)
+        let readers = try (0..<24).map { _ in try test.open(streams: 1) }
+        let other = try test.open(streams: 1)
+        var ready: [HTTPExchange] = []
+        for exchange in readers.flatMap(\.exchanges) {
+            exchange.reserve(490_000, for: .responses) { ready.append(exchange) }
+        }
+        var hasBegun = false
+        other.exchanges[0].reserve(2 * megabyte, for: .responses) { hasBegun = true }
+        #expect(!hasBegun && ready.count == 24)
+        let isServed = test.loop.run(forAtMost: 60) {
+            if !ready.isEmpty, case let next = ready.removeFirst() { next.yieldReservation { ready.append(next) } }
+            return hasBegun
+        }
+        #expect(isServed && test.server.clientMemory.counts[.closed] == nil)
+        other.exchanges[0].hold(0, for: .responses)
+        #expect(test.loop.run(forAtMost: 60) { ready.count == 24 })
+    }
+
     @Test("a buffer counts until its last byte is read")
     func lastByte() throws {
         let test = try TestServer()

@@ -26,7 +26,7 @@ struct WatchCrowdTests {
         #expect(responses.allSatisfy { $0.header?.revision == 2501 })
     }
 
-    @Test("a stream gets at most half of the memory for watchers, others get theirs, and every byte is released")
+    @Test("a client gets at most half of the memory for watchers, others get theirs, and every byte is released")
     func watcherMemory() throws {
         var limits = WatchHub.Limits()
         limits.watcherBytes = 100_000
@@ -43,6 +43,71 @@ struct WatchCrowdTests {
         rig.close(2)
         let bytes = rig.hub.watcherBytes
         #expect(bytes == 0)
+    }
+
+    @Test("if the memory for watchers is used up, the client with the most loses its newest one to a small client")
+    func watcherShares() throws {
+        var limits = WatchHub.Limits()
+        limits.watcherBytes = 100_000
+        let rig = try WatchRig(limits)
+        for number in 1...30 as ClosedRange<UInt64> {
+            let stream = WatchStreamID(rawValue: number)
+            rig.open(stream)
+            for length in [10_000, 1_000, 100, 1] {
+                let key = ByteSlice([UInt8](repeating: 97, count: length))
+                while try !rig.watch(watching(key), on: stream).canceled {}
+            }
+        }
+        rig.open(99)
+        rig.received = [:]
+        let key = ByteSlice([UInt8](repeating: 98, count: 3_000))
+        #expect(try !rig.watch(watching(key), on: 99).canceled)
+        let bytes = rig.hub.watcherBytes
+        #expect(bytes <= 100_000)
+        let losers = rig.received.filter { $0.key != 99 }
+        #expect(losers.count == 1)
+        #expect(losers.values.joined().allSatisfy { $0.canceled && $0.cancelReason == "etcdserver: too many requests" })
+    }
+
+    @Test("a client that reads nothing on many streams takes half of the memory for events, and later gets the rest")
+    func eventShares() throws {
+        var limits = WatchHub.Limits()
+        limits.totalBytes = 1 << 20
+        limits.streamBytes = 100_000
+        let rig = try WatchRig(limits)
+        let greedy = (1...100 as ClosedRange<UInt64>).map { WatchStreamID(rawValue: $0) }
+        for stream in greedy + [101] {
+            rig.open(stream, over: stream == 101 ? 2 : 1)
+            try rig.watch(watching("a"), on: stream)
+        }
+        rig.blocked = Set(greedy)
+        for _ in 0..<3 {
+            try rig.put("a", ByteSlice([UInt8](repeating: 1, count: 60_000)))
+            #expect(rig.take(101).flatMap(\.events).count == 1)
+            try rig.catchUp()
+        }
+        let lacksMemory = rig.hub.lacksMemory
+        #expect(!lacksMemory)
+        for stream in greedy { rig.unblock(stream) }
+        try rig.catchUp()
+        for stream in greedy { #expect(rig.take(stream).flatMap(\.events).count == 3) }
+    }
+
+    @Test("when many clients have used up the memory for events, short ones still reach a client that reads")
+    func shortEvents() throws {
+        var limits = WatchHub.Limits()
+        limits.totalBytes = 1 << 20
+        let rig = try WatchRig(limits)
+        let greedy = (1...30 as ClosedRange<UInt64>).map { WatchStreamID(rawValue: $0) }
+        for stream in greedy + [31] {
+            rig.open(stream)
+            try rig.watch(watching(stream == 31 ? "short" : "large"), on: stream)
+        }
+        rig.blocked = Set(greedy)
+        try rig.put("large", ByteSlice([UInt8](repeating: 1, count: 60_000)))
+        try rig.put("short")
+        let lacksMemory = rig.hub.lacksMemory
+        #expect(lacksMemory && rig.take(31).flatMap(\.events).count == 1)
     }
 
     @Test("previous values count for the size of a slice, or a thousand deletions could need a gigabyte")

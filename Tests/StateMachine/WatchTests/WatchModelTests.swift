@@ -163,7 +163,7 @@ private final class Model {
         guard open.count < 6 else { return }
         let stream = WatchStreamID(rawValue: nextStream)
         nextStream += 1
-        rig.open(stream)
+        rig.open(stream, over: stream.rawValue % 2)
         open.append(stream)
     }
 

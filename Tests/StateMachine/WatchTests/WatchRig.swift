@@ -146,7 +146,10 @@ final class WatchRig {
 
     var nextWake: Int64? { hub.nextWakeMilliseconds }
 
-    func open(_ stream: WatchStreamID, at now: Int64 = 0) { hub.open(stream, nowMilliseconds: now) }
+    /// Without `connection`, the stream has one of its own.
+    func open(_ stream: WatchStreamID, over connection: UInt64? = nil, at now: Int64 = 0) {
+        hub.open(stream, over: connection ?? stream.rawValue, nowMilliseconds: now)
+    }
 
     func close(_ stream: WatchStreamID) {
         var budget = Budget.unlimited

@@ -14,12 +14,13 @@
 // For these, the server sends a token that only this process knows.
 //
 // PASSWORDS are hashed and compared on the threads of the event loop's pool, at most two at once, so that the other
-// work of these threads does not wait for many logins.
+// work of these threads does not wait for many logins. The connections take turns.
 //
 // READ NEXT  SignedTokens.swift
 // SHOWN BY   Tests/Interop/cases: users_and_tokens.py, etcdctl_output.txt, client_tls.txt
 
 internal import Bytes
+import Containers
 internal import Crypt
 internal import EtcdAPI
 internal import EventLoop
@@ -45,8 +46,9 @@ final class LogIns {
     private let kind: Kind
     /// The token for calls of the server itself.
     let ownToken = LogIns.randomText(32)
-    /// Password tasks that no pool thread has started yet, oldest first.
-    private var waiting: [(request: RequestID, task: PasswordTask)] = []
+    /// Password tasks that no pool thread has started yet, and their order for each connection.
+    private var tasks: [RequestID: PasswordTask] = [:]
+    private var waiting = FairQueue<Int, RequestID>()
     private var running = 0
 
     init(_ kind: Kind, of server: EtcdServer) {
@@ -94,18 +96,24 @@ final class LogIns {
 
     /// Executes the effect `password`.
     func execute(_ task: PasswordTask, for request: RequestID) {
-        waiting.append((request, task))
+        guard let call = server.calls[request] else { return }
+        tasks[request] = task
+        waiting.append(request, of: call.exchange.connection.account.number)
         startPasswordWork()
     }
 
+    /// Drops the task of a client that has given up. Otherwise, if so many log in that the last ones give up and try
+    /// again, the work for abandoned requests would keep all clients out.
+    func forget(_ request: RequestID) { if !tasks.isEmpty { tasks[request] = nil } }
+
     private func startPasswordWork() {
-        // Skip the requests of clients that have given up. Otherwise, if so many log in that the last ones give up and
-        // try again, the work for abandoned requests would keep all clients out.
-        let abandoned = waiting.prefix { server.calls[$0.request] == nil }.count
-        waiting.removeFirst(abandoned)
-        guard running < 2, !waiting.isEmpty else { return }
+        while running < 2, let (_, request) = waiting.popFirst() {
+            if let task = tasks.removeValue(forKey: request) { start(task, for: request) }
+        }
+    }
+
+    private func start(_ task: PasswordTask, for request: RequestID) {
         running += 1
-        let (request, task) = waiting.removeFirst()
         let cost = server.settings.bcryptCost
         switch task {
         case .hash(let password):

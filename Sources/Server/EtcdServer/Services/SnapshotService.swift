@@ -22,6 +22,7 @@ internal import EtcdAPI
 internal import EventLoop
 package import Files
 internal import GRPC
+internal import HTTP
 internal import Identifiers
 internal import Member
 internal import MemberStorage
@@ -147,7 +148,9 @@ final class SnapshotCall: GRPCCallHandler {
         call.finish(.ok)
     }
 
-    func callDrained(_ call: GRPCServerCall) { if remaining > 0 { load() } }
+    func callDrained(_ call: GRPCServerCall) {
+        if remaining > 0, !isLoading { call.exchange.yieldReservation { [self] in load() } }
+    }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         server.handlers.snapshots[ObjectIdentifier(call)] = nil

@@ -33,8 +33,8 @@ extension EtcdServer {
         let credentials = member.needsCredentials ? logIns.credentials(of: call) : .none
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
-        let connection = UInt64(UInt(bitPattern: ObjectIdentifier(call.exchange.connection)))
-        member.request(method, message, as: id, from: credentials, over: connection, into: &output)
+        member.request(
+            method, message, as: id, from: credentials, over: ClientConnection(call.exchange.connection), into: &output)
     }
 
     /// The same for a response in many messages, as soon as there is memory for one (HTTP/ClientMemory.swift).
@@ -62,6 +62,7 @@ extension EtcdServer {
         let id = RequestID(rawValue: call.tag)
         guard calls.take(id) != nil else { return }
         pacedReplies.forget(id)
+        logIns.forget(id)
         member.cancel(id)
     }
 }
@@ -90,13 +91,21 @@ final class UnaryService: GRPCCallHandler {
 
     func callDrained(_ call: GRPCServerCall) {
         if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)]?.sendMore() }
-        if call.tag != 0 { server.continueStream(RequestID(rawValue: call.tag)) }
+        guard call.tag != 0 else { return }
+        let id = RequestID(rawValue: call.tag)
+        call.exchange.yieldReservation { [server] in server.continueStream(id) }
     }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)] = nil }
         durations?.add(server.loop.now &- call.startedAt, succeeded: status.code == .ok)
         server.forget(call)
+    }
+}
+
+extension ClientConnection {
+    init(_ connection: ConnectionInfo) {
+        self.init(number: UInt64(connection.account.number), holdsLittle: connection.account.hasFewRequests)
     }
 }
 

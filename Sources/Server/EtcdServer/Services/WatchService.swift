@@ -45,6 +45,11 @@ final class WatchCall: GRPCCallHandler {
     private var waiting: [Waiting] = []
     /// The size of all messages that were added to `waiting` since it was empty.
     private var waitingBytes = 0 { didSet { call.exchange.hold(waitingBytes, for: .events) } }
+    /// The size of all messages since the stream was last drained, which is how the member counts them.
+    private var undrainedBytes = 0 {
+        didSet { call.exchange.connection.account.undrainedEventBytes += undrainedBytes - oldValue }
+    }
+    private var hasSentRequest = false
     private let stream: WatchStreamID
     private unowned let server: EtcdServer
 
@@ -54,20 +59,25 @@ final class WatchCall: GRPCCallHandler {
         stream = server.handlers.newWatchStream()
         server.handlers.watches[stream.rawValue] = self
         server.enter()
-        server.member.openWatch(stream)
+        server.member.openWatch(stream, over: ClientConnection(call.exchange.connection))
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
         if server.lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         server.enter()
         let credentials = server.member.needsCredentials ? server.logIns.credentials(of: call) : .none
-        server.member.watchRequest(stream, message, from: credentials, into: &server.output)
+        // The account knows the stream, but not how many of its requests wait in the member.
+        let usual = ClientConnection(call.exchange.connection)
+        let isFirst = !exchange(&hasSentRequest, with: true)
+        let connection = isFirst && message.count <= 1024 ? usual : ClientConnection(number: usual.number)
+        server.member.watchRequest(stream, message, from: credentials, over: connection, into: &server.output)
         if call.outgoingBytes > Self.holdAboveBytes { call.holdsMessages = true }
     }
 
     func callDrained(_ call: GRPCServerCall) {
         if !waiting.isEmpty { sendWaiting() }
         guard waiting.isEmpty, call.outgoingBytes == 0 else { return }
+        undrainedBytes = 0
         server.enter()
         server.member.watchDrained(stream)
         if call.holdsMessages { call.releaseMessages() }
@@ -75,17 +85,20 @@ final class WatchCall: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         guard server.handlers.watches.removeValue(forKey: stream.rawValue) != nil else { return }
+        undrainedBytes = 0
         server.enter()
         server.member.closeWatch(stream)
     }
 
     func send(_ message: ByteView) {
+        undrainedBytes += message.count
         guard !waiting.isEmpty else { return call.send { $0.append(message) } }
         waiting.append(.short(ByteSlice(copying: message)))
         waitingBytes += message.count
     }
 
     func send(_ parts: ReplyParts) {
+        undrainedBytes += parts.byteCount
         if let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)] { return gateway.receive(parts) }
         // The watch of a lock or an election reports `callDrained` while a part is still being sent.
         guard !call.exchange.isLocal else { return call.send { parts.takeAll(into: &$0) } }

@@ -52,7 +52,9 @@ extension EtcdServer {
         enter()
         let (id, message) = (calls.reserve(), request.encoded())
         ownCalls[id] = OwnCall(exchange: exchange, done: done)
-        let connection = UInt64(UInt(bitPattern: ObjectIdentifier(owner)))
+        let connection =
+            (owner as? ConnectionInfo).map(ClientConnection.init)
+            ?? ClientConnection(number: UInt64(UInt(bitPattern: ObjectIdentifier(owner))))
         withExtendedLifetime(message) {
             member.request(method, message.view, as: id, from: credentials, over: connection, into: &output)
         }

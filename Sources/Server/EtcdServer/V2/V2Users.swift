@@ -21,12 +21,14 @@ internal import Member
 internal import ServerSettings
 internal import V2API
 
-/// Runs bcrypt on one other thread, so that a flood of wrong passwords cannot occupy all of them.
+/// Runs bcrypt on one other thread, so that a flood of wrong passwords cannot occupy all of them. The connections
+/// take turns.
 final class V2Passwords {
     private static let maximumWaiting = 1000
 
     private let loop: EventLoop
-    private var waiting = Queue<(call: V2Call, begin: () -> Void)>()
+    private var waiting = FairQueue<UInt64, (call: V2Call, begin: () -> Void)>()
+    private var waitingCount = 0
     private var isWorking = false
 
     init(on loop: EventLoop) { self.loop = loop }
@@ -34,7 +36,10 @@ final class V2Passwords {
     func run<Value: Sendable>(
         for call: V2Call, _ work: @escaping @Sendable () -> Value, then done: @escaping (Value) -> Void
     ) {
-        guard waiting.count < Self.maximumWaiting else { return call.fail(APIError.tooManyRequests.status) }
+        let connection = ClientConnection(call.exchange.connection)
+        guard waitingCount < connection.limit(Self.maximumWaiting) else {
+            return call.fail(APIError.tooManyRequests.status)
+        }
         let begin = { [self] in
             loop.offload(work) { [self] value in
                 isWorking = false
@@ -42,12 +47,14 @@ final class V2Passwords {
                 done(value)
             }
         }
-        waiting.append((call, begin))
+        waiting.append((call, begin), of: connection.number)
+        waitingCount += 1
         beginNext()
     }
 
     private func beginNext() {
-        while !isWorking, let next = waiting.popFirst() {
+        while !isWorking, let (_, next) = waiting.popFirst() {
+            waitingCount -= 1
             isWorking = !next.call.exchange.isEnded
             if isWorking { next.begin() }
         }

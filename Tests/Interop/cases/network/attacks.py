@@ -261,8 +261,21 @@ def connections():
             served = late.recv(12) == b"HTTP/1.1 200"
         return closed, "later clients are served" if served else "later clients are not served"
 
+    def other_host():
+        sockets = [socket.create_connection(target, 10, ("127.0.0.2", 0)) for _ in range(100)]
+        with socket.create_connection(target, 10) as late:
+            late.sendall(b"GET /fixed HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+            try:
+                served = late.recv(12) == b"HTTP/1.1 200"
+            except OSError:
+                served = False
+        for s in sockets:
+            s.close()
+        return "served" if served else "not served"
+
     report("300 connections to a server that allows 50", "connections", too_many,
            lambda o: 250 <= o[0] < 300 and o[1] == "later clients are served", 250)
+    report("a client connects while another host has all connections", "connections", other_host, lambda o: o == "served")
 
 
 def alert_of(data):

@@ -1,0 +1,46 @@
+// SharedQueueTests.swift: a client that fills a queue of the member does not lock out a client that holds little.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import Protobuf
+import StateMachine
+import Testing
+
+@Suite struct SharedQueueTests {
+    private let modest = ClientConnection(number: 1, holdsLittle: true)
+
+    /// Sends requests until one is rejected. Then the same request must be accepted from a client that holds little.
+    private func fill(_ shell: TestShell, with send: (ClientConnection) -> RequestID) {
+        for _ in 0..<2_000 where shell.errors.isEmpty {
+            _ = send(ClientConnection())
+            shell.execute()
+        }
+        let (greedy, other) = (send(ClientConnection()), send(modest))
+        shell.execute()
+        #expect(shell.errors[greedy] == .tooManyRequests && shell.errors[other] == nil)
+    }
+
+    @Test("logins, and requests with a token that is not known yet")
+    func logins() throws {
+        let login = AuthenticateRequest(name: "alice", password: "wrong")
+        let first = try CallerTests.guarded()
+        fill(first) { first.send(.command(.authenticate), login, over: $0) }
+        let second = try CallerTests.guarded()
+        fill(second) { second.send(.put, PutRequest(key: "b"), from: .token("abc.1000"), over: $0) }
+    }
+
+    @Test("writes, linearizable reads and backups", arguments: [Member.Method.put, .range, .snapshot])
+    func others(method: Member.Method) throws {
+        var options = TestShell.options
+        options.waitingRequests = 10
+        let shell = try FirstStepsTests.ready(options).crashed(options: options)
+        // The new leader serves nothing until an entry of its term is committed.
+        while !shell.isLeader {
+            shell.turn()
+            shell.syncLog()
+        }
+        fill(shell) { shell.send(method, PutRequest(key: "a"), over: $0) }
+    }
+}
