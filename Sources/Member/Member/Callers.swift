@@ -12,15 +12,16 @@
 // `request` checks this before it does anything else. A call without a rule in the table needs the role root, so a new
 // call cannot be open to all users by mistake.
 //
-// KEYS. Reads are checked when they are served, but writes only when they are applied, because the user's permissions
-// may change after the proposal. Transactions are checked at both times, because etcd's members disagree about a
-// forbidden read in one (StateMachine/AuthRules.swift).
+// PERMISSIONS MAY CHANGE while a request waits. A read is therefore checked when it chooses the state that it reads, and
+// a write when it is applied. Transactions that write are also checked before they are proposed, because etcd's members
+// disagree about a forbidden read in one (StateMachine/AuthRules.swift).
 //
-// RULES    Member-C1  every request passes `identify` while auth is enabled.
+// RULES    Member-C1  while auth is enabled, every request gets its `Identity` from its credentials.
 //          Member-C2  a request without credentials can only make the calls that anyone may make.
+//          Member-C3  a read never sees a state that is newer than the permissions by which it was checked.
 // IN ETCD    server/etcdserver/v3_server.go: AuthInfoFromCtx.
 // READ NEXT  Passwords.swift
-// SHOWN BY   CallerTests, which make every call of the table as several users
+// SHOWN BY   CallerTests, which make every call of the table as several users; WaitingReadTests
 
 import Auth
 package import Bytes
@@ -56,8 +57,26 @@ struct Identity {
     /// The auth revision at which the user was identified; 0 without credentials. A simple token or a certificate is
     /// valid at any revision: `UInt64.max`.
     var revision: UInt64 = 0
+    /// The simple token, if the request has one.
+    var token: ByteSlice?
 
     var caller: Caller { Caller(name: name.view, revision: revision) }
+}
+
+extension Identity {
+    /// Nil if the credentials are not valid, or not yet.
+    init?(_ credentials: Credentials, _ tokens: Tokens) {
+        switch credentials {
+        case .none: self.init()
+        case .certificate(let name): self.init(name: name, revision: .max)
+        case .signed(let name, let revision): self.init(name: name, revision: revision)
+        case .server: self.init(name: Auth.root, revision: .max)
+        case .invalid: return nil
+        case .token(let token):
+            guard let name = tokens.user(of: token) else { return nil }
+            self.init(name: name, revision: .max, token: token)
+        }
+    }
 }
 
 /// The requests that wait until this member has applied the login of their token.
@@ -125,17 +144,14 @@ extension ServingHalf {
     }
 
     private mutating func identify(_ credentials: Credentials) -> Identification {
-        switch credentials {
-        case .none: return .known(Identity())
-        case .certificate(let name): return .known(Identity(name: name, revision: .max))
-        case .signed(let name, let revision): return .known(Identity(name: name, revision: revision))
-        case .server: return .known(Identity(name: Auth.root, revision: .max))
-        case .invalid: return .rejected
-        case .token(let token):
-            if let name = state.auth.tokens.use(token) { return .known(Identity(name: name, revision: .max)) }
-            guard let login = Tokens.index(of: token), login > applied else { return .rejected }
-            return .early(login)
+        if let known = Identity(credentials, state.auth.tokens) {
+            if let token = known.token { state.auth.tokens.noteUse(of: token, at: now) }
+            return .known(known)
         }
+        guard case .token(let token) = credentials, let login = Tokens.index(of: token), login > applied else {
+            return .rejected
+        }
+        return .early(login)
     }
 
     // MARK: Calls
@@ -153,7 +169,7 @@ extension ServingHalf {
         switch identify(credentials) {
         case .known(let known):
             identity = known
-            error = rejection(of: method)
+            error = rejection(of: method, by: known)
         case .rejected: error = .invalidAuthToken
         case .early(let login):
             error = postpone(.call(method, id), message, credentials, until: login)
@@ -170,7 +186,17 @@ extension ServingHalf {
         return false
     }
 
-    private func rejection(of method: Method) -> APIError? {
+    /// Checks a read again after it has waited (Member-C3). The caller checks its keys.
+    ///
+    /// The user's name is not enough: a token ends with a new password, and a deleted user's name may belong to another
+    /// person by now.
+    func rejection(ofWaiting method: Method, by identity: Identity) -> APIError? {
+        guard checksUsers else { return nil }
+        if let token = identity.token, state.auth.tokens.user(of: token) == nil { return .invalidAuthToken }
+        return rejection(of: method, by: identity)
+    }
+
+    private func rejection(of method: Method, by identity: Identity) -> APIError? {
         switch method.permission {
         case .anyone, .keys, .own: nil
         case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): nil

@@ -39,6 +39,8 @@ struct RaftStatus {
     var isOnlyVoter = false
     /// When this member was last elected.
     var electedAt: Int64?
+    /// When this member sent the last `confirmLeadership` that a majority has answered.
+    var confirmedAt: Int64 = 0
     /// When the current connection to each peer was opened.
     var connectedSince: [MemberID: Int64] = [:]
 
@@ -83,6 +85,11 @@ struct ConsensusHalf {
     private var firstTicks: Int?
     private var hasRejectedProposal = false
     private var reportedApplied: LogIndex
+    /// When `confirmLeadership` last asked the followers. Nil if it does not wait for their answer.
+    private var confirmingSince: Int64?
+
+    /// The contexts of the serving half's reads have another length.
+    private static let confirmationContext: ByteSlice = "leader?"
 
     init(_ raft: Raft, applied: LogIndex, _ options: Member.Options) {
         (self.raft, reportedApplied) = (raft, applied)
@@ -151,6 +158,8 @@ struct ConsensusHalf {
                 Promise(message: output.raft.messages[place], after: ticket, event: output.raft.event(ofMessage: place))
             )
         case .apply(_, let through): status.lastToApply = through
+        case .replyToRead(_, let context) where context == Self.confirmationContext:
+            if let since = confirmingSince.take() { status.confirmedAt = since }
         case .replyToRead(let index, let context): news.append(.readIndex(index, context: context))
         // Raft knows no leader that could respond. LinearizableReads.swift repeats the request.
         case .rejectRead: break
@@ -178,6 +187,7 @@ struct ConsensusHalf {
 
     private mutating func note(_ change: Raft.Leadership, into output: inout Member.Output) {
         let isNewLeader = change.leader != .none && change.leader != lastLeader
+        confirmingSince = nil
         if isNewLeader { lastLeader = change.leader }
         if isNewLeader, change.leader == raft.id { status.electedAt = now }
         news.append(.leadership(isNewLeader: isNewLeader))
@@ -202,7 +212,7 @@ struct ConsensusHalf {
         status.isOnlyVoter = raft.configuration.isOnlyVoter(raft.id)
     }
 
-    // MARK: For the serving half
+    // MARK: For the serving half and its stand-in
 
     mutating func takeNews() -> News? {
         hasChanged = !news.isEmpty
@@ -225,6 +235,15 @@ struct ConsensusHalf {
         hasRejectedProposal = false
         step(.propose(entries), into: &output)
         return !hasRejectedProposal
+    }
+
+    /// Lets a leader ask a majority whether it still leads, unless it has done so within this time. The answer needs
+    /// no serving half: it changes `status.confirmedAt`.
+    mutating func confirmLeadership(every milliseconds: Int64, into output: inout Member.Output) {
+        guard status.isLeader, !status.isOnlyVoter, confirmingSince == nil, now >= status.confirmedAt + milliseconds
+        else { return }
+        confirmingSince = now
+        step(.readIndex(context: Self.confirmationContext), into: &output)
     }
 
     /// Tells Raft how far the serving half has come. Returns false if that is nothing new, or if a snapshot has

@@ -12,7 +12,7 @@
 // does not know about threads. It emits the effect `job`, and the shell decides where and when to call `run`.
 //
 // WHILE THE HALF IS AWAY, its inputs wait in the inbox, in order, and its reads and streams pause. Peers and metrics
-// see the `Summary` that it has left behind.
+// see the `Summary` that it has left behind. Only leases cannot wait, so a stand-in serves them (LeaseStandIn.swift).
 //
 // RULES    Member-J1  a job does what the event loop would have done. Its cost decides only where.
 //          Member-J2  no lease expires while a renewal that came in time waits in the inbox.
@@ -87,15 +87,12 @@ package final class Job {
 struct Inbox {
     typealias Input = (inout ServingHalf, inout Member.Output) -> Void
 
-    private var inputs = Queue<(input: Input, byteCount: Int, since: Int64)>()
+    private var inputs = Queue<(input: Input, byteCount: Int, renewalSince: Int64?)>()
     private(set) var byteCount = 0
-    /// All inputs that arrived before this time were delivered.
-    private var deliveredUntil: Int64 = 0
-    /// What the half has left behind, and when. Nil while it is here.
+    /// How many of the inputs are renewals. None of those has arrived before this time.
+    private var renewals: (count: Int, since: Int64) = (0, 0)
+    /// What the half has left behind. Nil while it is here.
     fileprivate(set) var summary: Member.Summary?
-    fileprivate var awaySince: Int64?
-    /// After a job, leases expire this much later, for a while (`leaseTime`).
-    private var grace: (milliseconds: Int64, until: Int64) = (0, 0)
     /// The watch streams that the half does not know yet.
     var unopenedStreams: Set<UInt64> = []
 
@@ -104,37 +101,27 @@ struct Inbox {
     /// Whether further messages of clients are rejected. All other inputs answer an effect, which limits their number.
     func isFull(_ options: Member.Options) -> Bool { inputs.count >= options.waitingRequests || byteCount >= 64 << 20 }
 
-    mutating func add(at now: Int64, byteCount: Int = 0, _ input: @escaping Input) {
-        if inputs.isEmpty { deliveredUntil = now }
-        inputs.append((input, byteCount, now))
+    /// `renewalSince` is the current time if the input is the renewal of a lease.
+    mutating func add(byteCount: Int = 0, renewalSince: Int64? = nil, _ input: @escaping Input) {
+        if let renewalSince { renewals = (renewals.count + 1, renewals.count == 0 ? renewalSince : renewals.since) }
+        inputs.append((input, byteCount, renewalSince))
         self.byteCount += byteCount
     }
 
     fileprivate mutating func take() -> Input? {
         guard let first = inputs.popFirst() else { return nil }
         byteCount -= first.byteCount
-        deliveredUntil = first.since
+        if let since = first.renewalSince { renewals = (renewals.count - 1, since) }
         return first.input
     }
 
-    /// The time by which a leader lets leases expire (Member-J2): never later than the oldest input that still waits.
-    ///
-    /// Its followers apply the same expensive entry, and renewals wait in their inboxes, too. The leader cannot see
-    /// those, so it allows for a follower that needs twice as long. After a job from 10 s to 13 s, the time for leases
-    /// is 3 s late until 16 s.
-    func leaseTime(at now: Int64) -> Int64 {
-        min(inputs.isEmpty ? now : deliveredUntil, now < grace.until ? now - grace.milliseconds : now)
-    }
-
-    fileprivate mutating func noteReturn(at now: Int64, after duration: Int64) {
-        summary = nil
-        if now + duration > grace.until { grace = (duration, now + duration) }
-    }
+    /// The time by which a leader lets leases expire (Member-J2): never later than the oldest renewal that still waits.
+    func leaseTime(at now: Int64) -> Int64 { renewals.count == 0 ? now : renewals.since }
 }
 
 extension Member {
     /// Whether the serving half is in a job.
-    package var isAway: Bool { inbox.awaySince != nil }
+    package var isAway: Bool { standIn != nil }
 
     /// Whether an input for the serving half would wait.
     package var isBusy: Bool { isAway || !inbox.isEmpty }
@@ -143,7 +130,8 @@ extension Member {
     /// next start.
     mutating func leaveIfNecessary(into output: inout Output) {
         guard !serving.expensive.isEmpty, !serving.pages.isClosing, !hasFailed else { return }
-        (inbox.summary, inbox.awaySince) = (summary, now)
+        inbox.summary = summary
+        standIn = LeaseStandIn(for: &serving)
         let job = Job(servingIfHere.take())
         if trace.isOn { job.serving?.report(to: job.events.makeTracer()) }
         output.job = job
@@ -152,9 +140,11 @@ extension Member {
 
     /// Takes the serving half back after `run`, and replies to the requests that have waited for the job.
     package mutating func takeBack(_ job: Job, into output: inout Output) {
-        guard let since = inbox.awaySince.take() else { preconditionFailure("no job is in progress") }
-        inbox.noteReturn(at: now, after: now - since)
+        precondition(isAway, "no job is in progress")
+        inbox.summary = nil
         servingIfHere = job.serving.take()
+        standIn?.giveBack(to: &servingIfHere!)
+        standIn = nil
         servingIfHere?.report(to: trace)
         guard !hasFailed else { return }
         trace.cause = job.entry?.cause ?? .none
@@ -178,6 +168,7 @@ extension Member {
 extension ServingHalf {
     fileprivate mutating func finish(_ job: Job, _ consensus: inout ConsensusHalf, into output: inout Output) {
         now = consensus.now
+        leaseCalls.retry(at: now)
         if let error = job.watchersError { return watchingFailed(error, into: &output) }
         if let transaction = job.transaction { finish(transaction, into: &output) }
         if let entry = job.entry { finish(entry, &consensus, into: &output) }

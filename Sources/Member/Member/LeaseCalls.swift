@@ -1,11 +1,7 @@
-// LeaseCalls.swift: granting, renewing and listing leases.
+// LeaseCalls.swift: the requests about leases that only the leader can answer.
 //
-//     LeaseGrant, LeaseRevoke             become log entries, like writes
-//     LeaseKeepAlive, LeaseTimeToLive     are answered by the leader, which measures the time (LeaseClock.swift)
-//     LeaseLeases                         is answered from this member's data, which may be old (LeaseLists.swift)
-//
-// A client can connect to any member. If this member does not lead, it forwards the request to the peer port of the
-// leader, in etcd's format:
+// These are renewals, and questions about the remaining time. A client can connect to any member. If this member does
+// not lead, it forwards the request to the peer port of the leader, in etcd's format:
 //
 //     client --LeaseKeepAlive 7--> follower --POST /leases--> leader
 //            <-- TTL 10 ----------          <-- 200, TTL 10 --            404: there is no such lease
@@ -19,24 +15,25 @@
 // a majority that it still leads, as for a linearizable read (LinearizableReads.swift). Any other reply needs a new
 // confirmation: the next leader may already have granted the lease that this one does not know.
 //
-// COST     a renewal at the leader: about 0.2 us.
-// IN ETCD    server/etcdserver/v3_server.go: LeaseGrant, LeaseRenew.
-// READ NEXT  LeaseLists.swift
+// This part knows the member only through `LeaseFacts`, and asks for the rest with `Needs`, so it can continue while
+// the data is away in a job.
+//
+// COST     a renewal at the leader: a few lookups.
+// IN ETCD    server/etcdserver/v3_server.go: LeaseRenew, LeaseTimeToLive.
+// READ NEXT  LeaseStandIn.swift
 // SHOWN BY   LeaseTests, Tests/Interop/cases/scenarios/leases_and_locks.py
 
-import Auth
 import Bytes
+import Containers
 import EtcdAPI
 import Identifiers
 import Leases
 import MVCC
 import Protobuf
-import Raft
-import StateMachine
 import Trace
 import Work
 
-/// A request about a lease that the leader has to answer.
+/// A renewal or a question.
 struct LeaseCall {
     let request: RequestID
     let name: EventSequence
@@ -45,228 +42,251 @@ struct LeaseCall {
     var wantsKeys: Bool?
     /// The user who must be allowed to read the keys in the response.
     var identity = Identity()
+    /// The leader's response to a forwarded question.
+    fileprivate(set) var response: LeaderResponse?
     /// The leader's commit index and its next ReadIndex request when it first examined the call (`knowsAllEntries`).
     fileprivate var needed: (index: LogIndex, confirmation: UInt64)?
-    /// Whether it was forwarded to the leader and has no response yet.
-    fileprivate var isForwarded = false
+
+    enum LeaderResponse {
+        case notFound
+        /// A valid `LeaseInternalResponse`, and the leader's revision if it lists keys. etcd sends no revision.
+        case found(ByteSlice, at: Revision)
+    }
 
     init(_ lease: LeaseID, _ request: RequestID, _ name: EventSequence) {
-        (self.request, self.name, self.lease) = (request, name, lease)
+        self.request = request
+        self.name = name
+        self.lease = lease
     }
+
+    fileprivate var isRenewal: Bool { wantsKeys == nil }
+}
+
+/// What the calls about leases may know about their member.
+struct LeaseFacts {
+    var now: Int64
+    var raft: RaftStatus
+    var header: HeaderFields
+    let trace: Tracer
+    let confirmations: Confirmations
+    /// The data, as of the entry `applied`.
+    let leases: Leases
+    let applied: LogIndex
+    let revision: Revision
+    let checksUsers: Bool
+    /// Whether the keys can be read, which questions need.
+    var hasKeys = true
+    /// Leases that are known to have a revocation in the log after `applied`.
+    var revoked: Set<LeaseID> = []
 }
 
 struct LeaseCalls {
-    /// The requests to examine again.
-    fileprivate(set) var waiting: [RequestID] = []
-    /// When to do that.
-    fileprivate var nextAttempt: Int64 = 0
+    /// What the serving half has to do for the calls.
+    struct Needs {
+        /// A ReadIndex request, whose response shows that this member still leads.
+        var confirmation = false
+        /// These can be answered now: from the leader's response if they have one, otherwise from this member's data.
+        var questions: [LeaseCall] = []
+    }
+
+    private let options: Member.Options
+    private var calls = GradualDictionary<UInt64, LeaseCall>()
+    /// The calls in the order of their deadlines: the first one, and the others. Some of those have ended.
+    private var oldest: (request: RequestID, deadline: Int64)?
+    private var younger = Queue<(request: RequestID, deadline: Int64)>()
+    /// The calls to examine again, and when to do that.
+    private var retries: [RequestID] = []
+    private var nextAttempt: Int64 = 0
     /// How many of them, from the first one, the current attempt has not examined yet.
-    fileprivate var unexamined = 0
-    fileprivate(set) var forwardedCount = 0
+    private var unexamined = 0
+    /// The forwarded calls. A leader in a job answers only renewals of existing leases, so all others have a limit of
+    /// their own.
+    private var forwardedRenewals: [RequestID] = []
+    private var forwardedOthers: [RequestID] = []
+    private var needs = Needs()
     /// The leases whose checkpoints must be deleted before they are renewed.
-    fileprivate var checkpointed: [LeaseID] = []
+    private var checkpointed: Set<LeaseID> = []
+    /// The renewals by this member as leader.
+    private(set) var renewedCount = 0
+    /// How many places were visited to remove calls (`Member.queueSteps`).
+    private(set) var steps = 0
 
-    fileprivate static let retryMilliseconds: Int64 = 50
+    private static let retryMilliseconds: Int64 = 50
     /// Each forwarded request has a connection of its own.
-    fileprivate static let forwardLimit = threshold(32, atLeast: 1)
+    private static let forwardLimit = threshold(32, atLeast: 1)
 
-    var nextWake: Int64? { unexamined > 0 ? .atOnce : waiting.isEmpty ? nil : nextAttempt }
-}
+    init(_ options: Member.Options) { self.options = options }
 
-extension ServingHalf {
-    // MARK: Requests
+    /// Whether nothing is left of any call.
+    var isEmpty: Bool { oldest == nil && retries.isEmpty && forwardedRenewals.isEmpty && forwardedOthers.isEmpty }
 
-    mutating func leaseCall(
-        _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
-    ) throws(WireError) {
-        let name = name(RequestReceivedOf(method: .lease, call: id.rawValue, sizeBytes: message.count))
-        if method == .leaseGrant { return try grantLease(message, id, name, into: &output) }
-        if method == .leaseRevoke {
-            // The keys are checked when the entry is applied.
-            let error = checksUsers ? state.auth.rejectionUnlessUser(identity.caller) : nil
-            return try propose(.leaseRevoke, message, id, name, unless: error, into: &output)
-        }
-        if let error = rejection() { return reject(id, error, name: name, into: &output) }
-        if method == .leaseLeases {
-            _ = try LeaseLeasesRequest(decoding: message)
-            return listLeases(id, name, into: &output)
-        }
-        if method == .leaseTimeToLive {
-            let request = try LeaseTimeToLiveRequest(decoding: message)
-            var call = LeaseCall(request.id, id, name)
-            (call.wantsKeys, call.identity) = (request.keys, identity)
-            return begin(call, into: &output)
-        }
-        let call = LeaseCall(try LeaseKeepAliveRequest(decoding: message).id, id, name)
-        if checksUsers { checkAndBegin(call, into: &output) } else { begin(call, into: &output) }
+    var nextWake: Int64? {
+        if unexamined > 0 { return .atOnce }
+        return retries.isEmpty ? oldest?.deadline : min(nextAttempt, oldest?.deadline ?? .max)
     }
 
-    private mutating func grantLease(
-        _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
-    ) throws(WireError) {
-        var request = try LeaseGrantRequest(decoding: message)
-        guard hasSpace(for: Quota.leaseBytes) else { return rejectForSpace(id, name, into: &output) }
-        while request.id == .none { request.id = LeaseID(rawValue: Int64(numbers.next() & UInt64(Int64.max))) }
-        let command = request.encoded()
-        try propose(.leaseGrant, command.view, id, name, into: &output)
-    }
+    mutating func takeNeeds() -> Needs { exchange(&needs, with: Needs()) }
+    mutating func takeCheckpointed() -> [LeaseID] { exchange(&checkpointed, with: []).sorted() }
 
     // MARK: Waiting
 
-    /// Replies if that is possible now. Otherwise, the request waits.
-    mutating func begin(_ call: LeaseCall, into output: inout Output) {
+    /// Replies if that is possible now. Otherwise, the call waits.
+    mutating func begin(
+        _ call: LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output
+    ) {
         var call = call
-        if serve(&call, into: &output) { return }
-        // The lease must not expire while its renewal waits.
-        if call.wantsKeys == nil, measuresLeases, let lease = state.leases[call.lease] {
-            _ = leaseClock.renew(call.lease, until: now + lease.ttl * 1000)
+        switch serve(&call, facts, &clock, into: &output) {
+        case .finished: break
+        case .forwarded: add(call, at: facts.now)
+        case .blocked: postpone(call, by: Self.retryMilliseconds, facts, into: &output)
         }
-        if !call.isForwarded {
-            guard leaseCalls.waiting.count < options.waitingRequests else {
-                return reject(call.request, .tooManyRequests, name: call.name, into: &output)
-            }
-            if leaseCalls.waiting.isEmpty { leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds }
-            leaseCalls.waiting.append(call.request)
-        }
-        waiting.add(call.request, call.name, at: now, .lease(call))
     }
 
-    /// Examines the waiting requests in the next turn, because something that they wait for may have changed.
-    mutating func retryLeaseCalls() { leaseCalls.nextAttempt = now }
-
-    /// Tries again to serve a slice of the waiting requests, and deletes the checkpoints that renewals wait for.
-    mutating func serveLeaseCalls(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        examineLeaseCalls(into: &output)
-        guard !leaseCalls.checkpointed.isEmpty else { return }
-        let leases = Set(exchange(&leaseCalls.checkpointed, with: [])).sorted()
-        if measuresLeases { propose(leases.map { LeaseCheckpoint(id: $0) }, &consensus, into: &output) }
+    /// Lets a new call wait, or a question that the serving half has no time for.
+    mutating func postpone(
+        _ call: LeaseCall, by milliseconds: Int64, _ facts: LeaseFacts, into output: inout Member.Output
+    ) {
+        guard retries.count < options.waitingRequests else {
+            return facts.trace.reject(call.request, .tooManyRequests, name: call.name, into: &output)
+        }
+        nextAttempt = min(retries.isEmpty ? .max : nextAttempt, facts.now + milliseconds)
+        retries.append(call.request)
+        add(call, at: facts.now)
     }
 
-    private mutating func examineLeaseCalls(into output: inout Output) {
-        if leaseCalls.unexamined == 0 {
-            guard !leaseCalls.waiting.isEmpty, now >= leaseCalls.nextAttempt else { return }
-            leaseCalls.unexamined = leaseCalls.waiting.count
-            leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds
+    /// Examines the waiting calls in the next turn, because something that they wait for may have changed.
+    mutating func retry(at now: Int64) { nextAttempt = now }
+
+    /// Tries again to serve a slice of the waiting calls.
+    mutating func examine(_ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output) {
+        if unexamined == 0 {
+            guard !retries.isEmpty, facts.now >= nextAttempt else { return }
+            unexamined = retries.count
+            nextAttempt = facts.now + Self.retryMilliseconds
         }
-        let requests = Array(leaseCalls.waiting.prefix(min(leaseCalls.unexamined, options.work.slice)))
-        leaseCalls.waiting.removeFirst(requests.count)
-        leaseCalls.unexamined -= requests.count
+        let requests = Array(retries.prefix(min(unexamined, options.work.slice)))
+        retries.removeFirst(requests.count)
+        unexamined -= requests.count
         for id in requests {
-            guard case .lease(var call)? = waiting[id]?.work else { continue }
-            if serve(&call, into: &output) {
-                // If the response is long, the request continues to wait, for its slices.
-                if case .lease? = waiting[id]?.work { waiting.take(id) }
-            } else {
-                waiting.update(id, .lease(call))
-                if !call.isForwarded { leaseCalls.waiting.append(id) }
-            }
+            guard var call = calls[id.rawValue] else { continue }
+            let progress = serve(&call, facts, &clock, into: &output)
+            if progress == .finished { remove(id) } else { calls[id.rawValue] = call }
+            if progress == .blocked { retries.append(id) }
         }
     }
 
-    /// Replies if that is possible now. Otherwise returns false.
-    private mutating func serve(_ call: inout LeaseCall, into output: inout Output) -> Bool {
-        if measuresLeases { return answer(&call, into: &output) }
-        if !isLeader, raft.leader != .none, leaseCalls.forwardedCount < LeaseCalls.forwardLimit {
-            forward(&call, into: &output)
+    /// Rejects a slice of the calls that have waited too long.
+    mutating func expire(at now: Int64, hasLeader: Bool, _ trace: Tracer, into output: inout Member.Output) {
+        for _ in 0..<options.work.slice {
+            guard let first = oldest, first.deadline <= now, let call = remove(first.request) else { return }
+            trace.reject(call.request, hasLeader ? .timeout : .noLeader, name: call.name, into: &output)
         }
-        return false
     }
 
-    /// Updates the limit after a request was cancelled or has expired.
-    mutating func forget(_ call: LeaseCall) { if call.isForwarded { leaseCalls.forwardedCount -= 1 } }
+    /// Nil if the call does not wait here.
+    @discardableResult
+    mutating func remove(_ id: RequestID) -> LeaseCall? {
+        guard let call = calls.removeValue(forKey: id.rawValue) else { return nil }
+        endForwarding(id)
+        steps += 1
+        while let first = oldest, calls[first.request.rawValue] == nil {
+            oldest = younger.popFirst()
+            steps += 1
+        }
+        return call
+    }
+
+    private mutating func add(_ call: LeaseCall, at now: Int64) {
+        calls[call.request.rawValue] = call
+        let place = (call.request, now + options.requestMilliseconds)
+        if oldest == nil { oldest = place } else { younger.append(place) }
+    }
+
+    private enum Progress { case finished, forwarded, blocked }
+
+    private mutating func serve(
+        _ call: inout LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output
+    ) -> Progress {
+        if call.response != nil { return passOn(call, facts) }
+        if clock.isRunning(for: facts.raft) { return answer(&call, facts, &clock, into: &output) }
+        return facts.raft.isLeader || facts.raft.leader == .none ? .blocked : forward(call, facts, into: &output)
+    }
+
+    /// Leaves a question to the serving half, which checks the user's permissions for the keys. They must not be older
+    /// than the leader's list of keys (Member-C3).
+    private mutating func passOn(_ question: LeaseCall, _ facts: LeaseFacts) -> Progress {
+        guard facts.hasKeys else { return .blocked }
+        if facts.checksUsers, case .found(_, let revision)? = question.response, revision > facts.revision {
+            return .blocked
+        }
+        needs.questions.append(question)
+        return .finished
+    }
+
+    /// Replies to a renewal. A TTL of 0 means that the lease does not exist, which is not an error.
+    private func reply(to renewal: LeaseCall, ttl: Int64, _ facts: LeaseFacts, into output: inout Member.Output) {
+        let start = output.bytes.count
+        LeaseKeepAliveResponse(header: facts.header.response(at: facts.revision), id: renewal.lease, ttl: ttl)
+            .encode(into: &output.bytes)
+        let size = output.bytes.count - start
+        facts.trace.emit(
+            RequestCompleted(request: renewal.name, revision: facts.revision, code: 0, sizeBytes: size),
+            because: renewal.name)
+        output.reply(renewal.request, since: start)
+    }
 
     // MARK: The leader
 
-    private mutating func answer(_ call: inout LeaseCall, into output: inout Output) -> Bool {
-        guard hasRecentQuorum else {
-            confirmLeadership()
-            return false
+    private mutating func answer(
+        _ call: inout LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output
+    ) -> Progress {
+        let found = facts.leases[call.lease]
+        // This comes first, because the lease must not expire while its renewal waits.
+        let isRenewed =
+            call.isRenewal && found.map { clock.renew(call.lease, until: facts.now + $0.ttl * 1000) } == true
+        guard facts.confirmations.areRecent(at: facts.now, facts.raft, options) else {
+            needs.confirmation = true
+            return .blocked
         }
-        let found = state.leases[call.lease]
-        let needsAllEntries = found == nil || call.wantsKeys != nil || !options.renewsBeforeApplying
-        if needsAllEntries, !knowsAllEntries(before: &call) { return false }
+        let needsAllEntries = found == nil || !call.isRenewal || !options.renewsBeforeApplying
+        if needsAllEntries, !knowsAllEntries(before: &call, facts) { return .blocked }
+        guard call.isRenewal else { return passOn(call, facts) }
         guard let lease = found else {
-            reply(to: call, nil, into: &output)
-            return true
+            reply(to: call, ttl: 0, facts, into: &output)
+            return .finished
         }
-        if let wantsKeys = call.wantsKeys {
-            if wantsKeys, turn.isOverworked {
-                leaseCalls.nextAttempt = min(leaseCalls.nextAttempt, now + 1)
-                return false
-            }
-            // Subtract 1 ms and round down to seconds, so that a new lease of 10 s has 9 s left, as in etcd.
-            let left = (leaseClock.deadline(of: call.lease) ?? now) - now - 1
-            var response = LeaseTimeToLiveResponse(id: call.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
-            if wantsKeys, lease.keyCount > options.work.slice {
-                response.header = responseHeader
-                let keys = LeaseKeys(of: call.lease, after: response, for: call.identity)
-                read(.leaseKeys(keys), call.request, call.name, because: call.name)
-                return true
-            }
-            let keys = wantsKeys ? state.leases.keys(of: call.lease) : []
-            turn.budget.spend(8 * keys.count)
-            response.keys = keys.map { ByteSlice(copying: state.store.key($0)) }.sorted { $0.view < $1.view }
-            reply(to: call, response, into: &output)
-            return true
-        }
-        guard applied >= leaseClock.lastCheckpoint else { return false }
+        guard facts.applied >= clock.lastCheckpoint else { return .blocked }
         if lease.remaining > 0 {
             // Delete the checkpoint first, or the next leader would continue from it. The renewal waits for that entry.
-            leaseCalls.checkpointed.append(call.lease)
-            return false
+            checkpointed.insert(call.lease)
+            return .blocked
         }
-        guard leaseClock.renew(call.lease, until: now + lease.ttl * 1000) else { return false }
-        leaseCounts.renewed += 1
-        trace.emit(LeaseRenewed(lease: call.lease), because: call.name)
-        reply(to: call, LeaseTimeToLiveResponse(ttl: lease.ttl), into: &output)
-        return true
+        guard isRenewed, !facts.revoked.contains(call.lease) else { return .blocked }
+        renewedCount += 1
+        facts.trace.emit(LeaseRenewed(lease: call.lease), because: call.name)
+        reply(to: call, ttl: lease.ttl, facts, into: &output)
+        return .finished
     }
 
     /// Whether this leader has applied every entry that was acknowledged before the call. Until then, it must neither
     /// reply that the lease does not exist, nor list its keys.
-    private mutating func knowsAllEntries(before call: inout LeaseCall) -> Bool {
-        let needed = call.needed ?? (raft.committed, nextConfirmation)
+    private mutating func knowsAllEntries(before call: inout LeaseCall, _ facts: LeaseFacts) -> Bool {
+        let needed = call.needed ?? (facts.raft.committed, facts.confirmations.next)
         call.needed = needed
-        guard raft.isOnlyVoter || lastConfirmation >= needed.confirmation else {
-            confirmLeadership()
+        guard facts.raft.isOnlyVoter || facts.confirmations.last >= needed.confirmation else {
+            needs.confirmation = true
             return false
         }
-        return applied >= needed.index
-    }
-
-    /// Replies with the state of the lease. Nil if it does not exist, which is not an error.
-    private mutating func reply(
-        to call: LeaseCall, _ state: LeaseTimeToLiveResponse?, into output: inout Output
-    ) {
-        if checksUsers, call.wantsKeys != nil, let error = rejection(of: call, state) {
-            return reject(call.request, error, name: call.name, into: &output)
-        }
-        let start = output.bytes.count
-        if call.wantsKeys == nil {
-            LeaseKeepAliveResponse(header: responseHeader, id: call.lease, ttl: state?.ttl ?? 0)
-                .encode(into: &output.bytes)
-        } else {
-            var response = state ?? LeaseTimeToLiveResponse(id: call.lease, ttl: -1)
-            response.header = responseHeader
-            response.encode(into: &output.bytes)
-        }
-        reply(call.request, since: start, name: call.name, because: call.name, into: &output)
-    }
-
-    /// The error for a client that may not read all keys in the response.
-    private func rejection(of call: LeaseCall, _ response: LeaseTimeToLiveResponse?) -> APIError? {
-        if let error = state.auth.rejectionUnlessUser(call.identity.caller) { return error }
-        for key in response?.keys ?? [] {
-            if let error = state.auth.rejection(of: call.identity.caller, .read, key.view) { return error }
-        }
-        return nil
+        return facts.applied >= needed.index
     }
 
     // MARK: Forwarding
 
-    private mutating func forward(_ call: inout LeaseCall, into output: inout Output) {
-        call.isForwarded = true
-        leaseCalls.forwardedCount += 1
+    private mutating func forward(_ call: LeaseCall, _ facts: LeaseFacts, into output: inout Member.Output) -> Progress
+    {
+        let isRenewal = call.isRenewal && facts.leases.contains(call.lease)
+        guard (isRenewal ? forwardedRenewals : forwardedOthers).count < Self.forwardLimit else { return .blocked }
+        if isRenewal { forwardedRenewals.append(call.request) } else { forwardedOthers.append(call.request) }
         let start = output.bytes.count
         if let keys = call.wantsKeys {
             LeaseInternalRequest(leaseTimeToLiveRequest: LeaseTimeToLiveRequest(id: call.lease, keys: keys))
@@ -275,40 +295,49 @@ extension ServingHalf {
             LeaseKeepAliveRequest(id: call.lease).encode(into: &output.bytes)
         }
         output.effects.append(
-            .forwardLease(
-                call.request, isRenewal: call.wantsKeys == nil, from: start, count: output.bytes.count - start))
+            .forwardLease(call.request, isRenewal: call.isRenewal, from: start, count: output.bytes.count - start))
+        return .forwarded
     }
 
-    mutating func leaseForwarded(
-        _ request: RequestID, status: Int, body: ByteSlice, into output: inout Output
+    private mutating func endForwarding(_ id: RequestID) {
+        forwardedRenewals.removeAll { $0 == id }
+        forwardedOthers.removeAll { $0 == id }
+    }
+
+    /// Continues a call with the leader's HTTP response.
+    mutating func forwarded(
+        _ id: RequestID, status: Int, body: ByteSlice, _ facts: LeaseFacts, into output: inout Member.Output
     ) {
-        guard case .lease(var call)? = waiting[request]?.work, call.isForwarded else { return }
-        forget(call)
-        // The next waiting request can use the connection.
-        leaseCalls.nextAttempt = now
-        if status == 200, call.wantsKeys != nil, body.count > LeaseKeys.shortBytes,
-            let keys = try? LeaseKeys(forwarded: body, for: call.identity, responseHeader)
-        {
-            waiting.take(request)
-            return read(.leaseKeys(keys), request, call.name, because: call.name)
+        guard var call = calls[id.rawValue] else { return }
+        // The next waiting call can use the connection.
+        nextAttempt = facts.now
+        if call.isRenewal, let ttl = Self.ttl(status, body) {
+            remove(id)
+            return reply(to: call, ttl: ttl, facts, into: &output)
         }
-        let response = status == 200 ? call.response(body) : nil
-        if response != nil || status == 404 {
-            waiting.take(request)
-            reply(to: call, response, into: &output)
-        } else {
-            call.isForwarded = false
-            waiting.update(request, .lease(call))
-            leaseCalls.nextAttempt = now + LeaseCalls.retryMilliseconds
-            leaseCalls.waiting.append(request)
+        call.response = call.wantsKeys.flatMap { Self.response(status, body, hasKeys: $0) }
+        calls[id.rawValue] = call
+        if call.response == nil {
+            endForwarding(id)
+            nextAttempt = facts.now + Self.retryMilliseconds
+        } else if passOn(call, facts) == .finished {
+            remove(id)
+            return
         }
+        // A question that waits with its response still counts as forwarded, which limits the memory of such responses.
+        retries.append(id)
     }
-}
 
-extension LeaseCall {
-    /// Decodes the leader's response. Nil if it is not valid.
-    fileprivate func response(_ body: ByteSlice) -> LeaseTimeToLiveResponse? {
-        if wantsKeys != nil { return (try? LeaseInternalResponse(decoding: body))?.leaseTimeToLiveResponse }
-        return (try? LeaseKeepAliveResponse(decoding: body)).map { LeaseTimeToLiveResponse(ttl: $0.ttl) }
+    /// Decodes the response to a renewal. Nil if the call must be forwarded again.
+    private static func ttl(_ status: Int, _ body: ByteSlice) -> Int64? {
+        status == 404 ? 0 : status == 200 ? (try? LeaseKeepAliveResponse(decoding: body))?.ttl : nil
+    }
+
+    /// The same for a question.
+    private static func response(_ status: Int, _ body: ByteSlice, hasKeys: Bool) -> LeaseCall.LeaderResponse? {
+        if status == 404 { return .notFound }
+        guard status == 200, let lease = try? LeaseInternalResponse.View(decoding: body.view).leaseTimeToLiveResponse
+        else { return nil }
+        return .found(body, at: hasKeys ? lease.header?.revision ?? .zero : .zero)
     }
 }

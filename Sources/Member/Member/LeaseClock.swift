@@ -7,7 +7,7 @@
 // with its full TTL, plus an election timeout. A lease may live longer than its TTL, but never shorter.
 //
 // The election timeout is for the old leader, which may still run and renew leases. It does so only while it knows that
-// a majority has followed it during the last election timeout (`hasRecentQuorum`). With a TTL of 10 s and an election
+// a majority has followed it during the last election timeout (`Confirmations`). With a TTL of 10 s and an election
 // timeout of 1 s:
 //
 //     old leader   0 s  last contact with a majority     0.9 s  last renewal: the client relies on it until 10.9 s
@@ -21,7 +21,7 @@
 // RULES    Member-L1  no lease expires before its TTL has passed since the last acknowledged renewal.
 //          Member-L2  revocations and checkpoints enter the log only through the leader that measured the time.
 // IN ETCD    server/lease/lessor.go: the lessor of the leader, which is `primary`.
-// READ NEXT  LeaseCalls.swift
+// READ NEXT  LeaseRequests.swift
 // SHOWN BY   LeaseTests; random runs of the simulator
 
 import BoltFile
@@ -100,6 +100,9 @@ struct LeaseClock {
     /// Whether it contains all leases.
     var isComplete: Bool { start.isDone }
     var count: Int { times.count }
+
+    /// Whether this member leads, and has applied everything of earlier terms. Only then does it know all leases.
+    func isRunning(for raft: RaftStatus) -> Bool { raft.isLeader && term == raft.term && isComplete }
 
     // MARK: Leases
 
@@ -183,8 +186,6 @@ struct LeaseClock {
 
 /// What has happened to leases since this member was started, for the metrics.
 package struct LeaseCounts: Sendable {
-    /// The renewals by this member as leader.
-    package internal(set) var renewed = 0
     package internal(set) var revoked = 0
     /// The leases that this member has revoked as leader, because they had expired.
     package internal(set) var expired = 0
@@ -204,8 +205,7 @@ extension ServingHalf {
     private static let checkpointMilliseconds = Int64(threshold(300_000, atLeast: 1_000))
     private static let checkpointsPerEntry = threshold(1000, atLeast: 1)
 
-    /// Whether this member leads, and has applied everything of earlier terms. Only then does it know all leases.
-    var measuresLeases: Bool { isLeader && leaseClock.term == raft.term && leaseClock.isComplete }
+    var measuresLeases: Bool { leaseClock.isRunning(for: raft) }
 
     /// Starts or stops the clock after a change of the leader, and revokes the leases that have expired by `time`.
     mutating func updateLeases(at time: Int64, _ consensus: inout ConsensusHalf, into output: inout Output) {
@@ -234,10 +234,7 @@ extension ServingHalf {
         if !leaseClock.checkpoints.isDone { writeCheckpoints(&consensus, into: &output) }
     }
 
-    /// Whether a majority has followed this leader during the last election timeout.
-    var hasRecentQuorum: Bool {
-        raft.isOnlyVoter || lastContactWithQuorum + options.electionMilliseconds > now
-    }
+    private var hasRecentQuorum: Bool { confirmations.areRecent(at: now, raft, options) }
 
     /// Appends the revocations of expired leases to this leader's own log.
     ///
@@ -284,7 +281,7 @@ extension ServingHalf {
 
     /// Updates the clock after an entry has granted or revoked a lease, or has stored checkpoints.
     mutating func noteLeases() {
-        retryLeaseCalls()
+        leaseCalls.retry(at: now)
         guard isLeader, leaseClock.term == raft.term else { return }
         let id = state.leases.changed
         if let lease = state.leases[id] {

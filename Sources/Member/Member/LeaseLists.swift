@@ -5,9 +5,9 @@
 //
 //     LeaseList      all leases
 //     LeaseKeys      the keys of one lease: from this member's data, or from the response of the leader
-//     LeaseRenewal   whether a user may renew a lease
+//     LeaseRenewal   whether a user may renew a lease, if its outline does not tell (StateMachine/LeaseOutlines.swift)
 //
-// A lease with few keys is served at once (LeaseCalls.swift).
+// A lease with few keys is served at once (LeaseRequests.swift).
 //
 // READ NEXT  MemberOptions.swift
 
@@ -183,6 +183,7 @@ extension ServingHalf {
 
     /// Adds the next keys to the response.
     func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Completion {
+        if let error = rejection(ofWaiting: .leaseTimeToLive, by: keys.identity) { throw .rejected(error) }
         var error: APIError?
         let (checksUsers, caller) = (checksUsers, keys.identity.caller)
         var progress = Completion.unfinished

@@ -43,6 +43,20 @@ struct LinearizableRead {
     let waitEvent: EventSequence
 }
 
+/// What the ReadIndex requests have shown about the leadership.
+struct Confirmations {
+    /// The numbers of the last request that was answered, and of the next one that will be sent.
+    fileprivate(set) var last: UInt64 = 0
+    fileprivate(set) var next: UInt64 = 1
+    /// When the last one was first sent. If this member leads, it still led then.
+    fileprivate var confirmedAt: Int64 = 0
+
+    /// Whether a majority has followed this leader during the last election timeout.
+    func areRecent(at now: Int64, _ raft: RaftStatus, _ options: Member.Options) -> Bool {
+        raft.isOnlyVoter || max(confirmedAt, raft.confirmedAt, raft.electedAt ?? 0) + options.electionMilliseconds > now
+    }
+}
+
 struct LinearizableReads {
     /// One ReadIndex request and the reads that wait for it.
     fileprivate struct IndexRequest {
@@ -75,11 +89,7 @@ struct LinearizableReads {
     fileprivate var known: [Known] = []
     /// Whether the leader wants a ReadIndex although no read waits: the response shows that it still leads.
     fileprivate var confirmsLeadership = false
-    /// When the last request that was answered was first sent. If this member leads, it still led then.
-    fileprivate var confirmedAt: Int64 = 0
-    /// The numbers of that request and of the next one.
-    fileprivate var confirmedBatch: UInt64 = 0
-    fileprivate var nextBatch: UInt64 = 1
+    fileprivate var confirmations = Confirmations()
     /// How many requests got no ReadIndex.
     fileprivate var failedRequests = 0
     /// How many attempts got their ReadIndex too late, or not at all before the request timeout.
@@ -134,7 +144,7 @@ extension ServingHalf {
             return reject(id, .tooManyRequests, name: name, into: &output)
         }
         let event = trace.emit(
-            ReadQueued(request: name, batch: reads.nextBatch, applied: applied), because: name)
+            ReadQueued(request: name, batch: confirmations.next, applied: applied), because: name)
         let read = LinearizableRead(
             method: method, message: ByteSlice(copying: message), identity: identity, connection: connection,
             waitEvent: event)
@@ -149,12 +159,7 @@ extension ServingHalf {
     /// Requests a ReadIndex even if no read waits. Its response shows that this leader still leads.
     mutating func confirmLeadership() { reads.confirmsLeadership = true }
 
-    /// The numbers of the last ReadIndex request that was answered, and of the next one that will be sent.
-    var lastConfirmation: UInt64 { reads.confirmedBatch }
-    var nextConfirmation: UInt64 { reads.nextBatch }
-
-    /// When a majority last followed this leader.
-    var lastContactWithQuorum: Int64 { max(reads.confirmedAt, raft.electedAt ?? 0) }
+    var confirmations: Confirmations { reads.confirmations }
 
     /// Starts one ReadIndex request for all gathered reads, or repeats the one in progress.
     ///
@@ -176,11 +181,11 @@ extension ServingHalf {
             for id in readers.prefix(16) {
                 if case .readIndex(let read)? = waiting[id]?.work { causes.append(read.waitEvent) }
             }
-            event = trace.emit(ReadIndexRequested(batch: reads.nextBatch, reads: readers.count), because: causes)
+            event = trace.emit(ReadIndexRequested(batch: confirmations.next, reads: readers.count), because: causes)
         }
         reads.requested = .init(
-            batch: reads.nextBatch, since: now, sentAt: now, readers: readers, event: event)
-        reads.nextBatch += 1
+            batch: confirmations.next, since: now, sentAt: now, readers: readers, event: event)
+        reads.confirmations.next += 1
         sendReadIndexRequest(&consensus, into: &output)
     }
 
@@ -206,8 +211,8 @@ extension ServingHalf {
             return
         }
         reads.requested = nil
-        (reads.confirmedAt, reads.confirmedBatch) = (request.since, request.batch)
-        retryLeaseCalls()
+        (reads.confirmations.confirmedAt, reads.confirmations.last) = (request.since, request.batch)
+        leaseCalls.retry(at: now)
         let event = trace.emit(
             ReadIndexKnown(batch: request.batch, index: index, applied: applied), because: request.event)
         reads.known.append(.init(index: index, readers: request.readers[...], event: event))
@@ -227,7 +232,7 @@ extension ServingHalf {
             if reads.known[0].readers.isEmpty { reads.known.removeFirst() }
             for id in readers {
                 guard let (request, read) = takeRead(id) else { continue }
-                if let error = known.error {
+                if let error = known.error ?? rejection(ofWaiting: read.method, by: read.identity) {
                     reject(id, error, name: request.name, into: &output)
                 } else {
                     trace.cause = known.event

@@ -154,7 +154,7 @@ extension ServingHalf {
         state.store.estimate(request, &cost)
         turn.count(cost)
         guard !cost.isSpent else {
-            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .job) }
+            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .job(for: identity)) }
             return reject(id, .tooManyRequests, name: name, into: &output)
         }
         do throws(StoreError) {
@@ -162,11 +162,19 @@ extension ServingHalf {
         } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
     }
 
-    /// In a job: evaluates the next transaction whose client still waits.
+    /// In a job: evaluates the next transaction whose client still waits, if its user may still read the keys.
     mutating func evaluateExpensiveTransaction() -> EvaluatedTransaction? {
         while let (id, message) = expensive.takeTransaction() {
-            guard waiting.contains(id), let request = try? TxnRequest.View(decoding: message.view) else { continue }
+            guard case .job(let identity)? = waiting[id]?.work,
+                let request = try? TxnRequest.View(decoding: message.view)
+            else { continue }
             defer { withExtendedLifetime(message) {} }
+            if checksUsers,
+                let error = rejection(ofWaiting: .txn, by: identity)
+                    ?? state.auth.rejection(of: identity.caller, request)
+            {
+                return EvaluatedTransaction(id: id, result: .failure(.rejected(error)))
+            }
             return EvaluatedTransaction(id: id, result: Result { () throws(StoreError) in try state.readTxn(request) })
         }
         return nil
@@ -220,7 +228,7 @@ extension ServingHalf {
 
     /// Begins to compute the hash of the whole file, which contains everything applied before the request.
     mutating func hashFile(for id: RequestID, into output: inout Output) {
-        guard let request = waiting[id] else { return }
+        guard let request = takeReader(id, of: .hash, into: &output) else { return }
         let version = pinned()
         do throws(BoltError) {
             read(.file(try FileHash(of: version)), id, request.name, because: request.name)

@@ -53,6 +53,8 @@ package struct Member: ~Copyable {
     var consensus: ConsensusHalf
     /// Nil while it is away in a job.
     var servingIfHere: ServingHalf?
+    /// Serves leases meanwhile.
+    var standIn: LeaseStandIn?
     var inbox = Inbox()
 
     /// The work of the last turn that has ended (Work.swift).
@@ -100,15 +102,18 @@ package struct Member: ~Copyable {
     package mutating func advance(toMilliseconds time: Int64, into output: inout Output) {
         precondition(time >= now, "the clock went backwards, from \(now) to \(time) ms")
         consensus.now = time
-        if !hasFailed, !isAway { serving.advance(toMilliseconds: time, into: &output) }
+        guard !hasFailed else { return }
+        servingIfHere?.advance(toMilliseconds: time, into: &output)
+        standIn?.advance(toMilliseconds: time, into: &output)
     }
 
     /// Ends a turn: proposes the new entries, starts the new reads, and continues long work (TurnOrder.swift).
     package mutating func finishTurn(into output: inout Output) {
         lastTurnWork = 0
-        guard !hasFailed, !isAway else { return }
+        guard !hasFailed else { return }
         deliverWaitingInputs(into: &output)
         let leaseTime = inbox.leaseTime(at: now)
+        if isAway { return standIn!.finishTurn(&consensus, leaseTime: leaseTime, into: &output) }
         lastTurnWork = servingIfHere!.finishTurn(&consensus, leaseTime: leaseTime, into: &output)
         leaveIfNecessary(into: &output)
     }
@@ -118,7 +123,8 @@ package struct Member: ~Copyable {
 
     /// When to begin the next turn if no event arrives earlier. Nil means that there is no deadline.
     package var nextWakeMilliseconds: Int64? {
-        if hasFailed || isAway { return nil }
+        if hasFailed { return nil }
+        if isAway { return standIn?.nextWake }
         return inbox.isEmpty ? serving.nextWake : .atOnce
     }
 

@@ -40,7 +40,7 @@ extension ServingHalf {
             "reads without a request": reads.count, "bytes of such reads": reads.byteCount + longReads.heldBytes,
             "paused reads without a request": pausedReads.requests.count,
             "passwords without a request": passwords.count, "bytes of such passwords": passwords.byteCount,
-            "forwarded calls without a request": leaseCalls.forwardedCount, "numbers without a request": numbers.span,
+            "numbers without a request": numbers.span,
         ])
     }
 
@@ -48,7 +48,7 @@ extension ServingHalf {
         describe([
             "requests": waiting.count, "entries to propose": proposals.count, "bytes to propose": proposals.byteCount,
             "bytes of transactions": expensive.transactionBytes, "closing streams": closingStreams.count,
-            "calls about leases": leaseCalls.waiting.count,
+            "calls about leases": leaseCalls.isEmpty ? 0 : 1,
             "operations on its file": pages.waitingCount + compacting.physical.count + defragmenting.clients.count,
             "pinned versions": pinnedVersionCount, "snapshots for followers": snapshots.offersInFlight,
             "entries too many": max(0, raft.last - raft.compacted - options.snapshotCount - options.keptEntries),

@@ -80,7 +80,7 @@ extension ServingHalf {
 
     /// The same for the operation of a client.
     mutating func waitForPages(to operation: PageOperation, _ id: RequestID, _ name: EventSequence) {
-        waiting.add(id, name, at: now, .pages)
+        waiting.add(id, name, at: now, .pages(for: identity))
         waitForPages(to: operation)
     }
 

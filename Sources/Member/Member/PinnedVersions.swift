@@ -58,9 +58,19 @@ extension ServingHalf {
         return version
     }
 
-    /// Passes a version of the file to the shell, unless the client has cancelled its call.
+    /// Takes a request that has waited for a version of the file. Nil if its client has cancelled it, or has lost the
+    /// permission in the meantime.
+    mutating func takeReader(_ id: RequestID, of method: Method, into output: inout Output) -> WaitingRequests.Request?
+    {
+        guard let request = waiting.take(id), case .pages(let identity) = request.work else { return nil }
+        guard let error = rejection(ofWaiting: method, by: identity) else { return request }
+        reject(id, error, name: request.name, into: &output)
+        return nil
+    }
+
+    /// Passes a version of the file to the shell.
     mutating func copyFile(for id: RequestID, into output: inout Output) {
-        guard waiting.take(id) != nil else { return }
+        guard takeReader(id, of: .snapshot, into: &output) != nil else { return }
         output.versions.append(pinned())
         output.effects.append(.pinned(id, output.versions.count - 1))
     }

@@ -145,6 +145,16 @@ extension WaitingRequests {
     }
 }
 
+extension Entry {
+    /// The entry for a command of the leader itself. Revoking a lease deletes its keys, which needs permission to write
+    /// them. While auth is enabled, the command is therefore one of the user root, at this auth revision.
+    init(_ command: InternalRaftRequest.Command, number: UInt64, byRootAt authRevision: UInt64?) {
+        var header = RequestHeader(id: number)
+        if let authRevision { (header.username, header.authRevision) = ("root", authRevision) }
+        self.init(data: InternalRaftRequest(command: command, header: header).encoded())
+    }
+}
+
 /// The entries of this member on their way to Raft.
 struct Proposals {
     /// With so many entries that are not committed, a leader collects the next ones.
@@ -225,7 +235,7 @@ extension ServingHalf {
         return true
     }
 
-    var queueSteps: Int { waiting.taken + numbers.steps + proposals.steps }
+    var queueSteps: Int { waiting.taken + numbers.steps + proposals.steps + leaseCalls.steps }
 
     // MARK: Commands of this member
 
@@ -255,12 +265,8 @@ extension ServingHalf {
     ) -> LogIndex? {
         for command in commands {
             let number = numbers.next()
-            var header = RequestHeader(id: number)
-            // Revoking a lease deletes its keys, which needs permission to write them. The user root may write all
-            // keys.
-            if checksUsers { (header.username, header.authRevision) = ("root", authRevision) }
-            let request = InternalRaftRequest(command: command, header: header)
-            proposals.current.add(Entry(data: request.encoded()), number, for: nil)
+            let entry = Entry(command, number: number, byRootAt: checksUsers ? authRevision : nil)
+            proposals.current.add(entry, number, for: nil)
         }
         defer { proposals.current.removeAll() }
         return proposeCurrent(&consensus, into: &output) ? consensus.status.last : nil

@@ -57,7 +57,6 @@ extension ServingHalf {
         switch request.work {
         case .entry(let entry): return drop(entry) ? .contextDeadline : timeout(of: request.since)
         case .leader(let call): if case .move = call { return .leaderTransferTimeout }
-        case .lease(let call): forget(call)
         default: break
         }
         return raft.leader == .none ? .noLeader : .timeout

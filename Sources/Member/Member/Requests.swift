@@ -104,15 +104,15 @@ extension ServingHalf {
     }
 
     mutating func cancel(_ id: RequestID) {
-        guard let request = waiting.take(id) else { return }
-        if request.name != .none { trace.emit(RequestCancelled(request: request.name), because: request.name) }
-        switch request.work {
+        let request = waiting.take(id)
+        guard let name = request?.name ?? leaseCalls.remove(id)?.name else { return }
+        if name != .none { trace.emit(RequestCancelled(request: name), because: name) }
+        switch request?.work {
         case .entry(let entry): drop(entry)
         case .readIndex(let read): forget(read)
         case .slices(let read): abandon(read, id)
-        case .lease(let call): forget(call)
         case .password(let call): forget(call)
-        case .pages, .compaction, .defragmentation, .leader, .login, .job: break
+        case .pages, .compaction, .defragmentation, .leader, .login, .job, nil: break
         }
     }
 
@@ -128,9 +128,7 @@ extension ServingHalf {
     }
 
     mutating func reject(_ id: RequestID, _ error: APIError, name: EventSequence, into output: inout Output) {
-        trace.emit(
-            RequestRejected(request: name, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: name)
-        output.reject(id, error)
+        trace.reject(id, error, name: name, into: &output)
     }
 
     /// Completes a call. The response is everything in `output.bytes` from `start` on.
@@ -295,6 +293,14 @@ extension ServingHalf {
         case .defragment: defragment(for: id, name: name)
         default: try alarm(message, id, name: name, into: &output)
         }
+    }
+}
+
+extension Tracer {
+    /// Rejects a call, and reports that.
+    func reject(_ id: RequestID, _ error: APIError, name: EventSequence, into output: inout Member.Output) {
+        emit(RequestRejected(request: name, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: name)
+        output.reject(id, error)
     }
 }
 

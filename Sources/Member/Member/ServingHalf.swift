@@ -79,7 +79,7 @@ struct ServingHalf: ~Copyable {
     var leaderCalls = LeaderCalls()
     var early = EarlyRequests()
     var passwords = Passwords()
-    var leaseCalls = LeaseCalls()
+    var leaseCalls: LeaseCalls
     var expensive = ExpensiveWork()
     /// The watch streams that have ended, and still have watchers.
     var closingStreams: [WatchStreamID] = []
@@ -111,6 +111,7 @@ struct ServingHalf: ~Copyable {
         isLearner = state.membership[id]?.isLearner ?? false
         turn = TurnWork(options.work)
         snapshots = MemberSnapshots(last: applied)
+        leaseCalls = LeaseCalls(options)
         dataChecks = DataChecks(options)
         autoCompaction = AutoCompaction(options.retention)
         self.versions = versions
@@ -128,6 +129,7 @@ struct ServingHalf: ~Copyable {
         state.auth.tokens.advance(toMilliseconds: now)
         expireRequests(into: &output)
         expireReads(into: &output)
+        if !leaseCalls.isEmpty { leaseCalls.expire(at: now, hasLeader: raft.leader != .none, trace, into: &output) }
     }
 
     /// Reacts to what Raft has done. Applying entries can lead to more news and more entries, so this repeats until
@@ -150,7 +152,7 @@ struct ServingHalf: ~Copyable {
             retryLeaderCalls()
             guard isNewLeader else { return }
             failRequestedReads(.leaderChanged, into: &output)
-            retryLeaseCalls()
+            leaseCalls.retry(at: now)
         case .readIndex(let index, let context): readIndexKnown(at: index, context, into: &output)
         case .sendSnapshot(let message, let event): waitForPages(to: .offer(message, event))
         case .restore(let snapshot):

@@ -1,7 +1,8 @@
 // ServingInputs.swift: the inputs of a member that go to its serving half.
 //
 // Each function passes its input on at once, or adds it to the inbox if the half is away or earlier inputs still wait
-// (Job.swift). The half itself never notices the difference: to it, the input has arrived a little later.
+// (Job.swift). The half itself never notices the difference: to it, the input has arrived a little later. Only
+// renewals of leases, and the leader's responses about leases, do not wait.
 //
 // READ NEXT  Summary.swift
 
@@ -17,22 +18,22 @@ package import Watch
 extension Member {
     private mutating func pass(into output: inout Output, _ input: @escaping Inbox.Input) {
         guard !hasFailed else { return }
-        if isBusy { inbox.add(at: consensus.now, input) } else { input(&serving, &output) }
+        if isBusy { inbox.add(input) } else { input(&serving, &output) }
     }
 
     /// The same for an input that has no immediate effect.
     private mutating func pass(_ input: @escaping (inout ServingHalf) -> Void) {
-        if isBusy { inbox.add(at: consensus.now) { serving, _ in input(&serving) } } else { input(&serving) }
+        if isBusy { inbox.add { serving, _ in input(&serving) } } else { input(&serving) }
     }
 
     /// Adds a client's message to the inbox. For each new input, two old ones leave if they can, so that the inbox
     /// becomes empty however fast clients send.
     private mutating func postpone(
-        _ message: ByteView, into output: inout Output,
+        _ message: ByteView, isRenewal: Bool = false, into output: inout Output,
         _ input: @escaping (inout ServingHalf, ByteView, inout Output) -> Void
     ) {
         let copy = ByteSlice(copying: message)
-        inbox.add(at: consensus.now, byteCount: copy.count) { serving, output in
+        inbox.add(byteCount: copy.count, renewalSince: isRenewal ? consensus.now : nil) { serving, output in
             withExtendedLifetime(copy) { input(&serving, copy.view, &output) }
         }
         deliverWaitingInputs(2, into: &output)
@@ -50,10 +51,23 @@ extension Member {
         if !isBusy {
             return serving.request(method, message, as: id, from: credentials, over: connection, into: &output)
         }
+        let isRenewal = method == .leaseKeepAlive
+        if isRenewal, renewAhead(message, as: id, from: credentials, into: &output) { return }
         if inbox.isFull(options) { return output.reject(id, .tooManyRequests) }
-        postpone(message, into: &output) {
+        postpone(message, isRenewal: isRenewal, into: &output) {
             $0.request(method, $1, as: id, from: credentials, over: connection, into: &$2)
         }
+    }
+
+    /// Lets a renewal overtake the inbox, which may take many jobs to empty. Returns false if it has to wait there.
+    private mutating func renewAhead(
+        _ message: ByteView, as id: RequestID, from credentials: Credentials, into output: inout Output
+    ) -> Bool {
+        let raft = consensus.status
+        if isAway { return standIn!.renew(message, as: id, from: credentials, raft, into: &output) }
+        var briefly = LeaseStandIn(for: &serving)
+        defer { briefly.giveBack(to: &serving) }
+        return briefly.renew(message, as: id, from: credentials, raft, into: &output)
     }
 
     /// Cancels a call. Its entry is dropped if it was not proposed yet; otherwise it may still be applied.
@@ -150,7 +164,9 @@ extension Member {
 
     /// Reports the leader's HTTP response to a forwarded request about a lease. `status` is 0 if no response came.
     package mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
-        pass(into: &output) { $0.leaseForwarded(id, status: status, body: body, into: &$1) }
+        guard !hasFailed else { return }
+        servingIfHere?.leaseForwarded(id, status: status, body: body, into: &output)
+        standIn?.leaseForwarded(id, status: status, body: body, into: &output)
     }
 
     /// The same for a forwarded promotion.

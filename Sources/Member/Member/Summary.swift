@@ -51,6 +51,7 @@ extension Member {
         package let sentEvents: Int
         package let pendingEvents: Int
         package let leaseCounts: LeaseCounts
+        package let renewedLeases: Int
         package let readIndexCounts: (failed: Int, slow: Int)
         package let pinnedVersionCount: Int
     }
@@ -116,7 +117,8 @@ extension ServingHalf {
             backendBytesInUse: state.backend.usedByteCount, existingKeyCount: state.store.existingKeyCount,
             compactedChanges: state.store.compactedChanges, operations: state.store.operations,
             watcherCount: hub.watcherCount, laggingWatcherCount: hub.laggingCount, sentEvents: hub.sentEvents,
-            pendingEvents: hub.pendingEvents, leaseCounts: leaseCounts, readIndexCounts: readIndexCounts,
+            pendingEvents: hub.pendingEvents, leaseCounts: leaseCounts, renewedLeases: leaseCalls.renewedCount,
+            readIndexCounts: readIndexCounts,
             pinnedVersionCount: pinnedVersionCount)
     }
 }

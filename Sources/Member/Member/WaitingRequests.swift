@@ -2,7 +2,7 @@
 //
 // A request may wait for its log entry, for a leader, for a page batch or for the next slice of its own work. All of
 // them can be cancelled at any time, because clients disconnect, and most of them have a deadline. One table holds them
-// all:
+// all, except those that must continue during a job (LeaseCalls.swift):
 //
 //     slot    request   since    waits for            the queue of a part of the member
 //     1       #7001     10 ms    its entry
@@ -47,25 +47,23 @@ struct WaitingRequests {
         /// It is executed in slices (LongReads.swift).
         indirect case slices(LongRead)
         /// A page batch is durable (PageBatches.swift).
-        case pages
+        indirect case pages(for: Identity)
         /// Old revisions are removed from the file (Compacting.swift).
         indirect case compaction(PhysicalCompaction)
         /// The file is smaller (Defragmenting.swift).
         case defragmentation
         /// Another member leads, or a leader promotes a learner (LeaderCalls.swift).
         case leader(LeaderCall)
-        /// The leader that measures the time of leases (LeaseCalls.swift).
-        indirect case lease(LeaseCall)
         /// Another thread has computed the hash of a password (Passwords.swift).
         indirect case password(PasswordCall)
         /// The login of its token is applied (Callers.swift).
         case login
         /// A job has evaluated the comparisons of its transaction (LongReads.swift).
-        case job
+        indirect case job(for: Identity)
 
         fileprivate var hasDeadline: Bool {
             switch self {
-            case .entry, .leader, .lease: true
+            case .entry, .leader: true
             case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login, .job: false
             }
         }

@@ -52,11 +52,12 @@ package struct Tokens {
         known[token] = Token(user: user, expires: now + lifetimeMilliseconds)
     }
 
-    /// Returns the user of a valid token, and restarts the token's lifetime.
-    package mutating func use(_ token: ByteSlice) -> ByteSlice? {
-        guard let found = known[token], found.expires > now else { return nil }
-        known[token]?.expires = now + lifetimeMilliseconds
-        return found.user
+    /// The user of a valid token.
+    package func user(of token: ByteSlice) -> ByteSlice? { known[token].flatMap { $0.expires > now ? $0.user : nil } }
+
+    /// Restarts the lifetime of a token that was valid at this time.
+    package mutating func noteUse(of token: ByteSlice, at time: Int64) {
+        known[token]?.expires = time + lifetimeMilliseconds
     }
 
     /// The log entry that created a token. Nil if the text is not a simple token.

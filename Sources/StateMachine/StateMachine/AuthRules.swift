@@ -75,7 +75,7 @@ extension StateMachine {
 }
 
 extension Command {
-    var caller: Caller { Caller(name: user, revision: authRevision) }
+    package var caller: Caller { Caller(name: user, revision: authRevision) }
 }
 
 extension Auth {

@@ -9,13 +9,14 @@
 // All of it is in the same batch of the database. After a crash, either the lease and its keys exist, or neither.
 //
 // IN ETCD    server/lease/lessor.go: Grant and Revoke.
-// READ NEXT  AuthCommands.swift
+// READ NEXT  LeaseOutlines.swift
 
+import Auth
 import Backend
 import BoltFile
 import Bytes
 import EtcdAPI
-import Identifiers
+package import Identifiers
 import Leases
 import MVCC
 import Protobuf
@@ -42,7 +43,22 @@ extension StateMachine {
             return nil
         }
         try onDatabase { () throws(BoltError) in try leases.remove(lease, from: &backend) }
+        outlines.remove(lease)
         LeaseRevokeResponse(header: header.response(at: store.revision)).encode(into: &bytes)
         return outcome
     }
+
+    /// Attaches the keys that the last command has changed to their new leases.
+    mutating func attachChangedKeys() {
+        for change in store.changes {
+            leases.attach(change.row, to: change.lease)
+            guard auth.isEnabled, let lease = leases[change.lease] else { continue }
+            outlines.add(store.key(change.row), to: change.lease, isFirst: lease.keyCount == 1)
+        }
+    }
+}
+
+extension Command {
+    /// Nil unless this is the revocation of a lease.
+    package var revokedLease: LeaseID? { kind == .leaseRevoke ? try? request(LeaseRevokeRequest.self).id : nil }
 }

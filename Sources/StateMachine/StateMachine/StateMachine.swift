@@ -54,6 +54,7 @@ package struct StateMachine: ~Copyable {
     package var auth: Auth
     /// The leases, and the keys that are attached to them.
     package internal(set) var leases: Leases
+    var outlines: LeaseOutlines
 
     /// The result of a command.
     package enum Outcome {
@@ -153,7 +154,11 @@ package struct StateMachine: ~Copyable {
         case .nothing, .range: break
         case .authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList:
             return try readUsers(command, header.response(at: store.revision), into: &bytes)
-        case let kind where kind.isAuth: return try changeUsers(command, header, into: &bytes)
+        case let kind where kind.isAuth:
+            let wasEnabled = auth.isEnabled
+            let outcome = try changeUsers(command, header, into: &bytes)
+            if auth.isEnabled != wasEnabled { outlines = LeaseOutlines(of: leases, in: store, auth) }
+            return outcome
         default: throw command.unsupported
         }
         return .applied()
@@ -166,7 +171,7 @@ package struct StateMachine: ~Copyable {
     ) throws(StopReason) -> Outcome {
         do throws(StoreError) {
             let result = try body(&self)
-            if store.concernsLeases { for change in store.changes { leases.attach(change.row, to: change.lease) } }
+            if store.concernsLeases { attachChangedKeys() }
             return .applied(result)
         } catch {
             switch error {

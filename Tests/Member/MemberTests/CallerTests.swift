@@ -18,7 +18,7 @@ struct CallerTests {
         return shell
     }
 
-    private static func addUsers(at shell: TestShell, _ run: () -> Void) {
+    static func addUsers(at shell: TestShell, _ run: () -> Void) {
         func send(_ kind: Command.Kind, _ message: some WireMessage) { shell.send(.command(kind), message) }
         for name in ["root", "alice", "carol"] {
             send(.authUserAdd, AuthUserAddRequest(name: name, password: "pw-\(name)"))

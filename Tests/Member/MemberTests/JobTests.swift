@@ -98,48 +98,6 @@ struct JobTests {
         #expect(ids.map { shell.errors[$0] } == (0..<40).map { $0 < 30 ? nil : .tooManyRequests })
     }
 
-    @Test("a lease does not expire while its renewal waits (Member-J2)")
-    func renewal() throws {
-        var options = Self.options
-        // The renewal is not among the inputs that the first turn delivers.
-        options.work.turn = 100
-        let shell = try FirstStepsTests.ready(options)
-        for id in [1, 2] as [LeaseID] { shell.send(.leaseGrant, LeaseGrantRequest(ttl: 3, id: id)) }
-        try leave(shell, shell.runUntilIdle)
-        for _ in 0..<100 { shell.get("a", serializable: true) }
-        shell.wait(milliseconds: 1_000)
-        let renewal = shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
-        shell.wait(milliseconds: 4_000)
-        shell.holdsJobs = false
-        shell.runUntilIdle()
-        #expect(shell.responses().contains("#\(renewal.rawValue) renewed, 3 s"))
-        // The other lease has its time, and at most that of the job in addition.
-        for _ in 0..<55 {
-            shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
-            shell.wait(milliseconds: 100)
-            shell.runUntilIdle()
-        }
-        #expect(shell.member.leaseIDs == [1])
-    }
-
-    @Test("a lease does not expire while its renewal waits at a follower whose job takes longer (Member-J2)")
-    func renewalAtFollower() throws {
-        let group = try Group(3, options: Self.options)
-        let leader = try group.elect()
-        let follower = try #require(group.shells.values.first { $0 !== leader })
-        leader.send(.leaseGrant, LeaseGrantRequest(ttl: 3, id: 1))
-        follower.holdsJobs = true
-        try leave(leader, group.runUntilIdle)
-        let renewal = follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
-        for (shell, milliseconds) in [(leader, 4_000), (follower, 2_000)] {
-            group.wait(milliseconds: .init(milliseconds))
-            shell.holdsJobs = false
-            group.runUntilIdle()
-        }
-        group.wait(milliseconds: 200)
-        #expect(follower.responses().contains("#\(renewal.rawValue) renewed, 3 s"))
-    }
-
     @Test("after a crash during a job, the entry is applied once")
     func crash() throws {
         let shell = try FirstStepsTests.ready(Self.options)

@@ -500,7 +500,7 @@ final class Group {
         else { return (0, ByteSlice()) }
         if isRenewal {
             guard let request = try? LeaseKeepAliveRequest(decoding: body) else { return (400, ByteSlice()) }
-            let id = there.send(.leaseKeepAlive, request)
+            let id = there.send(.leaseKeepAlive, request, from: .server)
             runUntilIdle()
             guard let response = there.leaseResponses[id] else { return (0, ByteSlice()) }
             return ((try? LeaseKeepAliveResponse(decoding: response))?.ttl == 0 ? 404 : 200, response)
@@ -508,7 +508,7 @@ final class Group {
         guard let request = try? LeaseInternalRequest(decoding: body).leaseTimeToLiveRequest else {
             return (400, ByteSlice())
         }
-        let id = there.send(.leaseTimeToLive, request)
+        let id = there.send(.leaseTimeToLive, request, from: .server)
         runUntilIdle()
         guard let bytes = there.leaseResponses[id], let response = try? LeaseTimeToLiveResponse(decoding: bytes) else {
             return (0, ByteSlice())

@@ -235,13 +235,14 @@ struct AuthTests {
         #expect(Tokens.index(of: "abc") == nil && Tokens.index(of: "a.b.1") == nil && Tokens.index(of: "a.") == nil)
         #expect(Tokens.index(of: ByteSlice(utf8: "abc.\(UInt64.max)")) == .zero)
         rig.auth.tokens.advance(toMilliseconds: 304_999)
-        #expect(rig.auth.tokens.use(tokens[0]) == "alice" && rig.auth.tokens.use(tokens[1]) == "root")
+        #expect(rig.auth.tokens.user(of: tokens[0]) == "alice" && rig.auth.tokens.user(of: tokens[1]) == "root")
+        for token in tokens[..<2] { rig.auth.tokens.noteUse(of: token, at: 304_999) }
         rig.auth.tokens.advance(toMilliseconds: 305_000)
-        #expect(rig.auth.tokens.use(tokens[2]) == nil, "this token was never used")
-        #expect(rig.auth.tokens.use(tokens[0]) == "alice")
+        #expect(rig.auth.tokens.user(of: tokens[2]) == nil, "this token was never used")
+        #expect(rig.auth.tokens.user(of: tokens[0]) == "alice")
         try rig.change { try $0.changePassword(AuthUserChangePasswordRequest(name: "alice")) }
-        #expect(rig.auth.tokens.use(tokens[0]) == nil && rig.auth.tokens.use(tokens[1]) == "root")
+        #expect(rig.auth.tokens.user(of: tokens[0]) == nil && rig.auth.tokens.user(of: tokens[1]) == "root")
         try rig.change { $0.disable() }
-        #expect(rig.auth.tokens.use(tokens[1]) == nil)
+        #expect(rig.auth.tokens.user(of: tokens[1]) == nil)
     }
 }

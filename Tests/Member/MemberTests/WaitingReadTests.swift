@@ -1,0 +1,187 @@
+// WaitingReadTests.swift: a user who loses a permission while a read waits sees nothing that is written afterwards.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import Protobuf
+import RaftMessages
+import StateMachine
+import Testing
+import Watch
+import Work
+
+@Suite("Reads that wait while permissions change (Member-C3)")
+struct WaitingReadTests {
+    /// The ways in which alice's token stops being enough to read the key "b".
+    enum Loss: CaseIterable {
+        case deletion, role, password, newOwnerOfName
+
+        var error: APIError { self == .role ? .permissionDenied : .invalidAuthToken }
+
+        func begin(at shell: TestShell) {
+            func send(_ kind: Command.Kind, _ message: some WireMessage) {
+                shell.send(.command(kind), message, from: .server)
+                shell.finishPasswords()
+            }
+            switch self {
+            case .deletion: send(.authUserDelete, AuthUserDeleteRequest(name: "alice"))
+            case .role: send(.authUserRevokeRole, AuthUserRevokeRoleRequest(name: "alice", role: "web"))
+            case .password: send(.authUserChangePassword, AuthUserChangePasswordRequest(name: "alice", password: "new"))
+            case .newOwnerOfName:
+                send(.authUserDelete, AuthUserDeleteRequest(name: "alice"))
+                send(.authUserAdd, AuthUserAddRequest(name: "alice", password: "other"))
+                send(.authUserGrantRole, AuthUserGrantRoleRequest(user: "alice", role: "web"))
+            }
+        }
+    }
+
+    /// Enables auth, and returns a token of alice.
+    static func logIn(at shell: TestShell, _ settle: () -> Void) throws -> Credentials {
+        CallerTests.addUsers(at: shell, settle)
+        shell.send(.command(.authenticate), AuthenticateRequest(name: "alice", password: "pw-alice"))
+        settle()
+        shell.finishPasswords()
+        settle()
+        return .token(ByteSlice(utf8: String(try #require(shell.responses().last?.split(separator: " ").last))))
+    }
+
+    private static let secret = PutRequest(key: "b", value: "secret")
+    private static let guess = TxnRequest(compare: [
+        Compare(result: .equal, target: .value, key: "b", targetUnion: .value("secret"))
+    ])
+
+    /// Every transaction needs a job.
+    private static var expensive: Member.Options {
+        var options = TestShell.options
+        options.work.expensive = 1
+        return options
+    }
+
+    @Test("transactions that wait for a job", arguments: Loss.allCases)
+    func transactions(_ loss: Loss) throws {
+        let shell = try FirstStepsTests.ready(Self.expensive)
+        let alice = try Self.logIn(at: shell, shell.runUntilIdle)
+        let ids = (0..<100).map { _ in shell.send(.txn, Self.guess, from: alice) }
+        loss.begin(at: shell)
+        for _ in 0..<20 {
+            shell.turn()
+            shell.syncLog()
+        }
+        shell.send(.put, Self.secret, from: .server)
+        shell.runUntilIdle()
+        #expect(!shell.responses().contains { $0.contains("txn yes") })
+        #expect(shell.errors[ids[0]] == nil && shell.errors[ids[99]] == loss.error)
+    }
+
+    @Test("transactions without a user that wait while auth is enabled")
+    func enabling() throws {
+        let shell = try FirstStepsTests.ready(Self.expensive)
+        let ids = (0..<100).map { _ in shell.send(.txn, Self.guess) }
+        CallerTests.addUsers(at: shell) {
+            while !shell.member.checksUsers {
+                shell.turn()
+                shell.syncLog()
+            }
+        }
+        shell.runUntilIdle()
+        #expect(shell.errors[ids[99]] == .userEmpty)
+    }
+
+    @Test("reads that wait for a ReadIndex", arguments: Loss.allCases)
+    func linearizable(_ loss: Loss) throws {
+        let (group, leader, follower) = try ReadTests.three()
+        let alice = try Self.logIn(at: leader, group.runUntilIdle)
+        group.holding = .readIndexResp
+        let reads = [
+            follower.send(.range, RangeRequest(key: "b"), from: alice),
+            follower.send(.rangeStream, RangeRequest(key: "b"), from: alice),
+            follower.send(.txn, Self.guess, from: alice),
+        ]
+        let members = follower.send(.memberList, MemberListRequest(linearizable: true), from: alice)
+        loss.begin(at: leader)
+        group.runUntilIdle()
+        leader.send(.put, Self.secret, from: .server)
+        group.runUntilIdle()
+        group.holding = nil
+        group.wait(milliseconds: 1_000)
+        #expect(reads.map { follower.errors[$0] } == [loss.error, loss.error, loss.error])
+        #expect(follower.errors[members] == (loss == .role ? nil : loss.error))
+    }
+
+    @Test("a backup and a hash that wait for the database file", arguments: [Member.Method.snapshot, .hash])
+    func file(_ method: Member.Method) throws {
+        let shell = try FirstStepsTests.ready()
+        let alice = try Self.logIn(at: shell, shell.runUntilIdle)
+        shell.send(.command(.authUserGrantRole), AuthUserGrantRoleRequest(user: "alice", role: "root"), from: .server)
+        shell.runUntilIdle()
+        let id = shell.send(method, SnapshotRequest(), from: alice)
+        shell.send(.command(.authUserRevokeRole), AuthUserRevokeRoleRequest(name: "alice", role: "root"), from: .server)
+        shell.runUntilIdle()
+        #expect(shell.errors[id] == .permissionDenied && shell.pinned.isEmpty)
+    }
+
+    @Test("requests and watchers that wait in the inbox", arguments: Loss.allCases)
+    func inbox(_ loss: Loss) throws {
+        let shell = try FirstStepsTests.ready(Self.expensive)
+        let alice = try Self.logIn(at: shell, shell.runUntilIdle)
+        shell.holdsJobs = true
+        loss.begin(at: shell)
+        shell.runUntilIdle()
+        try #require(shell.isAway)
+        let read = shell.send(.range, RangeRequest(key: "b", serializable: true), from: alice)
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "b"))), from: alice)
+        shell.holdsJobs = false
+        shell.runUntilIdle()
+        #expect(shell.responses().contains("watch 1/-1 created canceled") && shell.errors[read] == loss.error)
+    }
+
+    @Test(
+        "a range in slices keeps the revision at which it was checked", arguments: [Member.Method.range, .rangeStream])
+    func slices(_ method: Member.Method) throws {
+        var options = TestShell.options
+        (options.work.turn, options.work.slice) = (20, 2)
+        let shell = try FirstStepsTests.ready(options)
+        for number in 100..<600 { shell.put("c\(number)", "v") }
+        let alice = try Self.logIn(at: shell, shell.runUntilIdle)
+        let permission = AuthPermission(permType: .read, key: "c", rangeEnd: "d")
+        let grant = AuthRoleGrantPermissionRequest(name: "web", perm: permission)
+        shell.send(.command(.authRoleGrantPermission), grant, from: .server)
+        shell.runUntilIdle()
+        let id = shell.send(method, RangeRequest(key: "c", rangeEnd: "d"), from: alice)
+        Loss.deletion.begin(at: shell)
+        shell.turn()
+        shell.syncLog()
+        shell.send(.put, PutRequest(key: "c999", value: "secret"), from: .server)
+        shell.runUntilIdle()
+        let last = try #require(shell.responses().last)
+        #expect(last.hasPrefix("#\(id.rawValue) ") && last.contains("500 keys at 501"), "\(last)")
+    }
+
+    @Test("the keys of a lease, which a follower that lags gets from the leader")
+    func forwardedKeys() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        let alice = try Self.logIn(at: leader, group.runUntilIdle)
+        leader.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 1), from: .server)
+        group.runUntilIdle()
+        group.isolated = [follower.member.id.rawValue]
+        Loss.deletion.begin(at: leader)
+        group.runUntilIdle()
+        leader.send(.put, PutRequest(key: "b", lease: 1), from: .server)
+        let request = LeaseTimeToLiveRequest(id: 1, keys: true)
+        let (there, here) = (
+            leader.send(.leaseTimeToLive, request, from: .server), follower.send(.leaseTimeToLive, request, from: alice)
+        )
+        follower.execute()
+        follower.leaseForwards = []
+        group.runUntilIdle()
+        let lease = try LeaseTimeToLiveResponse(decoding: try #require(leader.leaseResponses[there]))
+        try #require(lease.keys == ["b"])
+        let body = LeaseInternalResponse(leaseTimeToLiveResponse: lease).encoded()
+        follower.member.leaseForwarded(here, status: 200, body: body, into: &follower.output)
+        group.isolated = []
+        group.wait(milliseconds: 500)
+        #expect(follower.errors[here] == .invalidAuthToken)
+    }
+}
