@@ -10,7 +10,8 @@
 #     seeds     simulations, crash tests and random tests with new seeds,     the remaining time, or half of it
 #               all exhaustive tables, many rounds of kill -9                 if `fuzz` runs too
 #     fuzz      each decoder for the same time; keeps the inputs it finds     the other half
-#     thread    all tests with ThreadSanitizer, which finds data races        once
+#     thread    all tests with ThreadSanitizer, which finds data races;       once
+#               `turns` and `long-jobs` run jobs with tracing on
 #     address   all tests with AddressSanitizer, which finds memory errors    once
 #     bench     all benchmarks at full size; keeps their complete output      once
 #     commands  our etcdctl and etcdutl compared with the original ones:      once

@@ -72,6 +72,16 @@ class Run:
             self.finish()
         note(*lines[-1:])
         os.environ["LD_PRELOAD"] = str(BUILT / "mutex/mutex.so")
+        # A server reports a race and continues, and its test would kill it and delete its log without noticing.
+        for old in LOGS.glob("race.*"):
+            old.unlink()
+        os.environ["TSAN_OPTIONS"] = f"log_path={LOGS / 'race'}"
+
+    def collect_races(self):
+        """Fails if ThreadSanitizer has written a report in any process."""
+        if reports := sorted(LOGS.glob("race.*")):
+            summaries = [f"{report.name}: {line}" for report in reports for line in lines_of(report) if line.startswith("SUMMARY")]
+            self.results["races"] = Result("races").fail("ThreadSanitizer has written reports.", *summaries)
 
     def run(self, groups, at_once):
         waiting, running = sorted(groups, key=lambda group: -group.seconds), []
@@ -144,6 +154,8 @@ def main():
     alone = [group for group in groups if "alone" in group.how and os.environ.get("ETCD_BENCH")]
     run.run([group for group in groups if group not in alone], AT_ONCE)
     run.run(alone, at_once=1)
+    if SANITIZER == "thread":
+        run.collect_races()
     run.finish()
 
 
