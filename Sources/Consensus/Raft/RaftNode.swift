@@ -6,10 +6,11 @@
 //
 //     tick, receive, propose, read --> RaftNode --> nextAction(): save, send, apply, restore, ...
 //
-// It adds no algorithm. Only types of the standard library cross its border.
+// Only types of the standard library cross its border. Its network may also repeat messages, which the server's does
+// not, so it recognizes the repetitions that Raft does not: forwarded proposals and replies to reads.
 //
 // SHOWN BY  Tests/Interop/cases/swift_package.py
-// This is the last file of the module.
+// READ NEXT  ForwardedProposals.swift
 
 import Bytes
 import Identifiers
@@ -62,6 +63,10 @@ public struct RaftNode {
     private var hardState = HardState()
     /// Confirmed reads that wait for the state machine.
     private var reads: [(index: LogIndex, id: UInt64)] = []
+    /// For the ID of each read without an answer, the ticks until the node forgets it.
+    private var unanswered: [UInt64: Int] = [:]
+    private var numbers = ProposalNumbers(after: 0)
+    private var forwarded = ForwardedProposals()
 
     private enum Step {
         case action(Action)
@@ -86,7 +91,13 @@ public struct RaftNode {
         options.electionTicks = electionTicks
         if let problem = options.problem { throw Refusal(description: problem) }
         var stored = Raft.PersistentState()
-        for record in records { try Self.replay(record, onto: &stored, &snapshot) }
+        for bytes in records {
+            guard let record = try? Message(decoding: ByteSlice(bytes)), record.type == .storageAppend else {
+                throw Self.damaged
+            }
+            try Self.replay(record, onto: &stored, &snapshot)
+            numbers = ProposalNumbers(after: record.index.rawValue)
+        }
         let hasSnapshot = stored.snapshot.index > .zero
         stored.confState =
             hasSnapshot ? stored.snapshot.confState : ConfState(voters: founders.map(MemberID.init(rawValue:)))
@@ -107,20 +118,29 @@ public struct RaftNode {
     // MARK: Inputs
 
     /// Lets one unit of time pass, such as 100 ms. A leader sends heartbeats at each tick.
-    public mutating func tick() { step(.tick) }
+    public mutating func tick() {
+        unanswered = unanswered.compactMapValues { $0 > 0 ? $0 - 1 : nil }
+        step(.tick)
+    }
 
     /// Handles a message of another node. Your transport has to keep strangers out.
     public mutating func receive(_ message: [UInt8]) throws(Refusal) {
         guard let message = try? Message(decoding: ByteSlice(message)), message.to == raft.id else {
             throw Refusal(description: "this is not a message for node \(raft.id.rawValue)")
         }
+        if message.type == .prop {
+            guard raft.role == .leader, message.logTerm == raft.term,
+                forwarded.isNew(message.index.rawValue, from: message.from, in: raft.term)
+            else { return }
+        }
         step(.received(message))
     }
 
     /// Proposes a command, which must not be empty. A follower forwards it to the leader.
     ///
-    /// An accepted command can still be lost with its leader. It has succeeded when an action applies it. To
-    /// repeat a command safely, give it an ID that your state machine stores.
+    /// Each call puts the command into the log at most once, even if the network repeats messages. An accepted command
+    /// can still be lost, on its way or with its leader. It has succeeded when an action applies it. To propose a
+    /// command again safely, give it an ID that your state machine stores.
     public mutating func propose(_ command: [UInt8]) throws(Refusal) {
         guard !command.isEmpty else { throw Refusal(description: "a command needs at least one byte") }
         if let refusal = step(.propose([Entry(data: ByteSlice(command))])) { throw refusal }
@@ -139,8 +159,11 @@ public struct RaftNode {
     }
 
     /// Asks for a linearizable read. If ``Action/read(id:)`` does not follow within an election timeout, ask again.
-    /// Never use an ID for two different reads, even after a restart.
-    public mutating func read(id: UInt64) { step(.readIndex(context: ByteSlice(utf8: String(id)))) }
+    /// Each call gets at most one answer. Never use an ID for two different reads, even after a restart.
+    public mutating func read(id: UInt64) {
+        unanswered[id] = raft.options.electionTicks
+        step(.readIndex(context: ByteSlice(utf8: String(id))))
+    }
 
     /// Replaces the applied entries by a snapshot of your state machine. Traps unless ``nextAction()`` has returned nil
     /// since the last input, because only then is it certain which entries the snapshot contains.
@@ -211,7 +234,8 @@ public struct RaftNode {
                 steps += raft.log.entries(from: first, through: last, limit: .max).map { .apply($0) }
             case .restore(let snapshot): steps.append(.restore(snapshot))
             case .replyToRead(let index, let context):
-                if let id = UInt64(context.lossyText) { reads.append((index, id)) }
+                guard let id = UInt64(context.lossyText), unanswered.removeValue(forKey: id) != nil else { continue }
+                reads.append((index, id))
             case .rejectProposal(let reason, _): refusal = Refusal(description: reason.description)
             case .alarm(let alarm): if case .logLost = alarm { preconditionFailure("Raft-D1: \(alarm)") }
             case .rejectRead, .leadership: continue
@@ -221,6 +245,12 @@ public struct RaftNode {
     }
 
     private mutating func send(_ message: Message) {
+        var message = message
+        if message.type == .prop {
+            if numbers.advance() { save(nil, []) }
+            // A proposal has no other use for these two fields.
+            (message.logTerm, message.index) = (raft.term, LogIndex(rawValue: numbers.last))
+        }
         steps.append(.action(.send(message: message.encoded().array, to: message.to.rawValue)))
     }
 
@@ -243,17 +273,15 @@ public struct RaftNode {
     private mutating func save(_ snapshot: Snapshot?, _ entries: [Entry]) {
         var record = Message(type: .storageAppend, term: hardState.term, entries: entries, snapshot: snapshot)
         (record.vote, record.commit) = (hardState.vote, hardState.commit)
+        record.index = LogIndex(rawValue: numbers.reserved)
         steps.append(.action(.save(record: record.encoded().array, replacesAll: snapshot != nil)))
     }
 
     private static var damaged: Refusal { Refusal(description: "the records are damaged, incomplete or out of order") }
 
-    private static func replay(_ bytes: [UInt8], onto stored: inout Raft.PersistentState, _ snapshot: inout Snapshot)
+    private static func replay(_ record: Message, onto stored: inout Raft.PersistentState, _ snapshot: inout Snapshot)
         throws(Refusal)
     {
-        guard let record = try? Message(decoding: ByteSlice(bytes)), record.type == .storageAppend else {
-            throw damaged
-        }
         stored.hardState = HardState(term: record.term, vote: record.vote, commit: record.commit)
         if let saved = record.snapshot, saved.metadata.index > .zero {
             (snapshot, stored.snapshot, stored.entries) = (saved, saved.metadata, [])

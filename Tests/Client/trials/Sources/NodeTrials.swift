@@ -1,4 +1,4 @@
-// NodeTrials.swift: clusters of RaftNode with lost messages, snapshots, a new node, and crashes between any two actions.
+// NodeTrials.swift: clusters of RaftNode with lost and repeated messages, snapshots, a new node, and crashes at any time.
 
 import Raft
 
@@ -19,8 +19,11 @@ private struct World {
     var states = [[UInt8]](repeating: [], count: 4)
     var history: [UInt8] = []
     var network: [(message: [UInt8], to: UInt64)] = []
-    /// For each read, the length of the history when it began.
-    var reads: [Int] = []
+    /// Every message that has arrived. Any of them can arrive again, also terms later.
+    var delivered: [(message: [UInt8], to: UInt64)] = []
+    /// For each read, the length of the history when it began. Nil once it is answered.
+    var reads: [Int?] = []
+    var proposals = 0
     var restores = 0
     var answers = 0
 
@@ -39,7 +42,9 @@ private struct World {
             case .apply(let command, _): states[place] += command
             case .restore(let snapshot): (states[place], restores) = (snapshot, restores + 1)
             case .read(let id):
-                expect(states[place].count >= reads[Int(id)], "an outdated read")
+                expect(reads[Int(id)] != nil, "a read was answered twice")
+                expect(states[place].count >= reads[Int(id)]!, "an outdated read")
+                reads[Int(id)] = nil
                 answers += 1
             }
             if states[place].starts(with: history) { history = states[place] }
@@ -50,21 +55,33 @@ private struct World {
 
     mutating func deliver(_ position: Int) throws {
         let (message, id) = network.remove(at: position)
+        delivered.append((message, id))
         try nodes[Int(id) - 1].receive(message)
     }
+
+    /// Each command is another number of two bytes.
+    mutating func propose(at place: Int) throws {
+        proposals += 1
+        try nodes[place].propose([UInt8(proposals >> 8), UInt8(proposals & 255)])
+    }
+
+    var commands: [ArraySlice<UInt8>] { stride(from: 0, to: history.count, by: 2).map { history[$0..<$0 + 2] } }
 
     mutating func disturb() throws {
         let place = dice.below(4)
         switch dice.below(100) {
         case 0: (nodes[place], states[place]) = (try start(place), [])
         case 1...2: if work(place) { nodes[place].compact(snapshot: states[place]) }
-        case 3...7: try? nodes[place].propose([UInt8(dice.below(256))])
+        case 3...7: try? propose(at: place)
         case 8: try? nodes[place].propose(.addVoter(4))
         case 9...10:
             nodes[place].read(id: UInt64(reads.count))
             reads.append(history.count)
         case 11...14: if !network.isEmpty { network.remove(at: dice.below(network.count)) }
         case 15...26: nodes[place].tick()
+        case 27...32:
+            let recent = delivered.suffix(dice.below(2) == 0 ? 10 : 1000)
+            if !recent.isEmpty { network.insert(recent[recent.startIndex + dice.below(recent.count)], at: 0) }
         default: if !network.isEmpty { try deliver(dice.below(min(network.count, 4))) }
         }
         work(place, atMost: dice.below(12))
@@ -74,15 +91,49 @@ private struct World {
         for round in 0..<120 {
             if round % 20 == 0 { try? nodes[0].propose(.addVoter(4)) }
             for place in 0..<4 { nodes[place].tick() }
-            repeat {
-                while !network.isEmpty { try deliver(0) }
-                for place in 0..<4 { work(place) }
-            } while !network.isEmpty
+            try settle()
         }
+    }
+
+    mutating func settle() throws {
+        repeat {
+            while !network.isEmpty { try deliver(0) }
+            for place in 0..<4 { work(place) }
+        } while !network.isEmpty
     }
 }
 
+/// A follower's proposals arrive in reverse order and twice, before and after it restarts. None is lost or repeated.
+private func forwardedProposals() throws {
+    var world = World(dice: Dice(state: 0))
+    world.nodes = try (0..<4).map(world.start)
+    try world.heal()
+    let follower = world.nodes[0].leader == 1 ? 1 : 0
+    var earlier: [(message: [UInt8], to: UInt64)] = []
+    for compacts in [false, true, false] {
+        for _ in 0..<20 { try world.propose(at: follower) }
+        world.work(follower)
+        earlier += world.network
+        world.network = world.network.reversed() + earlier
+        try world.settle()
+        expect(world.commands.count == world.proposals, "\(world.commands.count) of \(world.proposals) commands")
+        if compacts { world.nodes[follower].compact(snapshot: world.states[follower]) }
+        world.work(follower)
+        (world.nodes[follower], world.states[follower]) = (try world.start(follower), [])
+        try world.heal()
+    }
+    // The leader has had to forget the first numbers when it sees them again.
+    let leader = Int(world.nodes[0].leader!) - 1
+    for _ in 0..<9000 { try world.nodes[follower].propose([0, 0]) }
+    world.work(follower)
+    for (message, _) in world.network + world.network + earlier { try world.nodes[leader].receive(message) }
+    world.network = []
+    try world.settle()
+    expect(world.commands.count == world.proposals + 9000, "\(world.commands.count) commands")
+}
+
 func randomClusters() throws {
+    try forwardedProposals()
     var (commands, restores, answers) = (0, 0, 0)
     for seed: UInt64 in 1...30 {
         var world = World(dice: Dice(state: seed))
@@ -90,9 +141,10 @@ func randomClusters() throws {
         for _ in 0..<4000 { try world.disturb() }
         try world.heal()
         expect(world.states.allSatisfy { $0 == world.history }, "seed \(seed): the nodes have not caught up")
+        expect(Set(world.commands).count == world.commands.count, "seed \(seed): a command was applied twice")
         expect(world.nodes.allSatisfy { $0.voters == [1, 2, 3, 4] }, "seed \(seed): node 4 has not joined")
         (commands, restores, answers) = (
-            commands + world.history.count, restores + world.restores, answers + world.answers
+            commands + world.commands.count, restores + world.restores, answers + world.answers
         )
     }
     expect(min(commands, restores, answers) > 100, "too little has happened")
