@@ -4,8 +4,13 @@
 // responses must not fill the memory, and none may be dropped. The cluster's history is the larger buffer: when too
 // many are unread, the watch stops, and it begins again after the last revision that the reader has seen.
 //
+// A response has only whole revisions, but a reader gets one change at a time, and can stop in the middle of a
+// transaction. Its place is therefore a revision and a key. To continue, it reads that revision again and skips the
+// changes up to that key.
+//
 // READ NEXT  LeasesAndLocks.swift
 
+internal import Bytes
 internal import EtcdAPI
 internal import EtcdCaller
 internal import Identifiers
@@ -34,6 +39,8 @@ extension EtcdClient {
         let client: EtcdClient
         let keys: Keys
         let start: Revision
+        /// The key of the last change in `start` that the reader has already handled.
+        var handled: ByteSlice?
 
         /// Each iterator has a watch of its own, from the same revision.
         public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(source: self, revision: start) }
@@ -57,11 +64,16 @@ extension EtcdClient {
                         responses = nil
                         continue
                     }
-                    unread = response.events[...]
+                    unread = source.unhandled(response.events)
                     revision = response.events.last?.kv?.modRevision.next ?? revision
                 }
                 throw EtcdError(stopped: .canceled)
             }
+        }
+
+        private func unhandled(_ events: [Event]) -> ArraySlice<Event> {
+            let last = events.firstIndex { $0.kv?.modRevision == start && $0.kv?.key == handled }
+            return events.dropFirst(last.map { $0 + 1 } ?? 0)
         }
 
         private func open(at revision: Revision) -> AsyncStream<Result<WatchResponse, EtcdError>> {
@@ -83,8 +95,22 @@ extension EtcdClient {
         return watch(keys, after: now.header.revision)
     }
 
-    /// The changes after a revision, such as that of a ``Listing``.
+    /// The changes after a whole revision, such as that of a ``Listing`` or of a write.
+    ///
+    /// To continue an earlier watch, pass its last ``Change`` instead. Its revision alone is not enough, because the same
+    /// transaction may have changed more keys.
     public func watch(_ keys: Keys, after revision: Int64) -> Changes {
         Changes(client: self, keys: keys, start: Revision(rawValue: min(max(revision, 0), .max - 1)).next)
+    }
+
+    /// Continues a watch after the last change that you have handled, even in the middle of a transaction.
+    public func watch(_ keys: Keys, after change: Change) -> Changes {
+        watch(keys, after: change.entry.modRevision, key: change.entry.keyBytes)
+    }
+
+    /// Continues a watch after the change with this ``Entry/modRevision`` and this key. Store both to continue after a
+    /// restart of your program. If `keys` has no such change, the watch begins with the whole revision.
+    public func watch(_ keys: Keys, after revision: Int64, key: some EtcdBytes) -> Changes {
+        Changes(client: self, keys: keys, start: Revision(rawValue: max(revision, 1)), handled: ByteSlice(of: key))
     }
 }

@@ -79,7 +79,7 @@ extension EtcdClient {
 
     /// Checks all conditions and executes one of two lists, with no other write in between.
     ///
-    ///     try await client.transaction(if: [.isAbsent("owner")], then: [.put("owner", "me")], else: [.get(.key("owner"))])
+    ///     try await etcd.transaction(if: [.isAbsent("owner")], then: [.put("owner", "me")], else: [.get(.key("owner"))])
     @discardableResult
     public func transaction(if conditions: [Condition] = [], then success: [Operation], else failure: [Operation] = [])
         async throws(EtcdError) -> Outcome

@@ -21,7 +21,8 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
         case closed
         /// The revision is no longer in the history. Read the keys again, and continue from there.
         case compacted
-        /// The lease has ended, or could not be renewed in time. Another client may have its lock.
+        /// The lease has ended or could not be renewed in time, or the key of a lock was deleted. Another client may
+        /// have the lock.
         case leaseLost
         /// The login has failed, or the user may not do this.
         case denied

@@ -36,7 +36,7 @@ extension EtcdClient {
         public let valueBytes: [UInt8]
         /// The revision at which the key was created.
         public let createRevision: Int64
-        /// The revision of its last change.
+        /// The revision of its last change. All keys that one transaction changes have the same.
         public let modRevision: Int64
         /// How often it was written since its creation.
         public let version: Int64

@@ -1,8 +1,9 @@
 // LeasesAndLocks.swift: leases, locks and elections that last as long as a function runs.
 //
 // Two tasks race: the caller's function, and the renewal of its lease (LeaseKeeper.swift). Whichever ends first cancels
-// the other. A lock is a lease with a key in a queue (LockQueue.swift), and an election is a lock whose key has a value.
-// The keys are those of `etcdctl lock` and of etcd's Go client, so all of them can share a lock.
+// the other. A lock is a lease with a key in a queue (LockQueue.swift), and its function also races with a watch of that
+// key. An election is a lock whose key has a value. The keys are those of `etcdctl lock` and of etcd's Go client, so all
+// of them can share a lock.
 //
 // This is the last file of the module.
 
@@ -46,26 +47,17 @@ extension EtcdClient {
             (EventLoop.preciseNow, try await thread.call(LeaseGrantRequest(ttl: seconds), writes: false))
         }
         let expiry = sent + UInt64(clamping: granted.ttl) * 1_000_000_000
-        let work = Task { try await body(Lease(id: granted.id.rawValue)) }
-        // The renewal outlasts the cancellation of the caller, because the function may need time to stop.
-        let renewal = Task {
-            defer { work.cancel() }
-            return await renew(granted.id, until: expiry)
+        let result = await race {
+            try await body(Lease(id: granted.id.rawValue))
+        } against: {
+            await self.renew(granted.id, until: expiry)
         }
-        let result = await withTaskCancellationHandler {
-            await work.result
-        } onCancel: {
-            work.cancel()
-        }
-        renewal.cancel()
-        let end = await renewal.value
         // A task of its own is not canceled with the caller. If it fails, the lease expires.
         _ = await Task {
             try? await repeating(atMost: 2) { () throws(EtcdError) in
                 try await thread.call(LeaseRevokeRequest(id: granted.id), writes: false)
             }
         }.value
-        guard end.kind == .canceled else { throw end }
         return try result.get()
     }
 
@@ -82,7 +74,12 @@ extension EtcdClient {
 
     /// Waits for a lock, runs a function, and releases the lock. Clients get it in the order in which they asked.
     ///
-    /// Losing the lock cancels the function, as in ``withLease(ttl:_:)``.
+    /// The lock is lost if its lease ends or its key is deleted. As soon as the client learns of that, it cancels the
+    /// function, and throws ``EtcdError/Kind/leaseLost`` when the function has returned. The next owner does not wait
+    /// for this; ``Lock`` says how to protect your writes.
+    ///
+    /// All keys that begin with `name` and a slash form the lock's queue, so store your own data elsewhere. A key
+    /// without a lease would block the queue forever, and this throws ``EtcdError/Kind/invalid`` instead of waiting.
     public func withLock<Value: Sendable>(
         _ name: some EtcdBytes, ttl: Duration = .seconds(10), _ body: @escaping @Sendable (Lock) async throws -> Value
     ) async throws -> Value {
@@ -91,13 +88,21 @@ extension EtcdClient {
 
     /// Campaigns in an election, and runs a function as the leader. Other clients see `value` as the leader's.
     ///
-    /// Losing the leadership cancels the function, as in ``withLease(ttl:_:)``.
+    /// The leadership is a lock, and all that ``withLock(_:ttl:_:)`` says applies to it.
     public func withLeadership<Value: Sendable>(
         of election: some EtcdBytes, as value: some EtcdBytes, ttl: Duration = .seconds(10),
         _ body: @escaping @Sendable (Lock) async throws -> Value
     ) async throws -> Value {
         let (name, value) = (ByteSlice(of: election), ByteSlice(of: value))
-        return try await withLease(ttl: ttl) { try await body(self.acquire(name, value, with: $0)) }
+        return try await withLease(ttl: ttl) { lease in
+            let (lock, revision) = try await self.acquire(name, value, with: lease)
+            let result = await race {
+                try await body(lock)
+            } against: {
+                await self.waitForLoss(of: lock, after: revision)
+            }
+            return try result.get()
+        }
     }
 
     /// The entry of the leader of an election, or nil if there is no candidate.
@@ -139,11 +144,13 @@ extension EtcdClient {
         let oldest = RangeRequest(
             key: queue.start, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create)
         let reply = try await thread.call(oldest, writes: false)
-        return (reply.kvs.first.map(Entry.init), reply.header.revision)
+        return (try reply.firstInQueue().map(Entry.init), reply.header.revision)
     }
 
     /// Joins the queue, and waits until no key is before this client's. Each request is safe to repeat.
-    private func acquire(_ name: ByteSlice, _ value: ByteSlice, with lease: Lease) async throws(EtcdError) -> Lock {
+    private func acquire(_ name: ByteSlice, _ value: ByteSlice, with lease: Lease) async throws(EtcdError)
+        -> (lock: Lock, heldAt: Int64)
+    {
         var own = LeaderKey(in: name, of: lease.leaseID)
         let join = own.join(value)
         own.joined(try await repeating { () throws(EtcdError) in try await thread.call(join, writes: false) })
@@ -153,18 +160,67 @@ extension EtcdClient {
             guard case .responseRange(let range) = reply.responses.first?.response else {
                 throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
             }
-            guard let before = range.kvs.first else {
-                return Lock(lease: lease, revision: own.rev.rawValue, key: own.key.array)
+            guard let before = try range.firstInQueue() else {
+                return (Lock(lease: lease, revision: own.rev.rawValue, key: own.key.array), reply.header.revision)
             }
             try await waitForChange(of: .key(before.key.array), after: reply.header.revision)
         }
     }
 
-    /// Also returns after a compaction, which may hide a change.
-    private func waitForChange(of keys: Keys, after revision: Int64) async throws(EtcdError) {
-        var changes = watch(keys, after: revision).makeAsyncIterator()
-        do { _ = try await changes.next() } catch { if error.kind != .compacted { throw error } }
+    /// Watches the key of a lock that was held at this revision. Returns why the client can no longer count on it.
+    private func waitForLoss(of lock: Lock, after revision: Int64) async -> EtcdError {
+        var heldAt = revision
+        do throws(EtcdError) {
+            while true {
+                if case .delete = try await waitForChange(of: .key(lock.key), after: heldAt) { break }
+                let check = try await repeating { () throws(EtcdError) in
+                    try await transaction(if: [.holds(lock)], then: [])
+                }
+                guard check.succeeded else { break }
+                heldAt = check.revision
+            }
+        } catch { return error }
+        return EtcdError(.leaseLost, "the client's key was deleted while it held the lock")
     }
+
+    /// Returns nil after a compaction, which may hide a change.
+    @discardableResult
+    private func waitForChange(of keys: Keys, after revision: Int64) async throws(EtcdError) -> Change? {
+        var changes = watch(keys, after: revision).makeAsyncIterator()
+        do { return try await changes.next() } catch { if error.kind != .compacted { throw error } }
+        return nil
+    }
+}
+
+extension RangeResponse {
+    /// The key that a read of a queue has found. Every client joins with a lease, so a key without one is a mistake.
+    fileprivate func firstInQueue() throws(EtcdError) -> KeyValue? {
+        guard let found = kvs.first, found.lease == .none else { return kvs.first }
+        throw EtcdError(
+            .invalid,
+            "the key \(found.key.lossyText) has no lease, and blocks the lock or election whose name it begins with: "
+                + "delete the key, or choose another name")
+    }
+}
+
+/// Runs `body` until it returns. If `loss` returns first, `body` is canceled, and the result is that error.
+private func race<Value: Sendable>(
+    _ body: @escaping @Sendable () async throws -> Value, against loss: @escaping @Sendable () async -> EtcdError
+) async -> Result<Value, any Error> {
+    let work = Task { try await body() }
+    // This task outlasts the cancellation of the caller, because `body` may need time to stop.
+    let watch = Task {
+        defer { work.cancel() }
+        return await loss()
+    }
+    let result = await withTaskCancellationHandler {
+        await work.result
+    } onCancel: {
+        work.cancel()
+    }
+    watch.cancel()
+    let end = await watch.value
+    return end.kind == .canceled ? result : .failure(end)
 }
 
 /// Repeats a call that does no harm if it is executed twice, while the cluster is unavailable.

@@ -37,12 +37,54 @@ func calls(_ endpoints: [String]) async throws {
     await expect(.compacted) { try await changes.first { _ in true } }
     await expect(.invalid) { try await etcd.put("", "") }
     await expect(.invalid) { try EtcdClient(endpoints: ["ftp://a:1"]) }
+    try await continuedWatches(etcd)
     try await locks(etcd)
+    try await strangersInTheQueue(etcd)
     let waiting = Task { [watch = try await etcd.watch(.key("quiet"))] in try await watch.first { _ in true } }
     etcd.close()
     await expect(.closed) { try await waiting.value }
     await expect(.closed) { try await etcd.put("a", "b") }
     say("keys, transactions, watches, leases, locks and errors")
+}
+
+/// Stops after each change of a transaction, of a deleted range, and of a single put.
+private func continuedWatches(_ etcd: EtcdClient) async throws {
+    let keys = EtcdClient.Keys.prefix("c/")
+    let changes = try await etcd.watch(keys)
+    try await etcd.transaction(then: [.put("c/z", ""), .put("elsewhere", ""), .put("c/a", ""), .put("c/m", "")])
+    try await etcd.delete(keys)
+    try await etcd.put("c/a", "")
+    let all = try await changes.prefix(7).reduce([]) { $0 + [$1] }
+    for (place, change) in all.enumerated().dropLast() {
+        let next = try await etcd.watch(keys, after: change).first { _ in true }
+        expect(next == all[place + 1], "\(change) is followed by \(next as Any)")
+    }
+    let whole = etcd.watch(keys, after: all[0].entry.modRevision, key: "elsewhere")
+    expect(try await whole.first { _ in true } == all[0])
+}
+
+/// Another client writes and deletes keys that belong to a lock.
+private func strangersInTheQueue(_ etcd: EtcdClient) async throws {
+    try await etcd.withLock("report", ttl: .seconds(60)) { _ in _ = try await etcd.put("report/author", "me") }
+    await expect(.invalid) { try await etcd.withLock("report", ttl: .seconds(60)) { _ in } }
+    await expect(.invalid) { try await etcd.leader(of: "report") }
+    expect(try await etcd.list(.prefix("report/")).entries.count == 1, "the client is still in the queue")
+
+    for isRewritten in [false, true] {
+        await expect(.leaseLost) {
+            try await etcd.withLeadership(of: "throne", as: "old", ttl: .seconds(60)) { lock in
+                let key = try await etcd.leader(of: "throne")!.key
+                if isRewritten {
+                    try await etcd.compact(before: etcd.put(key, "new", lease: lock.lease))
+                    try await etcd.put("later", "")
+                    expect(!Task.isCancelled, "a new value has ended the leadership")
+                }
+                _ = try? await etcd.delete(key)
+                try await Task.sleep(for: .seconds(60))
+                expect(false, "the function continues without its lock")
+            }
+        }
+    }
 }
 
 private func locks(_ etcd: EtcdClient) async throws {
