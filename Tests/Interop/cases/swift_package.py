@@ -2,6 +2,7 @@
 
     python3 swift_package.py [TEST...]
 
+Every example of the documentation is taken from its page or comment, and runs twice against the same cluster.
 The examples and Tests/Client/trials are packages of their own. They share one build folder, so each module is compiled once.
 With ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's Go client.
 """
@@ -11,9 +12,11 @@ import os
 import pathlib
 import re
 import resource
+import shutil
 import socket
 import subprocess
 import time
+import urllib.request
 
 import grpc
 
@@ -50,10 +53,10 @@ def modules(package):
 
 
 class Program(contextlib.AbstractContextManager):
-    def __init__(self, *command):
+    def __init__(self, *command, folder=None):
         self.log = WORK / f"{time.monotonic_ns()}.txt"
         with open(self.log, "w") as log:
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0)
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0, cwd=folder)
 
     def prints(self, pattern):
         wait_for(lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE)
@@ -80,8 +83,9 @@ def endpoints(cluster):
 
 def counter():
     """The example on Raft alone counts through a crash, and needs no C library."""
-    lines = run(built(EXAMPLES / "counter")).splitlines()
-    expect(lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines)
+    for _ in range(2):
+        lines = run(built(EXAMPLES / "counter")).splitlines()
+        expect(lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines)
     pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "Protobuf", "RaftMessages"}
     expect("Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used)
     expect(not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed)
@@ -152,17 +156,80 @@ def cancellation():
         trial.finish()
 
 
-def secure():
-    """A hundred tasks share a login, over TLS with a client certificate."""
+@contextlib.contextmanager
+def secure_cluster():
     run("bash", CERTIFICATES_SCRIPT, WORK)
     flags = [f"--cert-file={WORK}/server.pem", f"--key-file={WORK}/server.key", f"--trusted-ca-file={WORK}/ca.pem", "--client-cert-auth"]
     credentials = grpc.ssl_channel_credentials(*((WORK / name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
     with cluster_of(["ours"], flags=flags, credentials=credentials, peer_scheme="http") as cluster:
         member = cluster.leader()
-        member.ask("UserAdd", pb.AuthUserAddRequest(name="root", password="secret"), PATIENCE)
-        member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"), PATIENCE)
+        for user in "root", "anna":
+            member.ask("UserAdd", pb.AuthUserAddRequest(name=user, password="secret"), PATIENCE)
+            member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role="root"), PATIENCE)
         member.ask("AuthEnable", timeout=PATIENCE)
+        yield cluster
+
+
+def secure():
+    """A hundred tasks share a login, over TLS with a client certificate."""
+    with secure_cluster() as cluster:
         run(built(TRIALS), "secure", *endpoints(cluster), WORK)
+
+
+def documented(language):
+    """The blocks of code in the articles, in package.md, and in the comments of public declarations."""
+    pages = [file.read_text() for file in [*sorted(EXAMPLES.glob("*.docc/*.md")), TOP / "Tutorials/package.md"]]
+    sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
+    comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
+    for text in pages + comments:
+        for fence, fenced, indented in re.findall(r"^```(\w*)\n((?s:.*?))^```$|(?<=\n\n)((?: {4}.*\n)+)", text, re.M):
+            if (fence or ("swift" if text in comments else "sh")) == language:
+                yield fenced or indented
+
+
+def package_of_examples():
+    """The package that the first article describes, with a second program for the examples that are not whole programs."""
+    manifest, program, *fragments = documented("swift")
+    manifest = re.sub(r"\.package\(url: .*?\)", f'.package(name: "etcd", path: "{TOP}")', manifest)
+    manifest += """package.targets.append(.executableTarget(
+        name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""
+    # An example can declare its own `etcd`, which connects only when it is used.
+    cases = "".join(f'if CommandLine.arguments[3] == "{number}" {{\n{code}try await etcd.put("done", "")\nprint("done")\n}}\n'
+                    for number, code in enumerate(fragments))
+    head = 'import EtcdClient\nimport Raft\nlet etcd = try EtcdClient(endpoints: ["http://127.0.0.1:2379"])\n'
+    files = {"Package.swift": manifest, "Sources/hello/main.swift": program, "Sources/fragments/main.swift": head + cases,
+             "Sources/fragments/Surroundings.swift": (TOP / "Tests/Client/examples/Surroundings.swift").read_text()}
+    for name, text in files.items():
+        (file := WORK / "hello" / name).parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text.replace('"http://127.0.0.1:2379"', "CommandLine.arguments[1]").replace('"https://10.0.0.1:2379"', "CommandLine.arguments[2]"))
+    return WORK / "hello", len(fragments)
+
+
+def swift_examples():
+    package, count = package_of_examples()
+    hello = built(package)
+    with cluster_of(["ours"]) as plain, secure_cluster() as tls:
+        for ending in "pem", "key":
+            shutil.copy(WORK / f"alice.{ending}", WORK / f"client.{ending}")
+        for _ in range(2):
+            lines = []
+            for program, number in [(hello, 0)] + [(hello.parent / "fragments", number) for number in range(count)]:
+                with Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=WORK) as example:
+                    example.finish()
+                    lines += example.log.read_text().splitlines()
+            wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]"}
+            expect(wanted <= set(lines) and lines.count("done") == count, lines)
+        for key, value in (b"color", b"green"), (b"owner", b"me"):
+            expect([entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}")
+    return f"{count + 1} examples ran twice"
+
+
+def shell_examples():
+    """Each documented command is one that this script runs, with other folders and ports."""
+    install, *others = (line.strip() for block in documented("sh") for line in block.splitlines())
+    run("dpkg", "--status", *install.removeprefix("apt-get install ").split())
+    expect(others == ["swift run --package-path Tutorials/package/counter", "Tutorials/package/document .build/reference",
+                      "python3 -m http.server --directory .build/reference"], others)
 
 
 def crowd():
@@ -183,9 +250,13 @@ def documentation():
     """DocC has no warnings, and the public API is the one in the files."""
     built(TRIALS)
     usual = {"ETCD_IS_BUILT": "1"} if MODE == "debug" and not SANITIZE else {}
-    report = run(EXAMPLES / "document", WORK / "site", **usual)
-    for module, article in ("EtcdClient", "firststeps"), ("Raft", "replicating"):
-        expect((WORK / "site" / module / "documentation" / module.lower() / article / "index.html").exists(), f"{module} has no article")
+    for _ in range(2):
+        report = run(EXAMPLES / "document", WORK / "site", **usual)
+    with Program("python3", "-u", "-m", "http.server", "--directory", WORK / "site", "--bind", "127.0.0.1", "0") as server:
+        port = server.prints(r"port (\d+) ")[1]
+        for module, article in ("EtcdClient", "firststeps"), ("Raft", "replicating"):
+            for page in "", f"{article}/":
+                urllib.request.urlopen(f"http://127.0.0.1:{port}/{module}/documentation/{module.lower()}/{page}", timeout=PATIENCE).close()
     return report.replace("\n", ", ")
 
 
@@ -201,5 +272,6 @@ def speed():
                 print(f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each")
 
 
-results.run_all([counter, examples, leader_service, nodes, calls, cancellation, secure, crowd, documentation] + [speed] * results.JUDGES_TIMES)
+results.run_all([counter, examples, leader_service, swift_examples, shell_examples, nodes, calls, cancellation, secure, crowd, documentation]
+                + [speed] * results.JUDGES_TIMES)
 results.finish()
