@@ -7,7 +7,8 @@
 // A database file has one record for each change. A member sends the same changes to a watch that begins in the past.
 // Both work with any etcd. Traces would not do, because they keep only the beginning of a value.
 //
-// COST     At most 10,000 changes and 32 MB of values are kept; older ones are dropped. A file needs memory for its keys.
+// COST     At most 10,000 changes and 32 MB of values are kept; older ones are dropped, also if the decoded objects
+//          are too large. A file needs memory for its keys.
 // READ NEXT  Write.swift
 
 import Backend
@@ -45,6 +46,23 @@ package struct KeyHistory {
     package var hasKubernetes: Bool { changes.contains { $0.key.view.starts(with: "/registry/") } }
 
     private static let (changeLimit, byteLimit) = (10_000, 32 << 20)
+    /// For the sum of `Write.size`. It is about 25 MB of real objects.
+    private static let sizeLimit = 120_000_000
+
+    /// The changes as writes. If their objects are too large to keep, the history begins later.
+    mutating func decode() -> [Write] {
+        var (writes, size) = ([Write](), 0)
+        for change in changes.reversed() {
+            guard size <= Self.sizeLimit else {
+                first = change.revision + 1
+                changes.removeAll { $0.revision <= change.revision }
+                break
+            }
+            writes.append(Write(change))
+            size += writes[writes.count - 1].size
+        }
+        return writes.reversed().filter { $0.revision >= first }
+    }
 
     /// Chooses the revisions to read, and returns the last one. Earlier ones may be the causes of the wanted ones, and
     /// later ones may have Events that name their writers.

@@ -93,11 +93,16 @@ extension Write {
 
     /// The first two changes. The spec and the data say more than the metadata, and conditions more than their times.
     private func list(_ fields: [Field]) -> String {
+        let earlier = Dictionary(
+            (before?["status"]?["conditions"]?.elements ?? []).map {
+                ($0["type"]?.string, ($0["status"], $0["reason"]))
+            }
+        ) { first, _ in first }
         let conditions = (after?["status"]?["conditions"]?.elements ?? []).compactMap { new -> String? in
             guard isReport, let type = new["type"]?.string, let holds = new["status"]?.string else { return nil }
-            let old = Self.condition(type, of: before)
-            if old?["status"] != new["status"] { return "\(type) is \(holds)" }
-            return old?["reason"] == new["reason"] ? nil : new["reason"]?.string
+            let (status, reason) = earlier[type] ?? (nil, nil)
+            if status != new["status"] { return "\(type) is \(holds)" }
+            return reason == new["reason"] ? nil : new["reason"]?.string
         }
         let news = fields.filter { !$0.path.hasSuffix("Time") }
         let others = (news.isEmpty ? fields : news).filter {

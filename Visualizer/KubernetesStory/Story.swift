@@ -7,6 +7,7 @@
 
 import Diagrams
 import JSON
+import Kubernetes
 
 package struct StoryError: Error, CustomStringConvertible {
     package let description: String
@@ -50,7 +51,7 @@ struct Step {
     var heldVersion: Int?
     var readStep: Int?
 
-    var sentence: String { Lettering.printable("\(writer.name) \(deed)") }
+    var sentence: String { Lettering.printable("\(writer.name) \(deed)").clipped(to: 400) }
     var trigger: Int? { revision == nil ? nil : write.trigger?.revision }
     var isCommand: Bool { revision != nil && write.isCommand }
     /// Whether a controller only keeps its books.
@@ -69,7 +70,8 @@ package struct Story {
     private static let (stepLimit, laneLimit) = (200, 8)
 
     package init(_ history: KeyHistory, refusals: [Refusal], _ choice: StoryChoice) throws(StoryError) {
-        let all = history.changes.map(Write.init)
+        var history = history
+        let all = history.decode()
         self.all = all
         Families.explain(all)
         var range = choice.revisions ?? 0...Int.max
@@ -151,7 +153,7 @@ package struct Story {
 extension Step {
     /// A command also shows where the object is stored, and that its resourceVersion is the revision.
     fileprivate init(_ write: Write) {
-        self.init(write: write, revision: write.revision, writer: write.writer, deed: write.deed)
+        self.init(write: write, revision: write.revision, writer: write.writer, deed: write.deed.clipped(to: 400))
         guard write.isCommand, !write.isDeletion else { return }
         let key = Lettering.shortened(Lettering.printable(write.key), limit: 60)
         remark = "\(key) now has resourceVersion \(write.revision)."

@@ -7,6 +7,7 @@
 import Bytes
 import Diagrams
 import JSON
+import Kubernetes
 import ReplayPage
 
 extension Story {
@@ -45,7 +46,7 @@ extension Story {
             "certainty": text(step.writer.certainty.rawValue), "reason": text(step.writer.reason),
             "trigger": number(step.trigger), "triggerStep": number(triggerStep(of: step)),
             "key": text(write.key), "previous": number(write.previousRevision), "isDeletion": .bool(write.isDeletion),
-            "fields": .array(fields), "yaml": write.yaml.map { .string(String($0.prefix(50_000))) } ?? .null,
+            "fields": .array(fields), "yaml": write.yaml.map { .string($0.clipped(to: 50_000)) } ?? .null,
         ]
         return .object(members.map { JSONValue.Member($0, $1) })
     }

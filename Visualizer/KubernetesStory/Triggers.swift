@@ -59,8 +59,7 @@ struct Families {
     func deletionEvent(for pod: Write) -> Write? {
         // The pods of a StatefulSet reuse their names, so the Event must be about this deletion and not a later one.
         deletionEvents[pod.owner?.uid ?? ""]?.first { event in
-            (pod.revision..<pod.revision + 30).contains(event.revision)
-                && event.after?["message"]?.string?.split(separator: " ").contains(pod.name[...]) == true
+            (pod.revision..<pod.revision + 30).contains(event.revision) && event.words.contains(pod.name[...])
         }
     }
 
@@ -115,8 +114,8 @@ struct Families {
         let (oldCount, newCount) = (count(write.before), count(write.after))
         guard Self.workloads.contains(write.kind) else { return spec }
         if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isReport { return spec }
-        if let match = Self.lastReaching(Counts(write.after), in: family.filter { $0.uid != write.uid }),
-            Counts(write.before) != Counts(write.after)
+        if let match = Self.lastReaching(write.podCounts.after, in: family.filter { $0.uid != write.uid }),
+            write.podCounts.before != write.podCounts.after
         {
             return match
         }
@@ -133,12 +132,14 @@ struct Families {
     }
 
     /// The last write that has brought the owned objects to these numbers. This also finds the trigger of a late report.
-    private static func lastReaching(_ reported: Counts, in owned: [Write]) -> Write? {
+    private static func lastReaching(_ reported: PodCounts, in owned: [Write]) -> Write? {
         var seen: Set<String> = []
-        var sum = owned.filter { seen.insert($0.uid).inserted }.reduce(Counts(nil)) { $0.adding(Counts($1.before)) }
+        var sum = owned.filter { seen.insert($0.uid).inserted }.reduce(PodCounts(nil)) {
+            $0.adding($1.podCounts.before)
+        }
         var match: Write?
-        for write in owned where Counts(write.before) != Counts(write.after) {
-            sum = sum.adding(Counts(write.after)).adding(Counts(write.before), times: -1)
+        for write in owned where write.podCounts.before != write.podCounts.after {
+            sum = sum.adding(write.podCounts.after).adding(write.podCounts.before, times: -1)
             if sum == reported { match = write }
         }
         return match
@@ -157,7 +158,7 @@ struct Families {
 }
 
 /// How many pods an object stands for, and how many of them are ready.
-private struct Counts: Equatable {
+struct PodCounts: Equatable {
     private var (pods, ready) = (0, 0)
 
     init(_ object: JSONValue?) {
@@ -169,7 +170,7 @@ private struct Counts: Equatable {
         }
     }
 
-    func adding(_ other: Counts, times: Int = 1) -> Counts {
+    func adding(_ other: PodCounts, times: Int = 1) -> PodCounts {
         var sum = self
         (sum.pods, sum.ready) = (pods + times * other.pods, ready + times * other.ready)
         return sum

@@ -12,7 +12,7 @@
 //
 // A client chooses the name of its manager, so this is no audit log.
 //
-// READ NEXT  Triggers.swift
+// READ NEXT  ManagerSearch.swift
 
 import JSON
 import Kubernetes
@@ -55,33 +55,12 @@ extension Families {
             let reason = "The binding of a pod to a node names no writer. It is the scheduler's task."
             return Writer(lane: "scheduler", role: .scheduler, reason: reason)
         }
-        let managers = write.managers.filter { Self.owns($0["fieldsV1"], write.before, write.after) }
-        if Set(managers.map { $0["manager"] }).count == 1 { return Self.writer(managers[0], of: write) }
+        if let entry = ManagerSearch.entry(for: write) { return Self.writer(entry, of: write) }
         return Self.writerWithoutEntry(write) ?? .unknown("`managedFields` does not name the writer of this change.")
     }
 
-    /// Whether a tree of fields, as `managedFields` has them, contains one that was added or changed.
-    private static func owns(_ fields: JSONValue?, _ old: JSONValue?, _ new: JSONValue?) -> Bool {
-        guard let new, old != new, let members = fields?.members else { return false }
-        // The manager that has created a map keeps it, although others own the fields in it.
-        if members.isEmpty { return old?.members == nil }
-        return members.contains { member in
-            member.name == "." ? old == nil : owns(member.value, part(member.name, of: old), part(member.name, of: new))
-        }
-    }
-
-    /// `f:NAME` is a field, `k:{...}` the element of a list that has these fields, and `v:VALUE` an element of a set.
-    private static func part(_ selector: String, of value: JSONValue?) -> JSONValue? {
-        let rest = String(selector.dropFirst(2))
-        if selector.hasPrefix("f:") { return value?[rest] }
-        guard let wanted = try? JSONValue(parsing: rest) else { return nil }
-        return value?.elements?.first { element in
-            wanted.members?.allSatisfy { element[$0.name] == $0.value } ?? (element == wanted)
-        }
-    }
-
     private static func writer(_ entry: JSONValue, of write: Write) -> Writer {
-        let manager = entry["manager"]?.string ?? "unnamed"
+        let manager = entry["manager"]?.string?.clipped(to: 128) ?? "unnamed"
         let reason = "`managedFields` names \(manager)"
         func recorded(_ lane: String, _ role: Writer.Role) -> Writer {
             Writer(lane: lane, role: role, certainty: .recorded, reason: reason + ".")

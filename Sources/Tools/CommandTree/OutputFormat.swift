@@ -59,12 +59,13 @@ package struct Printout: ~Copyable {
 
     package mutating func field(_ name: String, quoted text: String) { field(name, GoText.quoted(text)) }
 
-    /// A table with a title above each column. Each row has as many cells as there are titles.
+    /// A table with a title above each column. Each row has as many cells as there are titles. A cell of more than
+    /// 1,000 characters sticks out of its column, or it would make every row as long.
     package mutating func table(_ titles: [String], _ rows: [[String]]) {
         let widths = titles.indices.map { column in
-            max(titles[column].count, rows.map { $0[column].count }.max() ?? 0)
+            max(titles[column].count, rows.map { $0[column].count }.filter { $0 <= 1000 }.max() ?? 0)
         }
-        func space(_ count: Int) -> String { String(repeating: " ", count: count) }
+        func space(_ count: Int) -> String { String(repeating: " ", count: max(1, count)) }
         let border = "+" + widths.map { String(repeating: "-", count: $0 + 2) + "+" }.joined()
         line(border)
         line(

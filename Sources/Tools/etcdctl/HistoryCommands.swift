@@ -34,7 +34,7 @@ let historyCommands = [
         ], formats: [.simple], example: "etcdctl undelete /config/ --rev=100", run: undelete),
     Command(
         "tree", taking: "[prefix]", "Shows the keys as a tree of directories",
-        flags: [Flag("depth", .integer, initial: "3", "how many levels to show")], formats: [.simple],
+        flags: [Flag("depth", .integer, initial: "3", "how many levels to show, at most 100")], formats: [.simple],
         example: "etcdctl tree /config/", run: tree),
     Command(
         "top", taking: "[prefix]", "Shows which keys are written most, every second",
@@ -56,18 +56,17 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     guard first != nil || !events.isEmpty else {
         throw CommandFailure("the key has no history since the last compaction")
     }
-    Printout.write { output in
-        if let first {
-            output.bytes.append("revision \(first.modRevision)  put" + differences(from: nil, to: first.value))
-        }
-        var before = first?.value
-        for event in events {
-            let value = event.type == .delete ? nil : event.kv?.value
-            let verb = value == nil ? "deleted" : event.kv?.version == 1 ? "created" : "changed"
-            output.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)")
-            output.bytes.append(value.map { differences(from: before, to: $0) } ?? "\n")
-            before = value
-        }
+    if let first {
+        let text = differences(from: nil, to: first.value)
+        Printout.write { $0.bytes.append("revision \(first.modRevision)  put" + text) }
+    }
+    var before = first?.value
+    for event in events {
+        let value = event.type == .delete ? nil : event.kv?.value
+        let verb = value == nil ? "deleted" : event.kv?.version == 1 ? "created" : "changed"
+        let text = value.map { differences(from: before, to: $0) } ?? "\n"
+        Printout.write { $0.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)" + text) }
+        before = value
     }
 }
 
@@ -180,16 +179,13 @@ private func undelete(_ invocation: Invocation) throws(CommandFailure) {
 private func tree(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let reply = try Connection(invocation).call(RangeRequest(key: start, rangeEnd: end, keysOnly: true))
-    Printout.write { output in
-        write(
-            reply.kvs.map { names(in: $0.key)[...] }, "",
-            Int(invocation.integer("depth")), to: &output)
-    }
+    let depth = Int(max(1, min(invocation.integer("depth"), 100)))
+    Printout.write { write(reply.kvs.map { names(in: $0.key, depth: depth)[...] }, "", depth, to: &$0) }
 }
 
-/// The parts of a key between its slashes.
-private func names(in key: ByteSlice) -> [ArraySlice<UInt8>] {
-    key.array.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
+/// The first `depth` parts of a key between its slashes, and the rest as one more.
+private func names(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] {
+    key.array.split(separator: UInt8(ascii: "/"), maxSplits: depth, omittingEmptySubsequences: false)
 }
 
 /// Writes the keys below one directory. They are sorted, so the keys of each subdirectory are neighbours.
@@ -212,7 +208,7 @@ private func write(_ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ 
 private func top(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let client = try Connection(invocation).client
-    let depth = Int(max(1, invocation.integer("depth")))
+    let depth = Int(max(1, min(invocation.integer("depth"), .max - 1)))
     let responses = Inbox<Result<WatchResponse, GRPCStatus>?>(of: client)
     client.watch(WatchCreateRequest(key: start, rangeEnd: end)) { responses.put($0) }
     let second = Deadline()
@@ -227,7 +223,7 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
         case .success(let response)?:
             for event in response.events {
                 guard let entry = event.kv else { continue }
-                let parts = names(in: entry.key)
+                let parts = names(in: entry.key, depth: depth + 1)
                 let kept = parts.prefix(depth + (parts[0].isEmpty ? 1 : 0))
                 let name = ByteSlice(Array(kept.joined(separator: [UInt8(ascii: "/")])))
                 groups[name, default: (0, 0)].writes += 1

@@ -113,7 +113,7 @@ let getCommand = Command(
         if invocation.format == .table {
             style.writeTable(reply.kvs, hasValues: !request.keysOnly, to: &$0)
         } else if invocation.format == .yaml {
-            $0.yaml(of: reply.kvs, isRange: !request.rangeEnd.isEmpty, hasValues: !request.keysOnly)
+            Printout.writeYAML(of: reply.kvs, isRange: !request.rangeEnd.isEmpty, hasValues: !request.keysOnly)
         } else {
             style.write(reply, to: &$0)
         }

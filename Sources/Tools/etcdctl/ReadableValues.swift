@@ -13,16 +13,15 @@ internal import JSON
 internal import Kubernetes
 
 extension Printout {
-    /// As kubectl does, it prints a `List` for a range, even if that has only one key.
-    mutating func yaml(of entries: [KeyValue], isRange: Bool, hasValues: Bool) {
-        let trees = entries.lazy.map { hasValues ? tree(of: $0) : .object([.init("key", .string($0.key.printable))]) }
-        guard isRange else {
-            for tree in trees { bytes.append(KubectlYAML.text(of: tree)) }
-            return
+    /// As kubectl does, it prints a `List` for a range, even if that has only one key. The YAML of a value can be
+    /// many times its bytes, so this keeps only one in memory.
+    static func writeYAML(of entries: [KeyValue], isRange: Bool, hasValues: Bool) {
+        if isRange { write { $0.line("apiVersion: v1\nitems:" + (entries.isEmpty ? " []" : "")) } }
+        for entry in entries {
+            let tree = hasValues ? tree(of: entry) : .object([.init("key", .string(entry.key.printable))])
+            write { $0.bytes.append(KubectlYAML.text(of: isRange ? .array([tree]) : tree)) }
         }
-        line("apiVersion: v1\nitems:" + (entries.isEmpty ? " []" : ""))
-        for tree in trees { bytes.append(KubectlYAML.text(of: .array([tree]))) }
-        line("kind: List\nmetadata:\n  resourceVersion: \"\"")
+        if isRange { write { $0.line("kind: List\nmetadata:\n  resourceVersion: \"\"") } }
     }
 }
 
@@ -50,32 +49,60 @@ func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
     case .other: return "\n" + changedLines(from: old, to: new)
     case .object(let object):
         guard let earlier = old.flatMap({ StoredValue($0).object }) else {
-            let yaml = KubectlYAML.text(of: object.withoutWriters)
-            return "  \(object.summary)\n"
-                + yaml.split(separator: "\n", omittingEmptySubsequences: false).dropLast().map { "    \($0)\n" }
-                .joined()
+            let yaml = KubectlYAML.text(of: object.withoutWriters).utf8
+            let lines = yaml.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast()
+            return "  \(object.summary)\n" + lines.map { "    \(Substring($0))\n" }.joined()
         }
-        let changes = object.changes(since: earlier).map { "    \($0)\n" }
-        return "  \(object.summary)\n"
-            + (changes.isEmpty ? "    no change other than in managedFields\n" : changes.joined())
+        let (first, count) = object.changes(since: earlier, limit: 1000)
+        var changes = first.map(\.description)
+        if count == 0 { changes.append("no change other than in managedFields") }
+        if count > first.count { changes.append("and \(count - first.count) more") }
+        return "  \(object.summary)\n" + changes.map { "    \($0)\n" }.joined()
     }
 }
 
 /// The whole value if it is short or new, otherwise only the lines that were removed and added.
 private func changedLines(from old: ByteSlice?, to new: ByteSlice) -> String {
-    guard let old, lines(new).count > 1 else { return lines(new).map { "    \($0)\n" }.joined() }
-    return lines(new).difference(from: lines(old)).map { change in
-        switch change {
-        case .remove(_, let line, _): "  - \(line)\n"
-        case .insert(_, let line, _): "  + \(line)\n"
-        }
-    }.joined()
+    func text(_ lines: [ByteSlice], sign: String) -> String {
+        lines.reduce(into: "") { $0 += "  \(sign) \($1.printable)\n" }
+    }
+    let after = lines(new)
+    guard let old, after.count > 1 else { return text(after, sign: " ") }
+    let difference = LineDifference(from: lines(old), to: after)
+    return text(difference.removed, sign: "-") + text(difference.added, sign: "+")
 }
 
 /// A value that is not text is one line.
-private func lines(_ value: ByteSlice) -> [String] {
-    guard value.utf8Text != nil, value.view.firstIndex(of: 0) == nil else { return [value.printable] }
-    return value.array.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map {
-        ByteSlice(Array($0)).printable
+private func lines(_ value: ByteSlice) -> [ByteSlice] {
+    guard value.utf8Text != nil, value.view.firstIndex(of: 0) == nil else { return [value] }
+    var (lines, rest) = ([ByteSlice](), value)
+    while let end = rest.view.firstIndex(of: UInt8(ascii: "\n")) {
+        lines.append(rest.prefix(end))
+        rest = rest.dropFirst(end + 1)
+    }
+    return lines + [rest]
+}
+
+/// Finding the fewest changes takes time and memory in the square of their number. Beyond about a thousand, all lines
+/// from the first change to the last count as replaced.
+private struct LineDifference {
+    private(set) var removed: [ByteSlice]
+    private(set) var added: [ByteSlice]
+
+    init(from old: [ByteSlice], to new: [ByteSlice]) {
+        let start = zip(old, new).prefix { $0 == $1 }.count
+        let end = zip(old[start...].reversed(), new[start...].reversed()).prefix { $0 == $1 }.count
+        removed = Array(old[start...].dropLast(end))
+        added = Array(new[start...].dropLast(end))
+        guard abs(removed.count - added.count) <= 1000 else { return }
+        var comparisonsLeft = 1_000_000 + 2 * removed.count
+        let fewest = added.difference(from: removed) { one, other in
+            comparisonsLeft -= 1
+            // The search cannot be canceled, but it ends quickly if all remaining lines seem equal.
+            return comparisonsLeft < 0 || one == other
+        }
+        guard comparisonsLeft >= 0 else { return }
+        removed = fewest.removals.compactMap { if case .remove(_, let line, _) = $0 { line } else { nil } }
+        added = fewest.insertions.compactMap { if case .insert(_, let line, _) = $0 { line } else { nil } }
     }
 }

@@ -58,7 +58,8 @@ extension Command {
         switch StoredValue(value) {
         case .object(let object): return object
         case .other:
-            throw CommandFailure("the value of \(key.printable) is not an object of Kubernetes, or it is damaged")
+            throw CommandFailure(
+                "the value of \(key.printable) is not an object of Kubernetes, or it is damaged or too large to show")
         case .encrypted(let encrypted):
             guard ["aescbc", "aesgcm"].contains(encrypted.provider) else {
                 throw CommandFailure(

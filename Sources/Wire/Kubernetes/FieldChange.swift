@@ -38,17 +38,20 @@ package struct FieldChange: Sendable, CustomStringConvertible {
 }
 
 extension KubernetesObject {
-    /// Leaves out `managedFields`, which only records who made these changes.
-    package func changes(since earlier: KubernetesObject) -> [FieldChange] {
-        var changes: [FieldChange] = []
-        compare(earlier.withoutWriters, withoutWriters, at: "", into: &changes)
-        return changes
+    /// The first `limit` changes. Leaves out `managedFields`, which only records who made these changes.
+    package func changes(since earlier: KubernetesObject, limit: Int) -> (first: [FieldChange], count: Int) {
+        var (first, count) = ([FieldChange](), 0)
+        compare(earlier.withoutWriters, withoutWriters, at: "") { change in
+            if count < limit { first.append(change) }
+            count += 1
+        }
+        return (first, count)
     }
 }
 
 private typealias Children = [(label: ByteSlice, value: JSONValue)]
 
-private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, into changes: inout [FieldChange]) {
+private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, report: (FieldChange) -> Void) {
     let before: Children
     let after: Children
     var isList = false
@@ -59,13 +62,13 @@ private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, into
         isList = true
         if let one = named(first), let other = named(second) {
             (before, after) = (one, other)
-            changes += reordering(from: one.map(\.label), to: other.map(\.label), at: path)
+            if let change = reordering(from: one.map(\.label), to: other.map(\.label), at: path) { report(change) }
         } else {
             (before, after) = (numbered(first), numbered(second))
         }
     default:
         let isSame = old == new && old?.string?.exact == new?.string?.exact
-        if !isSame { changes.append(FieldChange(path: path, old: old, new: new)) }
+        if !isSame { report(FieldChange(path: path, old: old, new: new)) }
         return
     }
     let (olds, news) = (Dictionary(before) { $1 }, Dictionary(after) { $1 })
@@ -74,7 +77,7 @@ private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, into
         // Each change has a copy of its path, so a long name is shortened.
         let name = label.count > 320 ? label.prefix(320).printable + "…" : label.printable
         let step = isList ? "[\(name)]" : path.isEmpty ? name : ".\(name)"
-        compare(olds[label], news[label], at: path.utf8.count > 1_000 ? path : path + step, into: &changes)
+        compare(olds[label], news[label], at: path.utf8.count > 1_000 ? path : path + step, report: report)
     }
 }
 
@@ -86,12 +89,12 @@ private func named(_ elements: [JSONValue]) -> Children? {
     return Set(names).count == elements.count ? Array(zip(names, elements)) : nil
 }
 
-private func reordering(from old: [ByteSlice], to new: [ByteSlice], at path: String) -> [FieldChange] {
+private func reordering(from old: [ByteSlice], to new: [ByteSlice], at path: String) -> FieldChange? {
     let kept = Set(old).intersection(new)
     let orders = [old, new].map { $0.filter(kept.contains) }
-    guard orders[0] != orders[1] else { return [] }
+    guard orders[0] != orders[1] else { return nil }
     let lists = orders.map { JSONValue.array($0.map { .string($0.lossyText) }) }
-    return [FieldChange(path: path + " (order)", old: lists[0], new: lists[1])]
+    return FieldChange(path: path + " (order)", old: lists[0], new: lists[1])
 }
 
 extension JSONValue {

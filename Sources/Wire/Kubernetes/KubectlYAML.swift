@@ -18,7 +18,7 @@ package import JSON
 package struct KubectlYAML {
     private static let width = 80
 
-    private var text = String.UnicodeScalarView()
+    private var text: [UInt8] = []
     private var column = 0
     /// Whether the line has only spaces and the signs that begin an element. A nested map or list then starts on it.
     private var isLineOpen = true
@@ -28,7 +28,7 @@ package struct KubectlYAML {
         var writer = KubectlYAML()
         writer.write(tree, indent: 0)
         if writer.column > 0 { writer.put("\n") }
-        return String(writer.text)
+        return String(decoding: writer.text, as: UTF8.self)
     }
 
     /// `indent` is the column of the keys of a map, of the dashes of a list, and of the further lines of a text.
@@ -70,7 +70,7 @@ package struct KubectlYAML {
     // MARK: Lines
 
     private mutating func put(_ scalar: Unicode.Scalar) {
-        text.append(scalar)
+        if scalar.isASCII { text.append(UInt8(scalar.value)) } else { text += scalar.utf8 }
         column = scalar.isLineBreak ? 0 : column + 1
         isLineOpen = scalar.isLineBreak
     }
@@ -78,13 +78,14 @@ package struct KubectlYAML {
     private mutating func put(all string: String) { for scalar in string.unicodeScalars { put(scalar) } }
 
     private mutating func word(_ word: String) {
-        if column > 0, text.last != " " { put(" ") }
+        if column > 0, text.last != UInt8(ascii: " ") { put(" ") }
         put(all: word)
     }
 
     private mutating func startLine(at indent: Int) {
         if !isLineOpen || column > indent { put("\n") }
-        while column < indent { put(" ") }
+        text.append(contentsOf: repeatElement(UInt8(ascii: " "), count: indent - min(column, indent)))
+        column = max(column, indent)
         isLineOpen = true
     }
 

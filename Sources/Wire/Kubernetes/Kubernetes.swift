@@ -15,6 +15,7 @@
 //
 // RULES    Kubernetes-V1  Any bytes are a `StoredValue`. What cannot be decoded completely is `other`.
 //          Kubernetes-V2  Text for people (summaries, changes and YAML) has no control characters but line feeds.
+//          Kubernetes-V3  Showing a value takes time and memory in proportion to its bytes (TreeSize.swift).
 // READ NEXT  KubernetesObject.swift
 // SHOWN BY   Tests/Interop/cases/kubernetes_objects.py with a real API server, and kubernetes_values.py without one
 
@@ -25,7 +26,7 @@ internal import JSON
 package enum StoredValue: Sendable {
     case object(KubernetesObject)
     case encrypted(EncryptedValue)
-    /// Written by another program, or damaged.
+    /// Written by another program, damaged, or too large as a tree.
     case other
 
     package init(_ bytes: ByteSlice) {
@@ -34,7 +35,7 @@ package enum StoredValue: Sendable {
         } else if bytes.view.starts(with: "k8s\0") {
             self = (try? ObjectDecoder.object(bytes.dropFirst(4))).map(Self.object) ?? .other
         } else if bytes.view.starts(with: "{"), let tree = try? JSONValue(parsing: bytes.view) {
-            self = KubernetesObject(tree.inServedVersion).map(Self.object) ?? .other
+            self = KubernetesObject(stored: tree, in: bytes.count).map(Self.object) ?? .other
         } else {
             self = .other
         }

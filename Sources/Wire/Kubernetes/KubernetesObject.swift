@@ -19,15 +19,20 @@ package import JSON
 
 package struct KubernetesObject: Sendable {
     package let tree: JSONValue
+    /// What it costs to keep and to show the tree (TreeSize.swift).
+    package let size: Int
     /// Whether it has fields that the table does not know.
     var hasNumberedFields = false
 
-    /// Nil unless the tree has a version, a kind and metadata.
-    package init?(_ tree: JSONValue) {
-        guard tree["apiVersion"]?.string != nil, tree["kind"]?.string != nil, tree["metadata"]?.members != nil else {
-            return nil
-        }
-        self.tree = tree
+    /// Nil unless the tree has a version, a kind and metadata, and its size is in proportion to its stored bytes. If only
+    /// the version that the API server would serve is too large, the object keeps the stored one.
+    init?(stored: JSONValue, in byteCount: Int) {
+        let limit = JSONValue.sizeLimit(forBytes: byteCount)
+        guard let storedSize = stored.size(atMost: limit), stored["apiVersion"]?.string != nil,
+            stored["kind"]?.string != nil, stored["metadata"]?.members != nil
+        else { return nil }
+        let served = stored.inServedVersion
+        (tree, size) = served.size(atMost: limit).map { (served, $0) } ?? (stored, storedSize)
     }
 
     /// The field at a path: `object["spec", "replicas"]`.

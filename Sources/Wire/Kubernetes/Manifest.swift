@@ -11,6 +11,7 @@ internal import JSON
 package struct Manifest {
     package let yaml: String
     /// The paths of the fields that the object has and the manifest does not, other than those that every object has.
+    /// Of many unknown fields it names only the first, followed by "other unknown fields".
     package let leftOut: [String]
 
     /// Nil for a kind whose fields have no names in the table.
@@ -64,6 +65,8 @@ package struct Manifest {
         return paths
     }
 
+    private static let namedFieldLimit = 100
+
     private static func withoutNumberedFields(_ value: JSONValue, at path: [String], noting leftOut: inout [String])
         -> JSONValue
     {
@@ -73,12 +76,12 @@ package struct Manifest {
         guard let members = value.members else { return value }
         var kept: [JSONValue.Member] = []
         for member in members {
-            if member.name.hasPrefix("field ") {
-                leftOut.append((path + [member.name]).joined(separator: "."))
-            } else {
-                kept.append(
-                    JSONValue.Member(
-                        member.name, withoutNumberedFields(member.value, at: path + [member.name], noting: &leftOut)))
+            let inner = path + [member.name.clipped(to: 320)]
+            if !member.name.hasPrefix("field ") {
+                let value = withoutNumberedFields(member.value, at: inner, noting: &leftOut)
+                kept.append(JSONValue.Member(member.name, value))
+            } else if leftOut.count <= namedFieldLimit {
+                leftOut.append(leftOut.count < namedFieldLimit ? inner.joined(separator: ".") : "other unknown fields")
             }
         }
         return .object(kept)

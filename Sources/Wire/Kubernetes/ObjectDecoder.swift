@@ -13,7 +13,7 @@
 //
 // COST     Two bytes can stand for a message with many empty fields. A tree therefore has at most `valueLimit` values,
 //          and `depthLimit` levels.
-// READ NEXT  FieldChange.swift
+// READ NEXT  TreeSize.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -33,12 +33,14 @@ struct ObjectDecoder {
         let envelope = try RawMessage(bytes)
         let type = try RawMessage(try envelope.bytes(1))
         let (apiVersion, kind) = (try type.bytes(1).lossyText, try type.bytes(2).lossyText)
-        guard !kind.isEmpty, envelope.fields[2] != nil else { throw Damaged() }
+        guard !kind.isEmpty, kind.utf8.count + apiVersion.utf8.count < 1000, envelope.fields[2] != nil else {
+            throw Damaged()
+        }
         var decoder = ObjectDecoder()
         let known = TypeTable.fields(ofKind: kind, apiVersion: apiVersion) ?? TypeTable.metadataOnly
         let members = try decoder.members(of: try envelope.bytes(2), known, depth: 0)
         let head = [JSONValue.Member("apiVersion", .string(apiVersion)), JSONValue.Member("kind", .string(kind))]
-        guard var object = KubernetesObject(JSONValue.object(head + members).inServedVersion) else { throw Damaged() }
+        guard var object = KubernetesObject(stored: .object(head + members), in: bytes.count) else { throw Damaged() }
         object.hasNumberedFields = decoder.hasGuessed
         return object
     }

@@ -52,22 +52,18 @@ extension JSONValue {
     }
 
     private var definitionInV1: JSONValue {
-        guard var spec = self["spec"], let versions = spec["versions"]?.elements,
-            // The copies must not fill the memory.
-            versions.count * spec.oneLine.utf8.count < 1 << 25
-        else { return self }
-        let shared =
-            [("validation", "schema")]
-            + ["subresources", "additionalPrinterColumns", "selectableFields"].map { ($0, $0) }
-        let complete = versions.map { version in
-            var version = version
-            for (old, new) in shared { version.set([new], to: version[new] ?? spec[old]) }
-            let columns = version["additionalPrinterColumns"]?.elements?.map { $0.renaming("JSONPath", to: "jsonPath") }
-            version.set(["additionalPrinterColumns"], to: columns.map(JSONValue.array))
+        guard var spec = self["spec"], let versions = spec["versions"]?.elements else { return self }
+        // All versions share the memory of these fields.
+        let shared = spec.renaming("validation", to: "schema").withColumnsInV1
+        let names = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"]
+        let defaults = names.map { (name: $0, value: shared[$0]) }
+        let complete = versions.map { stored in
+            var version = stored.withColumnsInV1
+            for (name, value) in defaults where value != nil && version[name] == nil { version.set([name], to: value) }
             return version
         }
         spec.set(["versions"], to: .array(complete))
-        for name in shared.map(\.0) + ["version"] { spec.set([name], to: nil) }
+        for name in names + ["validation", "version"] { spec.set([name], to: nil) }
         if spec["preserveUnknownFields"] == .bool(false) { spec.set(["preserveUnknownFields"], to: nil) }
         if let conversion = spec["conversion"], conversion["webhookClientConfig"] != nil {
             var webhook = conversion.renaming("webhookClientConfig", to: "clientConfig")
@@ -79,6 +75,13 @@ extension JSONValue {
         var served = self
         served.set(["apiVersion"], to: .string("apiextensions.k8s.io/v1"))
         served.set(["spec"], to: spec)
+        return served
+    }
+
+    private var withColumnsInV1: JSONValue {
+        guard let columns = self["additionalPrinterColumns"]?.elements else { return self }
+        var served = self
+        served.set(["additionalPrinterColumns"], to: .array(columns.map { $0.renaming("JSONPath", to: "jsonPath") }))
         return served
     }
 

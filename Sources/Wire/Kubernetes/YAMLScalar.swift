@@ -33,8 +33,8 @@ struct YAMLScalar {
             return .doubleQuoted
         }
         if characters.contains("\n") { return characters.last == " " ? .doubleQuoted : .block }
-        if Self.keywords.contains(text) || isNumber || isDate || pairs.contains(where: { $0.isLineBreak && $1 == " " })
-        {
+        let isKeyword = characters.count <= 5 && Self.keywords.contains(text)
+        if isKeyword || isNumber || isDate || pairs.contains(where: { $0.isLineBreak && $1 == " " }) {
             return .doubleQuoted
         }
         return hasSyntax ? .singleQuoted : .plain
@@ -133,7 +133,8 @@ struct YAMLScalar {
         let hasBegun =
             (one == "0" || two == "0") && ours[..<place].reversed().prefix(while: \.isDigit).contains { $0 != "0" }
         func rank(_ key: [Unicode.Scalar]) -> (Int64, Int, Unicode.Scalar) {
-            let digits = key[place...].prefix(while: \.isDigit)
+            // One key can be compared with all others, so this must not read a million digits.
+            let digits = key[place...].prefix(64).prefix(while: \.isDigit)
             return (digits.reduce(hasBegun ? 1 : 0) { $0 &* 10 &+ Int64($1.value - 48) }, digits.count, key[place])
         }
         return rank(ours) < rank(theirs)
