@@ -4,7 +4,7 @@
 // connections never repeat a message. `RaftNode` runs on any network, so its follower adds two things to a proposal:
 //
 //     its term     Only the leader of this term accepts the proposal, and no other node passes it on.
-//     a number     That leader remembers the numbers which it has seen.
+//     a number     That leader records the numbers which it has seen.
 //
 // The leader needs no disk for this, because after a restart it never leads the same term again. A follower can restart
 // within a term, and must not use a number twice, or the leader would drop a new proposal.
