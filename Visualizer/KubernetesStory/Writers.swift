@@ -12,7 +12,7 @@
 //
 // A client chooses the name of its manager, so this is no audit log.
 //
-// READ NEXT  ManagerSearch.swift
+// READ NEXT  OwnershipSearch.swift
 
 import JSON
 import Kubernetes
@@ -55,7 +55,7 @@ extension Families {
             let reason = "The binding of a pod to a node names no writer. It is the scheduler's task."
             return Writer(lane: "scheduler", role: .scheduler, reason: reason)
         }
-        if let entry = ManagerSearch.entry(for: write) { return Self.writer(entry, of: write) }
+        if let entry = OwnershipSearch.entry(for: write) { return Self.writer(entry, of: write) }
         return Self.writerWithoutEntry(write) ?? .unknown("`managedFields` does not name the writer of this change.")
     }
 

@@ -1,4 +1,4 @@
-// ManagerSearch.swift: finds the entry of `managedFields` that owns a changed field.
+// OwnershipSearch.swift: finds the entry of `managedFields` that owns a changed field.
 //
 // Each entry has a tree of selectors, which the search follows through the old and the new object at once:
 //
@@ -12,7 +12,7 @@
 
 import JSON
 
-struct ManagerSearch {
+struct OwnershipSearch {
     private var readsLeft = 500
     private var fieldsLeft: Int
 
@@ -22,7 +22,7 @@ struct ManagerSearch {
 
     /// Nil unless exactly one manager owns fields that were added or changed.
     static func entry(for write: Write) -> JSONValue? {
-        var search = ManagerSearch(size: write.size)
+        var search = OwnershipSearch(size: write.size)
         let (old, new) = (write.before, write.after)
         let entries = write.managers.filter { search.mayRead() && search.owns($0["fieldsV1"], old, new) }
         return !search.hasGivenUp && Set(entries.map { $0["manager"] }).count == 1 ? entries[0] : nil
