@@ -39,18 +39,25 @@ private struct World {
             case nil: return true
             case .save(let record, let replacesAll): disks[place] = (replacesAll ? [] : disks[place]) + [record]
             case .send(let message, let id): network.append((message, id))
-            case .apply(let command, _): states[place] += command
-            case .restore(let snapshot): (states[place], restores) = (snapshot, restores + 1)
+            case .apply(let command, _): add(command, to: place)
+            case .restore(let snapshot):
+                (states[place], restores) = ([], restores + 1)
+                add(snapshot, to: place)
             case .read(let id):
                 expect(reads[Int(id)] != nil, "a read was answered twice")
                 expect(states[place].count >= reads[Int(id)]!, "an outdated read")
                 reads[Int(id)] = nil
                 answers += 1
             }
-            if states[place].starts(with: history) { history = states[place] }
-            expect(history.starts(with: states[place]), "two histories")
         }
         return false
+    }
+
+    private mutating func add(_ bytes: [UInt8], to place: Int) {
+        let start = states[place].count
+        states[place] += bytes
+        history += states[place].dropFirst(history.count)
+        expect(history[start...].starts(with: bytes), "two histories")
     }
 
     mutating func deliver(_ position: Int) throws {
