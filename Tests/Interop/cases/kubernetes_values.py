@@ -22,7 +22,7 @@ from lib.results import expect
 TOOLS = os.path.dirname(servers.PROGRAMS["ours"])
 #: Clears the screen in two ways, rings the bell, and returns to the start of the line.
 ATTACK = "\x1b[2J\u009b2J\a\r".encode()
-#: For one command. The slowest needs about a second.
+#: For one command. The slowest needs a few seconds.
 CPU_SECONDS = int(os.environ.get("ETCD_CPU_SECONDS", 600 if servers.SANITIZE else 30))
 OUTPUT_LIMIT = 40 << 20
 
