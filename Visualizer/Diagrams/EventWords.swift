@@ -213,6 +213,11 @@ struct EventWords: Sendable {
         }
     }
 
+    /// Describes a membership change that was made before the member's start, or that a later one has replaced.
+    func catchingUp(with changed: ConfigurationChanged) -> Sentence {
+        .minor("applies the earlier change in entry \(changed.index): \(configuration(changed.configuration))")
+    }
+
     /// A watcher is named by its stream and its number on that stream.
     private func watching(_ record: TraceRecord) -> Sentence? {
         let words: String? =

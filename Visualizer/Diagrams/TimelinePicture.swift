@@ -26,6 +26,10 @@ package struct TimelinePicture: ClusterScene {
     package static func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
         var scene = try TimelinePicture(request)
         scene.walk()
+        if scene.lines.isEmpty {
+            let members = request.names.list(scene.members)
+            throw PictureError("no event of \(members) matches the filter; a message counts where it arrives")
+        }
         let title = request.title ?? "Timeline of \(request.names.list(scene.members))"
         let (canvas, bottom) = scene.canvas(title)
         return Picture(canvas, scene.text(title, width), scene.footnotes, below: bottom, stating: scene.claims)
@@ -65,7 +69,7 @@ package struct TimelinePicture: ClusterScene {
     private var current = 0
     /// Whether whole milliseconds are enough: in simulations, and for long histories.
     private var isCoarse = true
-    /// For each member, the index of the last membership change made when the cluster was created.
+    /// For each member, the commit index with which its process has started.
     private var initialCommit: [MemberID: LogIndex] = [:]
 
     init(_ request: PictureRequest) throws(PictureError) {
@@ -125,8 +129,8 @@ package struct TimelinePicture: ClusterScene {
             var sentence = words.sentence(record, replicas[record.member])
             switch record.event {
             case .raftStarted(let started): initialCommit[record.member] = started.commit
-            case .configurationChanged(let changed) where changed.index <= initialCommit[record.member] ?? .zero:
-                sentence.isMajor = false
+            case .configurationChanged(let changed) where isPast(changed, at: record.member):
+                sentence = words.catchingUp(with: changed)
             // Tools request the status of each member several times per second.
             case .requestReceived(let request) where request.method == .status: sentence.isMajor = false
             case .requestCompleted(let reply):
@@ -142,6 +146,11 @@ package struct TimelinePicture: ClusterScene {
                     moment: now, lane: lane, sign: sentence.sign, words: words, ink: sentence.ink, looks: looks,
                     isMajor: sentence.isMajor))
         }
+    }
+
+    /// A member that is new, has restarted or lags applies changes that do not describe the cluster any more.
+    private func isPast(_ changed: ConfigurationChanged, at member: MemberID) -> Bool {
+        changed.index <= initialCommit[member] ?? .zero || replicas.values.contains { $0.newestChange > changed.index }
     }
 
     private mutating func add(_ message: SentMessage, _ event: Int, _ lane: Int, at other: Int?) {
@@ -308,7 +317,7 @@ package struct TimelinePicture: ClusterScene {
     private func paintBars(_ board: inout SpaceTime, _ pitch: Double) {
         for lane in members.indices {
             var start = 0
-            for row in 1...max(1, lines.count) {
+            for row in lines.indices.map({ $0 + 1 }) {
                 let isEnd = row == lines.count
                 guard isEnd || lines[row].looks[lane] != lines[start].looks[lane] else { continue }
                 if let look = lines[start].looks[lane] {
