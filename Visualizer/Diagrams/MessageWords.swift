@@ -18,6 +18,10 @@ struct Route: Hashable {
 
 extension TraceMessage {
     var route: Route { Route(from: from, to: to) }
+
+    /// Whether an append response confirms no entry and rejects none. The leader of an earlier term learns from such a
+    /// response that a later one has begun.
+    var hasOnlyTerm: Bool { type == .appResp && !reject && index == .zero }
 }
 
 /// Labels and looks of messages between members.
@@ -51,6 +55,7 @@ enum MessageWords {
                 + (message.isTransfer ? " · transfer" : "")
         case .voteResp: message.reject ? "vote rejected" : "vote granted"
         case .app: append(message, term)
+        case .appResp where message.hasOnlyTerm: "reply: my term is \(message.term)"
         case .appResp:
             message.reject
                 ? "rejected: no match at \(message.index) · hint \(message.rejectHint)" : "ok · match \(message.index)"

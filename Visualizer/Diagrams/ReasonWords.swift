@@ -142,6 +142,7 @@ struct ReasonWords {
         case .app:
             message.carried.map { "has sent \(name) \(EventWords(names: names).range($0, $1))" }
                 ?? "tells \(name) that it leads term \(message.term) and has committed up to entry \(message.commit)"
+        case .appResp where message.hasOnlyTerm: "tells \(name) that it is in term \(message.term)"
         case .appResp:
             message.reject
                 ? "tells \(name) that their logs differ at entry \(message.index)"

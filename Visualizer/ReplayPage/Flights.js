@@ -63,7 +63,8 @@ function look(film, message) {
     timeoutNow: "take over", transferLeader: "transfer", heartbeat: isForRead && "still leader?", app: entries === 0 && "commit",
   };
   if (isRejection) return { kind: "no", word: "no" };
-  if (type === "appResp") return { kind: "answer", word: "got it" };
+  // The reply to the leader of an earlier term confirms nothing.
+  if (type === "appResp") return { kind: "answer", word: message.index > 0 ? "got it" : `term ${message.term}` };
   if (type === "voteResp" || type === "preVoteResp" || (type === "heartbeatResp" && isForRead)) return { kind: "answer", word: "yes" };
   if (type !== "app" || entries === 0) return words[type] ? { kind: "ask", word: words[type] } : { kind: "dot", word: "" };
   if (entries > 1) return { kind: "entry", word: `${entries} entries` };
