@@ -157,7 +157,7 @@ const watch = [
   { enter: ["watch x --rev=6 --endpoints=n3"], until: printed("PUT\nx\ne", "watch"),
     say: "But it knows where it stopped. It asks n3 for everything from revision 6 on, and has no gap. Kubernetes is built on this." },
   { enter: ["compact 6"], until: both(printed("compacted"), remembers("all", "3 6"), quiet),
-    say: "The history cannot grow forever. A *compaction* forgets what was replaced before revision 6." },
+    say: "The history cannot grow forever. A *compaction* at revision 6 keeps the values of that moment, and forgets the older ones." },
   { enter: ["get x --rev=2"], until: printed("has been compacted"), say: "A client that asks for the forgotten past gets an error, and never a wrong answer." },
 ];
 
