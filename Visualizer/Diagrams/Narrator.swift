@@ -76,6 +76,21 @@ package struct Narrator: Sendable {
             isMajor: false)
     }
 
+    /// What the report of one member has changed about the links. The sentence is about the end that has lost most of
+    /// them: if n3 is isolated, n2 reports only that it cannot reach n3. Nil if the report has changed nothing.
+    package func change(from before: CutLinks, to links: CutLinks, reportedBy member: MemberID) -> String? {
+        let (names, old, new) = (request.names, before.peers(of: member), links.peers(of: member))
+        guard old != new else { return nil }
+        if new.isSubset(of: old) {
+            if names.members.allSatisfy({ links.peers(of: $0).isEmpty }) { return "No link is cut any more" }
+            return "\(names[member]) is no longer cut off from \(names.sortedList(old.subtracting(new).sorted()))"
+        }
+        let ends = [member] + new.subtracting(old).sorted()
+        let peers = ends.map(links.peers).max { $0.count < $1.count } ?? new
+        let side = names.members.filter { links.peers(of: $0) == peers }
+        return "\(names.list(side)) \(side.count == 1 ? "is" : "are") cut off from \(names.sortedList(peers.sorted()))"
+    }
+
     package func label(_ message: TraceMessage, from sender: Replica?) -> String {
         MessageWords.label(message) { sender?.term(at: $0) }
     }

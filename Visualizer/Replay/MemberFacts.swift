@@ -85,6 +85,7 @@ struct MemberFacts: Sendable {
                 [
                     "member": Cell(step.member), "index": Cell(index), "term": Cell(entry.term),
                     "command": .text(commands.command(index, entry)),
+                    "beginsTerm": Cell(replica.term(at: LogIndex(rawValue: index.rawValue &- 1)) != entry.term),
                 ])
         }
     }
@@ -116,6 +117,8 @@ struct MemberFacts: Sendable {
 
     /// A member can have one fault of its links and one of its disk.
     private mutating func addFaults(_ step: Step) {
+        // The faults of a server end with its process, and the trace does not say whether those of the simulator do.
+        if replicas[step.record.member]?.activity == .down { return faults.end(of: step.member, at: step.number) }
         guard case .faultInjected(let fault) = step.record.event else { return }
         let (links, disk) = (Facts.Subject(member: step.member), Facts.Subject(member: step.member, first: 1))
         let state = { (subject: Facts.Subject, word: String, faults: inout Facts) in
@@ -127,8 +130,6 @@ struct MemberFacts: Sendable {
         case .diskSlow: state(disk, "slow disk", &faults)
         case .diskHangs: state(disk, "disk hangs", &faults)
         case .diskNormal: faults.end(disk, at: step.number)
-        // The faults of a server end with its process, and the trace does not say whether those of the simulator do.
-        case .crash, .tornWrite: faults.end(of: step.member, at: step.number)
         default: break
         }
     }

@@ -2,7 +2,7 @@
 //
 //     steps, messages                                   here                  the sentence, and the arrows
 //     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
-//     timers, votes, cuts                               RingFacts.swift       what only the ring shows
+//     timers, votes, cuts, headlines                    RingFacts.swift       what only the ring shows
 //     stores, revisions, leases, watchers               StoreFacts.swift      the keys
 //     requests, parts                                   RequestFacts.swift    where the time of a request went
 //     questions                                         Questions.swift       what a viewer can predict

@@ -1,11 +1,12 @@
-// RingFacts.swift: the election timer of each member, its vote, and the links that are cut.
+// RingFacts.swift: the election timer of each member, its vote, the links that are cut, and the sentence.
 //
 // No event reports that a timer starts again, because that would double the cost of a heartbeat. It follows from the
 // events that Elections.swift emits at the same places.
 //
 // SHOWN BY   cluster_in_browser.py, which compares each timer with the timeout that ends it
-// READ NEXT  StoreFacts.swift
+// READ NEXT  Headlines.swift
 
+import Diagrams
 import Identifiers
 import Trace
 import TraceModel
@@ -14,8 +15,12 @@ struct RingFacts: Sendable {
     private var (timers, votes, cuts) = (Facts(), Facts(), Facts())
     /// The length of each member's election timeout.
     private var ticks: [Int: Int] = [:]
+    private var links = CutLinks()
+    private var headlines = Headlines()
 
-    var tables: [(String, Facts)] { [("timers", timers), ("votes", votes), ("cuts", cuts)] }
+    var tables: [(String, Facts)] {
+        [("timers", timers), ("votes", votes), ("cuts", cuts), ("headlines", headlines.facts)]
+    }
 
     /// `replica` is the state of the member after the step.
     mutating func add(_ step: Step, _ replica: Replica, _ script: Script) {
@@ -31,7 +36,9 @@ struct RingFacts: Sendable {
         }
         votes.set(
             subject, at: step.number, ["member": Cell(step.member), "candidate": Cell(script.column(of: replica.vote))])
-        if case .faultInjected(let fault) = step.record.event { addCuts(fault, step, script) }
+        let before = links
+        if links.apply(step.record) { addCuts(step, script) }
+        headlines.add(step, from: before, to: links, script)
     }
 
     private static func restartsTimer(_ event: Event, _ replica: Replica) -> Bool {
@@ -46,15 +53,15 @@ struct RingFacts: Sendable {
         }
     }
 
-    /// Each such event lists all members that this one cannot reach.
-    private mutating func addCuts(_ fault: FaultInjected, _ step: Step, _ script: Script) {
-        guard fault.fault == .linksCut || fault.fault == .linksHealed || fault.fault.isCrash else { return }
-        let peers = fault.unreachable.map(script.column)
-        cuts.end(of: step.member, at: step.number) { !peers.contains($0.first) }
-        for peer in peers {
-            cuts.set(
-                Facts.Subject(member: step.member, first: peer), at: step.number,
-                ["member": Cell(step.member), "peer": Cell(peer)])
+    private mutating func addCuts(_ step: Step, _ script: Script) {
+        for (member, id) in script.names.members.enumerated() {
+            let peers = links.peers(of: id).map(script.column).sorted()
+            cuts.end(of: member, at: step.number) { !peers.contains($0.first) }
+            for peer in peers {
+                cuts.set(
+                    Facts.Subject(member: member, first: peer), at: step.number,
+                    ["member": Cell(member), "peer": Cell(peer)])
+            }
         }
     }
 }

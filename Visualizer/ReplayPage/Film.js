@@ -16,12 +16,6 @@ import { callsOf, flightsOf, typicalLatency } from "Flights.js";
 
 /** How long a reader needs to follow one message, in seconds; and the milliseconds per second if there is none. */
 const [secondsPerFlight, idleRate] = [0.9, 220];
-/** Of the events of one instant, the sentence is about the one that comes first in this list. */
-const ranking = [
-  "fault-injected", "member-stopped", "quorum-lost", "timeout-fired", "role-changed", "entries-truncated", "request-rejected",
-  "configuration-changed", "commit-advanced", "request-received", "read-round-confirmed", "vote-decided", "vote-ignored",
-  "snapshot-restored", "leader-known", "entries-appended", "request-completed",
-];
 
 export class Film {
   constructor(chapter, names, sandbox = null) {
@@ -32,7 +26,7 @@ export class Film {
     this.calls = callsOf(this);
     this.flights = flightsOf(this);
     this.busy = this.flights.filter((flight) => !flight.isRoutine);
-    this.headlines = headlines(chapter.steps);
+    this.headlines = chapter.tables.headlines.map(({ from, words }) => ({ ...this.step(from), words }));
     this.tick = this.measureTick();
   }
 
@@ -99,8 +93,9 @@ export class Film {
     };
   }
 
-  label({ term, index, command }) {
-    const words = { empty: "", conf: "members" };
+  /** An empty label is drawn as a crown. A leader also appends an empty entry in place of a membership change that it rejects. */
+  label({ term, index, command, beginsTerm }) {
+    const words = { empty: beginsTerm ? "" : "empty", conf: "members" };
     return this.labels.get(`${term}/${index}`) ?? words[command] ?? (/^\d+ B$/.test(command) ? "…" : command);
   }
 
@@ -137,15 +132,4 @@ export class Film {
 function stateOf({ index }, { commit, durable }) {
   if (index <= commit) return index <= durable || durable < 0 ? "committed" : "unsaved";
   return index <= durable ? "stored" : "fresh";
-}
-
-function headlines(steps) {
-  const chosen = [];
-  const rank = (step) => ranking.indexOf(step.event);
-  for (const step of steps.filter((each) => each.isMajor && rank(each) >= 0 && each.time > 0)) {
-    const last = chosen.at(-1);
-    if (last?.time !== step.time) chosen.push(step);
-    else if (rank(step) < rank(last)) chosen[chosen.length - 1] = step;
-  }
-  return chosen;
 }

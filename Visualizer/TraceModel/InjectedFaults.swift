@@ -8,7 +8,7 @@
 //
 // A fault of a link or a disk ends with the process of its member at the latest. A crash ends with the next start.
 //
-// READ NEXT  Causes.swift
+// READ NEXT  CutLinks.swift
 
 package import Identifiers
 import Trace
