@@ -133,7 +133,7 @@ let visualizer = [
     module("Visualizer/TLAExport", "TraceModel"),
     module("Visualizer/Replay", "Diagrams ReplayPage"),
     module("Visualizer/Prompts", "Diagrams"),
-    module("Visualizer/Sandbox", "Disasters Prompts Replay"),
+    module("Visualizer/Sandbox", "Disasters Prompts Replay", tests: ""),
     module("Visualizer/Evidence", "Catalogue EtcdCaller OfflineData TraceModel"),
     module("Visualizer/Diagnosis", "Diagrams Evidence"),
     target(

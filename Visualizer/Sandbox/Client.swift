@@ -14,9 +14,6 @@ import Simulation
 import Watch
 
 extension Sandbox {
-    /// The default of etcdctl's `--command-timeout`, in milliseconds.
-    private static let patience = 5000
-
     /// Returns false if the command is not one of etcdctl.
     func request(_ command: String, _ words: inout Words) throws(Mistake) -> Bool {
         guard ["put", "get", "del", "txn", "compact", "lease", "watch"].contains(command) else { return false }

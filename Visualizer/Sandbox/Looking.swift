@@ -9,6 +9,7 @@ import Diagrams
 import Identifiers
 import Prompts
 import Simulation
+import Trace
 import TraceModel
 
 extension Sandbox {
@@ -38,11 +39,14 @@ extension Sandbox {
 
     /// `logs`. Log files are written by the server around a member, so a simulated member has only its events.
     func showEvents(of members: [MemberID]) throws(Mistake) {
+        let history = history
         var request = PictureRequest(history, title: "A simulated member has no log file. These are the last events.")
         request.filter.members = members.map(cluster.name)
-        let limit = Int64(cluster.now - 2000) * 1_000_000
-        let start = request.history.shown().filter { $0.moment >= limit }.map(\.position).min()
-        request.filter.window = start.map { $0...request.history.count }
+        let own = history.shown().filter { members.isEmpty || members.contains(history.record(at: $0.event).member) }
+        // The last event of a member that is down or paused can be old.
+        let limit = (own.last?.moment ?? 0) - 2_000_000_000
+        let start = own.filter { $0.moment >= limit }.map(\.position).min()
+        request.filter.window = start.map { $0...history.count }
         print(try text(of: .timeline, request))
     }
 

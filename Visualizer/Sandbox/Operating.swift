@@ -1,6 +1,6 @@
 // Operating.swift: the commands that break and repair the cluster. They are those of the playground, and a few more.
 //
-// READ NEXT  Client.swift
+// READ NEXT  LeaderCommands.swift
 
 import Diagrams
 import Identifiers
@@ -31,12 +31,13 @@ extension Sandbox {
         case "start", "stop":
             let named = try members(&words, 0...1)
             for id in named.isEmpty ? present : named {
-                command == "start" ? start(id) : cluster.crash(id, .everything)
+                command == "start" ? start(id) : cluster.stop(id)
             }
         case "kill": cluster.crash(try one(&words))
         case "restart":
             let id = try one(&words)
-            cluster.crash(id, .everything)
+            cluster.stop(id)
+            cluster.reportConnections()
             start(id)
         case "pause": cluster.pause(try one(&words))
         case "resume": cluster.resume(try one(&words))
@@ -47,7 +48,11 @@ extension Sandbox {
         case "hang-disk": cluster.setSyncTime(of: try one(&words), SimulatedMember.hangs)
         case "mend-disk": mendDisk(of: try one(&words))
         case "cut", "mend", "isolate", "partition", "drop", "heal": try changeNetwork(command, &words)
-        case "transfer", "add", "remove": try askLeader(command, &words)
+        case "transfer": try transfer(to: members(&words, 0...1).first)
+        case "add":
+            try words.end()
+            try add()
+        case "remove": try remove(one(&words))
         case "load": try changeLoad(&words)
         case "data": try writeExamples(&words)
         case "draw": try draw(&words)
@@ -76,7 +81,8 @@ extension Sandbox {
     private func status(of id: MemberID) -> String {
         guard let raft = cluster.member(id).raft else { return "\(cluster.name(of: id))  down" }
         let role = raft.role == .leader ? "leader" : raft.role == .follower ? "follower" : "candidate"
-        return "\(cluster.name(of: id))  \(TextPage.fitted(cluster.member(id).isPaused ? "paused" : role, 10))"
+        let part = cluster.member(id).isPaused ? "paused" : raft.configuration.learners.contains(id) ? "learner" : role
+        return "\(cluster.name(of: id))  \(TextPage.fitted(part, 10))"
             + "term \(raft.term), log up to \(raft.log.last.index), committed \(raft.log.committed)"
     }
 
@@ -141,39 +147,5 @@ extension Sandbox {
             throw Mistake("name each member once, as in `partition n1 | n2 n3`")
         }
         cluster.network.partition(groups + [present.filter { !named.contains($0) }])
-    }
-
-    // MARK: The members
-
-    private func askLeader(_ command: String, _ words: inout Words) throws(Mistake) {
-        let leader = try member(named: "leader")
-        switch command {
-        case "transfer":
-            let named = try members(&words, 0...1).first
-            let target = if let named { named } else { try member(named: "follower") }
-            cluster.operate(leader, .transferLeadership(to: target))
-        case "remove":
-            let id = try one(&words)
-            guard cluster.member(leader).raft?.configuration.voters.all != [id] else {
-                throw Mistake("the last voter cannot be removed")
-            }
-            cluster.change(at: leader, .removeNode, id)
-        default:
-            try words.end()
-            guard present.count < Setup.sizes.upperBound, cluster.ids.count < 9 else {
-                throw Mistake("this page has space for seven members at a time, and for the names n1 to n9")
-            }
-            admit(MemberID(rawValue: UInt64(cluster.ids.count + 1)), attempts: 20)
-        }
-    }
-
-    /// A new member is a learner until it has caught up. The leader rejects a promotion that comes too early.
-    private func admit(_ id: MemberID, attempts: Int) {
-        guard attempts > 0, cluster.members[id]?.wasRemoved != true else { return }
-        if let leader = cluster.leader, let known = cluster.member(leader).raft?.configuration {
-            if known.voters.contains(id) { return }
-            cluster.change(at: leader, known.contains(id) ? .addNode : .addLearnerNode, id)
-        }
-        cluster.plan(after: 1500) { [unowned self] in admit(id, attempts: attempts - 1) }
     }
 }

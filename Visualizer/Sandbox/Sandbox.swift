@@ -10,7 +10,7 @@
 // Messages and disks are about fifty times slower than in a data centre, as if the members were on different
 // continents. Otherwise a picture could not show a message and an election timeout at the same speed.
 //
-// SHOWN BY   cluster_in_browser.py
+// SHOWN BY   SandboxTests, cluster_in_browser.py
 // READ NEXT  Setup.swift
 
 import Identifiers
@@ -41,6 +41,8 @@ package final class Sandbox {
     /// The time that a message needs, also between the client and a member.
     static let latency = 80
     static let syncTime = 60
+    /// The default of etcdctl's `--command-timeout`.
+    static let patience = 5000
 
     let setup: Setup
     let trace = ClusterTrace()
@@ -62,6 +64,7 @@ package final class Sandbox {
         cluster = trace.cluster(setup.settings, seed: setup.seed)
         cluster.intercepts = { [unowned self] link in isDropped(on: link) }
         for id in cluster.ids { cluster.noteTimeout(of: id) }
+        cluster.reportConnections()
     }
 
     /// Lets the simulated time pass until `time`, in milliseconds.
@@ -83,6 +86,7 @@ package final class Sandbox {
             let command = try words.take("a command")
             if try !request(command, &words) { try operate(command, &words) }
         } catch { print(error.description, isError: true) }
+        cluster.reportConnections()
         cluster.run(for: 0)
     }
 
@@ -91,8 +95,10 @@ package final class Sandbox {
         lines[line ?? lines.count - 1].outputs.append(Line.Output(time: cluster.now, text: text, isError: isError))
     }
 
-    /// The members that have not been removed.
-    var present: [MemberID] { cluster.ids.filter { !cluster.member($0).wasRemoved } }
+    /// The members that have not learned of their removal, sorted by name.
+    var present: [MemberID] {
+        cluster.ids.filter { !cluster.member($0).wasRemoved }.sorted { cluster.name(of: $0) < cluster.name(of: $1) }
+    }
 
     /// A name, `leader` or `follower`.
     func member(named name: String) throws(Mistake) -> MemberID {

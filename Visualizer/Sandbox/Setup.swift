@@ -44,6 +44,9 @@ package struct Setup {
         settings.syncTime = Sandbox.syncTime...Sandbox.syncTime
         (settings.announces, settings.checksRules) = (false, false)
         (settings.member.snapshotCount, settings.member.shortensFirstElection) = (100_000, false)
+        settings.member.checksReconfiguration = true
+        // A reader should see the election timers run out.
+        settings.member.electsEarly = false
         settings.member.raft.heartbeatTicks = 3
         settings.member.raft.preVote = style == .etcd
         settings.member.raft.checkQuorum = style == .etcd

@@ -108,6 +108,8 @@ package final class SimulatedMember {
     var pausedAt = 0
     /// The members that this one cannot reach, as last recorded in its trace.
     var unreachable: [MemberID] = []
+    /// The members to which this one is connected, as last reported to it.
+    var connected: Set<MemberID> = []
     /// Whether the member was removed from the cluster. It never starts again.
     package internal(set) var wasRemoved = false
     /// The last entry after which the state was compared with that of other members (ClusterChecks.swift).

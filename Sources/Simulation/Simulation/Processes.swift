@@ -37,6 +37,12 @@ extension Cluster {
     /// Starts a new member with an empty log. It receives all data once a leader has added it to the cluster.
     package func add(_ id: MemberID) { add(id, initialMembers: []) }
 
+    /// The same for a member whose ID the leader has chosen.
+    package func add(_ id: MemberID, named name: String) {
+        settings.names[id] = name
+        add(id)
+    }
+
     func add(_ id: MemberID, initialMembers: [ClusterPeer]) {
         precondition(members[id] == nil, "there is a member \(id) already")
         var disk = SimulatedDisk.Settings()
@@ -123,6 +129,13 @@ extension Cluster {
         onExternalEvent?(.crashed(member.id, torn: torn))
     }
 
+    /// Ends a process without a crash, so its disk keeps everything that it has written.
+    package func stop(_ id: MemberID) {
+        guard member(id).isUp else { return }
+        member(id).member?.trace.emit(MemberStopped(reason: "shutdown"))
+        end(member(id), .everything)
+    }
+
     /// Ends the process of a member that was removed from the cluster. It never starts again.
     func retire(_ member: SimulatedMember) {
         member.wasRemoved = true
@@ -136,6 +149,7 @@ extension Cluster {
         member.isPaused = false
         member.missed = []
         member.unreachable = []
+        member.connected = []
         openRequests = openRequests.filter { $0.value.member != member.id }
         for watcher in watchers where watcher.member == member.id { watcher.stream = nil }
     }
@@ -174,6 +188,21 @@ extension Cluster {
     }
 
     // MARK: Changes of membership
+
+    /// Tells each member which of its connections have opened or closed, as the server does. The checks of a membership
+    /// change count them. Two members are connected if both run and their link is not cut.
+    package func reportConnections() {
+        let running = ids.filter { member($0).isRunning }
+        for id in running {
+            let connected = Set(running.filter { $0 != id && !network.cutLinks.contains(Link(from: $0, to: id)) })
+            let changed = connected.symmetricDifference(member(id).connected).sorted()
+            guard !changed.isEmpty else { continue }
+            member(id).connected = connected
+            turn(member(id)) {
+                for peer in changed { $0.peer(peer, isConnected: connected.contains(peer), into: &$1) }
+            }
+        }
+    }
 
     /// Sends an operator's membership change to `leader`. Adding a learner as a voter promotes it. A new member is
     /// proposed to Raft directly: after a `MemberAddRequest`, the leader would choose the new member's ID itself.

@@ -286,6 +286,23 @@ def playground():
     expect("2 of 6 confirmed writes are LOST" in printed, printed)
 
 
+def membership():
+    """The leader refuses what a server refuses, each change gets a reply, and only the first entry of a term has a crown."""
+    same(outputs(run(["kill follower", "remove follower", "put x 1"]))[1:], ["Error: etcdserver: unhealthy cluster", "OK"], "the replies")
+    added, removed = outputs(run(["add", "remove n4"], gap=9000))
+    expect("n4 is up to date and votes" in added and "n4 was removed" in removed, f"{added} {removed}")
+    visit("sandbox&do=0:timeout+n1&do=6000:add&do=6000:add&at=7000")
+    labels = browser.evaluate("site.sandbox.scene.members[0].entries.map(({ label }) => label)")
+    same(labels[:3], ["", "members", "empty"], "the labels in the log of n1")
+
+
+def sentences():
+    """The sentence below the ring says what the last actions have done."""
+    for lines, words in [(["isolate n3"], "n3 is cut off from n1 n2"), (["stop"], "stops"), (["stop", "start"], "starts")]:
+        visit("sandbox&do=0:timeout+n1" + "".join(f"&do=1000:{line.replace(' ', '+')}" for line in lines) + "&at=1010")
+        expect(words in browser.text("#told"), f"after {lines}: {browser.text('#told')}")
+
+
 def long_run():
     """A reader can leave a run of six hours before it has been repeated."""
     browser.evaluate("location.hash = 'sandbox&members=7&at=21600000'")
@@ -345,7 +362,8 @@ def monkey():
     commands = ["put x {n} --endpoints={a}"] * 4 + ["timeout {a}"] * 3 + ["heal", "start"] * 2 + [
         "kill {a}", "pause {a}", "isolate {a}", "cut {a} {b}", "drop {a} {b}", "hang-disk {a}", "slow-disk {a} 300", "get x --endpoints={a}"]
     others = ["add", "remove {a}", "transfer {a}", "restart {a}", "stop {a}", "status", "watch x --endpoints={a}", "compact {n}", "lease grant 2",
-              "lease keep-alive last --endpoints={a}", "lease timetolive last --keys", "put y 1 --lease=last", "partition {a} | {b}", "del x*"]
+              "lease keep-alive last --endpoints={a}", "lease timetolive last --keys", "put y 1 --lease=last", "partition {a} | {b}", "del x*",
+              "logs {a}", "draw timeline", "draw election", "draw replication"]
 
     def lines(choices):
         return [generator.choice(choices).format(n=number, **dict(zip("ab", generator.sample(["n1", "n2", "n3"], 2)))) for number in range(40)]
@@ -531,8 +549,8 @@ def in_new_page(test):
 
 def main():
     global browser
-    tests = results.chosen([build, native, stories, false_caption, story_controls, controls, dropping, keyboard, etcdctl, playground, long_run,
-                            mistakes, challenges, monkey, timers, memory, layout, colours, recorded, firefox, published])
+    tests = results.chosen([build, native, stories, false_caption, story_controls, controls, dropping, keyboard, etcdctl, playground, membership,
+                            sentences, long_run, mistakes, challenges, monkey, timers, memory, layout, colours, recorded, firefox, published])
     if build in tests:
         tests.remove(build)
         if not results.run(build):

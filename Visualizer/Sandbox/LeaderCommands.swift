@@ -1,0 +1,114 @@
+// LeaderCommands.swift: the commands `transfer`, `remove` and `add`.
+//
+// They send the requests of etcdctl to the leader, which rejects them for the same reasons as a server
+// (MemberChanges.swift). `add` takes the three steps of the playground:
+//
+//     MemberAdd (learner)  -->  start the member  -->  MemberPromote, until the leader agrees
+//
+// READ NEXT  Client.swift
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import Protobuf
+import Raft
+import Simulation
+
+extension Sandbox {
+    func transfer(to named: MemberID?) throws(Mistake) {
+        let leader = try member(named: "leader")
+        let target = if let named { named } else { try member(named: "follower") }
+        let (old, new) = (cluster.name(of: leader), cluster.name(of: target))
+        guard target != leader else { throw Mistake("\(new) is the leader already") }
+        askOnce(.moveLeader, MoveLeaderRequest(targetID: target).encoded(), "\(old) has made \(new) the leader.")
+    }
+
+    func remove(_ id: MemberID) throws(Mistake) {
+        _ = try member(named: "leader")
+        let words = "\(cluster.name(of: id)) was removed from the cluster. It leaves as soon as it learns that."
+        askOnce(.memberRemove, MemberRemoveRequest(id: id).encoded(), words)
+    }
+
+    private func askOnce(_ method: Member.Method, _ request: ByteSlice, _ success: String) {
+        let line = lines.count - 1
+        askLeader(method, request) { [unowned self] reply in
+            guard case .error(let why) = reply else { return print(success, for: line) }
+            print("Error: \(why)", isError: true, for: line)
+        }
+    }
+
+    /// Calls `done` once, also if the leader never replies.
+    private func askLeader(_ method: Member.Method, _ request: ByteSlice, done: @escaping (VisitorReply) -> Void) {
+        guard let leader = cluster.leader else { return done(.error(APIError.noLeader.text)) }
+        var isOpen = true
+        let end: (VisitorReply) -> Void = { reply in
+            guard isOpen else { return }
+            isOpen = false
+            done(reply)
+        }
+        _ = cluster.call(method, request, at: leader) { [unowned self] reply in cluster.plan(after: 0) { end(reply) } }
+        cluster.plan(after: Self.patience) { end(.error("context deadline exceeded")) }
+    }
+
+    // MARK: Adding a member
+
+    /// For how many seconds `add` repeats a request that is rejected as unhealthy.
+    private static let additionSeconds = 10
+
+    private var nextName: String { "n\(cluster.ids.count + 1)" }
+
+    func add() throws(Mistake) {
+        _ = try member(named: "leader")
+        addLearner(for: lines.count - 1, attempt: 0)
+    }
+
+    private func addLearner(for line: Int, attempt: Int) {
+        guard present.count < Setup.sizes.upperBound, cluster.ids.count < 9 else {
+            let limit = "this page has space for seven members at a time, and for the names n1 to n9"
+            return print(limit, isError: true, for: line)
+        }
+        // An earlier request may have been committed after its timeout.
+        let learners = cluster.leader.flatMap { cluster.member($0).raft?.configuration.learners.members } ?? []
+        if let id = learners.first(where: { cluster.members[$0] == nil }) { return startLearner(id, for: line) }
+        let request = MemberAddRequest(peerURLs: ["http://\(nextName):2380"], isLearner: true)
+        askLeader(.memberAdd, request.encoded()) { [unowned self] reply in
+            switch reply {
+            case .response(let bytes):
+                if let new = try? MemberAddResponse(decoding: bytes).member { startLearner(new.id, for: line) }
+            case .error(let why) where why == APIError.unhealthy.text && attempt < Self.additionSeconds:
+                let rule = "The leader must have been connected to enough voters for 5 s."
+                if attempt == 0 { print("\(why). \(rule) Trying again for \(Self.additionSeconds) s.", for: line) }
+                cluster.plan(after: 1000) { [unowned self] in addLearner(for: line, attempt: attempt + 1) }
+            case .error(let why): print("Error: \(why)", isError: true, for: line)
+            }
+        }
+    }
+
+    private func startLearner(_ id: MemberID, for line: Int) {
+        if cluster.members[id] == nil {
+            cluster.add(id, named: nextName)
+            cluster.noteTimeout(of: id)
+            cluster.reportConnections()
+        }
+        print("\(cluster.name(of: id)) has joined as a learner: it receives the log, but does not vote.", for: line)
+        promote(id, for: line, attempts: 20)
+    }
+
+    /// The leader rejects the promotion until the learner has nearly all entries.
+    private func promote(_ id: MemberID, for line: Int, attempts: Int) {
+        let name = cluster.name(of: id)
+        cluster.plan(after: 1500) { [unowned self] in
+            askLeader(.memberPromote, MemberPromoteRequest(id: id).encoded()) { [unowned self] reply in
+                // After a timeout, the learner may be a voter already.
+                guard case .error(let why) = reply, why != APIError.memberNotLearner.text else {
+                    return print("\(name) is up to date and votes from now on.", for: line)
+                }
+                guard attempts > 1, why != APIError.memberNotFound.text else {
+                    return print("Error: \(name) was not promoted: \(why)", isError: true, for: line)
+                }
+                promote(id, for: line, attempts: attempts - 1)
+            }
+        }
+    }
+}
