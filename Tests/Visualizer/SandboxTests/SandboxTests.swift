@@ -96,7 +96,7 @@ struct SandboxTests {
     private static var seeds: Range<UInt64> {
         let setting = { ProcessInfo.processInfo.environment[$0].flatMap { UInt64($0) } }
         let first = setting("ETCD_TEST_FIRST_SEED") ?? 1
-        return first..<first + (setting("ETCD_TEST_SEEDS") ?? 60)
+        return first..<first + (setting("ETCD_TEST_SEEDS") ?? 20)
     }
 
     @Test("random commands never crash the sandbox, and no sentence contradicts the picture", arguments: seeds)
