@@ -293,7 +293,7 @@ def membership():
     expect("n4 is up to date and votes" in added and "n4 was removed" in removed, f"{added} {removed}")
     visit("sandbox&do=0:timeout+n1&do=6000:add&do=6000:add&at=7000")
     labels = browser.evaluate("site.sandbox.scene.members[0].entries.map(({ label }) => label)")
-    same(labels[:3], ["", "members", "empty"], "the labels in the log of n1")
+    same([label == "" for label in labels], [True, False, False, False], "the crowns in the log of n1")
 
 
 def sentences():
