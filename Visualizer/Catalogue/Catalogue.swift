@@ -8,11 +8,12 @@
 //     = Another program listens on the port.        what it means
 //     - Another etcd is running, if ...             a usual cause, and how to tell
 //     $ ss -ltnp                                    a command that finds out, and changes nothing
+//     + other-entry                                 if that entry is found too, both are one fault, and it says more
 //     ! replace                                     the member may need a new identity; `rejoin` if it was removed
 //
 // A phrase matches anywhere in a line, in upper or lower case. ` ... ` skips text, and a last part `not: TEXT` excludes
-// lines. A number after the name is the entry's `patienceSeconds`. An entry without phrases is used by a rule. No entry gives advice that can lose data: that is left
-// to Gate.swift.
+// lines. A number after the name is the entry's `patienceSeconds`. An entry without phrases is used by a rule. Words in
+// capitals in a command are filled in from the evidence. No entry gives advice that can lose data: that is left to Gate.swift.
 //
 // READ NEXT  Phrases.swift
 
@@ -40,6 +41,8 @@ package final class KnownMessage: Sendable {
     package let commands: [String]
     /// `replace` or `rejoin`.
     package let remedy: String?
+    /// The names of the entries that say more about the same fault.
+    package let origins: [String]
     let section: String
     let phrases: [(text: String, isCommon: Bool)]
     private let template: String
@@ -55,6 +58,7 @@ package final class KnownMessage: Sendable {
         patienceSeconds = words.last.flatMap(Double.init) ?? 0
         (meaning, causes, commands) = (marked("=")[0], marked("-"), marked("$"))
         remedy = marked("!").first
+        origins = marked("+").flatMap { $0.split(separator: " ").map(String.init) }
         phrases = marked(">").map { ($0, false) } + marked("~").map { ($0, true) }
     }
 
@@ -104,7 +108,8 @@ package enum Catalogue {
     }
 
     /// The entry that says the most about this line. Phrases that any program can write count only if `isAboutEtcd`.
-    package static func entry(for line: ByteView, isAboutEtcd: Bool) -> KnownMessage? {
-        phrases.best(in: line, withCommon: isAboutEtcd).map { ranked[$0] }
+    package static func entry(for line: ByteView, isAboutEtcd: Bool, beginningBefore limit: Int = .max) -> KnownMessage?
+    {
+        phrases.best(in: line, withCommon: isAboutEtcd, beginningBefore: limit).map { ranked[$0] }
     }
 }

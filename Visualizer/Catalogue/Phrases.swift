@@ -38,9 +38,9 @@ struct Phrases: Sendable {
     private static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 65 < 26 ? byte | 0x20 : byte }
 
     /// The lowest index of an entry that has a phrase in this line.
-    func best(in line: ByteView, withCommon: Bool) -> Int? {
+    func best(in line: ByteView, withCommon: Bool, beginningBefore limit: Int) -> Int? {
         var (best, window, end) = (Int.max, UInt32(0), 0)
-        while end < line.count {
+        while end < line.count, end - 3 < limit {
             window = window << 8 | UInt32(Self.lowercased(line[end]))
             end += 1
             let bucket = Self.bucket(window)

@@ -125,7 +125,7 @@ extension Diagnosis {
                 .inferred("This request touches many keys, and it ran while the others waited."),
                 steps: [
                     remedy, "The field `remote` shows the address of its client:",
-                    "$ grep 'request stats' \(worst.file)",
+                    "$ grep 'request stats' \(worst.file.asShellWord)",
                 ]
                     + (refused.isEmpty
                         ? [] : ["Let the other clients limit their concurrent writes, and retry after a pause."])))

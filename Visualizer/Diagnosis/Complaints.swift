@@ -6,6 +6,8 @@
 //     any other cause                                            after the rules that compare members
 //     a hint or a symptom                                        last, and only if nothing else was found
 //
+// A phrase is only a part of a line. A cause is certain only if the rest of the line, its `Fact.Context`, is known too.
+//
 // READ NEXT  MemberMistakes.swift
 
 import Catalogue
@@ -40,24 +42,45 @@ extension Diagnosis {
 
     func findStatedCauses() {
         for (entry, facts) in openComplaints(.cause) where !isReported(entry) || culprit(entry, facts[0]) != nil {
-            let isPassing = roster.isHealthy && facts.period < entry.patienceSeconds
-            if !isPassing, !isBlamed(culprit(entry, facts[0]) ?? "") { report(entry, facts) }
+            if !isPassing(entry, facts), !isBlamed(culprit(entry, facts[0]) ?? "") { report(entry, facts) }
         }
+    }
+
+    /// Whether a healthy cluster writes such lines, too. After a removal, it does so only for a moment.
+    private func isPassing(_ entry: KnownMessage, _ facts: [Fact]) -> Bool {
+        let removal = evidence[.memberRemoved].first { peer(of: $0) == culprit(entry, facts[0]) }
+        guard entry.name == "removed-peer", let removal else {
+            return roster.isHealthy && facts.period < entry.patienceSeconds
+        }
+        return facts[facts.count - 1].time - removal.time < entry.patienceSeconds
     }
 
     /// Healthy members write hints now and then. If all are healthy, only the trouble of a client counts.
     func findHints() {
-        for (entry, facts) in openComplaints(.hint) + openComplaints(.symptom) where outcome != .cause {
-            let counting = facts.filter { !roster.isHealthy || [.output, .measured, .status].contains($0.kind) }
-            if !counting.isEmpty, entry.rank == .hint || findings.isEmpty { report(entry, counting) }
+        for (entry, facts) in openComplaints(.hint) where outcome != .cause { reportIfItCounts(entry, facts) }
+    }
+
+    func findSymptoms() {
+        let foreign = evidence.complaints.filter { $0.context == .otherProgram && $0.entry?.rank != .notice }
+        for (entry, facts) in openComplaints(.symptom) + byEntry(foreign) where findings.isEmpty {
+            reportIfItCounts(entry, facts)
         }
     }
 
-    /// The lines of one rank that nothing explains yet, grouped by their entry and the member that it names.
+    private func reportIfItCounts(_ entry: KnownMessage, _ facts: [Fact]) {
+        let counting = facts.filter { !roster.isHealthy || [.output, .measured, .status].contains($0.kind) }
+        if !counting.isEmpty { report(entry, counting) }
+    }
+
+    /// The lines of one rank that nothing explains yet.
     private func openComplaints(_ rank: KnownMessage.Rank) -> [(KnownMessage, [Fact])] {
-        let open = (rank == .cause ? evidence.complaints.filter(isOpen) : unexplainedComplaints)
-            .filter { $0.entry?.rank == rank }
-        let byEntry = Dictionary(grouping: open) { $0.entry?.name }
+        let open = rank == .cause ? evidence.complaints.filter(isOpen) : unexplainedComplaints
+        return byEntry(open.filter { $0.entry?.rank == rank })
+    }
+
+    /// Groups lines by their entry, and by the member that it names.
+    private func byEntry(_ facts: [Fact]) -> [(KnownMessage, [Fact])] {
+        let byEntry = Dictionary(grouping: facts) { $0.entry?.name }
         return Catalogue.ranked.flatMap { entry in
             let groups = (byEntry[entry.name] ?? []).grouped { title(entry, $0) }.map { (entry, $0.facts) }
             return groups.filter { culprit(entry, $0.1[0]) != nil } + groups.filter { culprit(entry, $0.1[0]) == nil }
@@ -65,7 +88,8 @@ extension Diagnosis {
     }
 
     private func isOpen(_ fact: Fact) -> Bool {
-        !isExplained(fact) && (fact.entry.map { $0.rank != .notice && !isReported($0) } ?? true)
+        !isExplained(fact) && fact.context != .otherProgram
+            && (fact.entry.map { $0.rank != .notice && !isReported($0) } ?? true)
     }
 
     /// The warnings and errors that follow neither from a finding nor from what an operator did.
@@ -92,7 +116,7 @@ extension Diagnosis {
         return value == "" ? nil : value
     }
 
-    private func title(_ entry: KnownMessage, _ fact: Fact) -> String {
+    func title(_ entry: KnownMessage, _ fact: Fact) -> String {
         var values = [String: String]()
         values[entry.culprit ?? ""] = culprit(entry, fact)
         if let host = values["sender"], !evidence.members.contains(host) { values["sender"] = "A client on \(host)" }
@@ -105,30 +129,39 @@ extension Diagnosis {
         let blamed = Set([named, member].compactMap { $0 }.filter(evidence.members.contains)).sorted()
         let isBack = member.flatMap { evidence[.ready].of($0).first(after: facts[facts.count - 1].time) } != nil
         let typed = evidence[.command].last { $0.message == facts[0]["command"] && $0.line < facts[0].line }
+        let context = facts.map(\.context).min() ?? .known
         let basis: Finding.Basis =
             switch entry.rank {
+            case _ where context == .otherProgram: .symptom("Any program can write these words.")
             case .cause: .stated("The message says what is wrong.")
             case .hint: .inferred("The message has only a few causes, and the first one is the most frequent.")
             case .symptom, .notice: .symptom("The message has many causes.")
             }
-        let directory = evidence.runs.last { $0.member == named }?.setting("data-dir") ?? "DATA-DIR"
         report(
             Finding(
-                title(entry, facts[0]), about: blamed,
+                title(entry, facts[0]) + (context == .otherProgram ? ", if this line is about etcd at all" : ""),
+                about: blamed,
                 story: entry.meaning + details(entry, facts[0]) + (isBack ? " Later it started successfully." : ""),
                 clues: [only(typed)]
                     + facts.grouped { $0.file + ($0.kind == .measured ? $0.message : "") }.prefix(3).map(\.facts)
                     + blamed.map { failures(toReach: $0).between(facts[0].time - 10, .infinity) },
-                basis, missing: entry.rank == .cause ? [] : ["what tells its causes apart"],
-                steps: steps(of: entry, directory: directory),
-                remedy: entry.remedy.map { $0 == "rejoin" ? .rejoin(named ?? "") : .replace(named ?? "") }))
+                basis, missing: gaps(in: facts, of: entry, context), steps: steps(of: entry),
+                remedy: entry.remedy.map { $0 == "rejoin" ? .rejoin(named ?? "") : .replace(named ?? "") }, entry: entry
+            ))
     }
 
-    func steps(of entry: KnownMessage, directory: String = "DATA-DIR") -> [String] {
-        let fill = { (word: Substring) in word.hasPrefix("DATA-DIR") ? directory + word.dropFirst(8) : String(word) }
-        return [entry.causes.count > 1 ? "Find out which of its usual causes it is:" : "Its usual cause:"]
-            + entry.causes.map { "- " + $0 }
-            + entry.commands.map { "$ " + $0.split(separator: " ").map(fill).joined(separator: " ") }
+    /// What these lines lack to prove what their entry says.
+    private func gaps(in facts: [Fact], of entry: KnownMessage, _ context: Fact.Context) -> [String] {
+        if context >= .unknownProgram { return ["a sign that etcd or its client wrote it"] }
+        if entry.rank != .cause { return ["what tells its causes apart"] }
+        if context == .unknownOperation { return ["what it means for the member that this operation has failed"] }
+        let isBrief = facts.period < entry.patienceSeconds && facts.allSatisfy { $0.kind == .complaint }
+        return isBrief ? ["lines which show that it lasts"] : []
+    }
+
+    func steps(of entry: KnownMessage) -> [String] {
+        [entry.causes.count > 1 ? "Find out which of its usual causes it is:" : "Its usual cause:"]
+            + entry.causes.map { "- " + $0 } + entry.commands.map { "$ " + $0 }
     }
 
     /// What the other lines of the member add.

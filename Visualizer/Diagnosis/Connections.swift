@@ -56,6 +56,7 @@ extension Diagnosis {
         let checkers = facts.filter { $0.kind != .output && !$0.says(["remote error"]) }.members
         let rejecting = !checkers.isEmpty ? checkers.listed : kind == "peer" ? "the other members" : "its clients"
         let detail = reasons.lazy.compactMap { $0.error.text(after: "x509: ", until: "\")") }.first.map { ": \($0)" }
+        let files = files(kind, of: holder, checkedBy: checkers.first)
         let since = evidence[.peerActive].between(facts[facts.count - 1].time, .infinity)
         report(
             Finding(
@@ -63,7 +64,20 @@ extension Diagnosis {
                 story: "Since \(facts[0].clock), it is rejected by \(rejecting)\(detail ?? ""). \(entry.meaning)",
                 innocent: "The network.", clues: [reasons, others],
                 .stated("The handshakes have failed for this reason."),
-                against: since.filter { peer(of: $0) == holder }, missing: roster.gaps, steps: steps(of: entry)))
+                against: since.filter { peer(of: $0) == holder }, missing: kind == "peer" ? roster.gaps : [],
+                steps: steps(of: entry).map { $0.filled { files[$0] } }, entry: entry))
+    }
+
+    /// The values for the placeholders of a command that checks this certificate.
+    private func files(_ kind: String, of holder: String, checkedBy checker: String?) -> [String: String] {
+        let typed = { (flag: String) in
+            self.evidence[.command].reversed().lazy.compactMap { $0.message.value(ofFlag: flag) }.first
+        }
+        let owner = evidence.members.contains(holder) || kind == "peer" ? holder : evidence.members.first ?? ""
+        let own =
+            kind == "client" ? typed("--cert") : evidence.certificateFile("cert", of: owner, forPeers: kind == "peer")
+        let authority = checker.map { evidence.certificateFile("trusted-ca", of: $0, forPeers: kind == "peer") }
+        return ["FILE": own, "CERT": own, "CA": authority ?? typed("--cacert")].compactMapValues { $0 }
     }
 
     /// A member reports a drift only if its own clock is ahead. The member that complains about all others

@@ -1,75 +1,13 @@
-// DataLoss.swift: members that disagree, restores, and a lost majority.
+// DataLoss.swift: restores, and a lost majority.
 //
 // The wrong step after one of these loses data for good, so each finding says which copy to trust.
 //
 // READ NEXT  ClientMistakes.swift
 
+import Catalogue
 import Evidence
 
 extension Diagnosis {
-    // MARK: Different data
-
-    /// The first change in which two copies differ, among the revisions that both must have.
-    func firstDifference(_ one: StoredData, _ other: StoredData) -> StoredData.Change? {
-        let (compacted, newest) = (max(one.compacted, other.compacted), min(one.revision, other.revision))
-        // Up to a compaction, only the last change of each key is certain to be there.
-        func comparable(_ store: StoredData) -> [StoredData.Change] {
-            var last: [String: StoredData.Change] = [:]
-            for change in store.changes where change.revision <= compacted {
-                last[change.key] = change.value == nil ? nil : change
-            }
-            return store.changes.filter { $0.revision <= compacted ? last[$0.key] == $0 : $0.revision <= newest }
-        }
-        guard compacted <= newest else { return nil }
-        let (left, right) = (comparable(one), comparable(other))
-        if let (a, b) = zip(left, right).first(where: { $0 != $1 }) { return a.revision <= b.revision ? a : b }
-        return left.dropFirst(right.count).first ?? right.dropFirst(left.count).first
-    }
-
-    func findDifferentData() {
-        let stores = evidence.stores.filter { !$0.isSnapshot && $0.databaseDamage == nil }
-        let pairs = stores.flatMap { one in
-            stores.filter { $0.cluster == one.cluster && $0.member != one.member }
-                .compactMap { other in firstDifference(one, other).map { (one: one, other: other, change: $0) } }
-        }
-        let refusals = failures.saying("data inconsistency")
-        let facts = (evidence[.hashDiffers] + refusals).sortedByTime
-        // A member that fails its check at a start, or has no majority for its hash, is the odd one. A periodic check
-        // only says that the leader and another member differ.
-        let odd = (refusals + facts.filter { $0["own"] != nil }).members
-        let accused = odd.count == 1 ? odd[0] : facts.first.map { evidence.name(of: $0["from"] ?? $0.peer) }
-        let blame = { (member: String) in (pairs.count { $0.one.member == member }, member == accused ? 1 : 0) }
-        let pair = pairs.max { blame($0.one.member) < blame($1.one.member) }
-        guard let found = pair?.one.member ?? accused else { return }
-        let member = evidence.members.contains(found) ? found : "a member"
-        var (story, clues) = ("The hash of the keys of \(member) differs from that of the others.", [facts])
-        if let (one, other, change) = pair {
-            story =
-                "The databases of \(member) and \(other.member) first differ at revision \(change.revision), in the "
-                + "key \(change.key)."
-            let own = one.changes.first { $0.revision == change.revision && $0.key == change.key }
-            if let request = requests(behind: change.key, in: other)[change.revision] {
-                clues.append(other.cite("entry \(request.index) of term \(request.term) wrote it: \(request.summary)"))
-                if one.requests.contains(where: { $0.index == request.index && $0.summary == request.summary }) {
-                    story +=
-                        " Both logs have entry \(request.index), which wrote it, so the database changed, not the log."
-                }
-            }
-            clues.append(
-                one.cite("revision \(change.revision) " + (own == nil ? "lacks this change" : "has other contents")))
-        }
-        let differing = { (name: String) in pairs.count { $0.one.member == name } }
-        let isOutvoted = (differing(member) > 1 && differing(pair?.other.member ?? "") == 1) || odd == [member]
-        report(
-            Finding(
-                isOutvoted ? "\(member) has different data than the other members" : "The members have different data",
-                about: isOutvoted ? [member] : [], story: story,
-                innocent: "The members that agree with each other.", clues: clues,
-                isOutvoted ? .stated("The copies were compared.") : .inferred("Two copies differ."),
-                missing: isOutvoted ? [] : ["a majority of equal copies, which shows the right one"],
-                steps: ["$ etcdctl endpoint hashkv --cluster -w table"], remedy: .replaceDiverged(member)))
-    }
-
     // MARK: Restores
 
     /// A restore writes a new log, which has one applied entry of term 1 for each member and nothing else.
@@ -133,44 +71,72 @@ extension Diagnosis {
 
     // MARK: Quorum
 
+    /// The members whose logs end while they campaign again and again, or while they cannot reach their voters.
+    private var stuck: [Spell] {
+        spells.filter { spell in
+            guard spell.isOpen, !isBlamed(spell.member) else { return false }
+            let unreachable = Set(
+                evidence[.peerFailed].of(spell.member).between(spell.start - 5, .infinity).map(\.peer))
+            return spell.hasLasted || spell.rounds >= 2 || (spell.rounds == 1 && unreachable.count >= 2)
+        }
+    }
+
     func findLostQuorum() {
-        // Five seconds are at least two failed elections. A new cluster may wait longer for its members.
-        let stuck = spells.filter { $0.isOpen && $0.seconds >= ($0.hadLeader ? 5 : 30) && !isBlamed($0.member) }
+        let stuck = self.stuck
         let asked = evidence[.status].filter { $0["error"] == nil }
         let live = asked.allSatisfy { $0.says(["no leader"]) } ? asked : []
         guard let since = stuck.map(\.start).max() ?? live.first?.time else { return }
-        // In an excerpt, the errors of the connections say more.
-        guard roster.isListed || !live.isEmpty || evidence[.peerFailed].isEmpty else { return }
-        let waiting = stuck.map(\.member) + live.members
+        let waiting = Set(stuck.map(\.member) + live.members).sorted()
         // If other members have a leader and still write their logs, these are merely cut off.
         let others = evidence.runs.filter { !waiting.contains($0.member) && $0[.stopping].isEmpty }
-        guard !others.contains(where: { $0.end > since + 3 }), elections.last?.fact.time ?? 0 < since - 3 else {
+        let elected = evidence[.leaderSeen].last { !waiting.contains($0.member) }
+        guard !others.contains(where: { $0.end > since + 3 }), elected.map({ $0.time < since - 3 }) ?? true else {
             return
         }
         let left = Set(waiting + evidence.stores.filter { !$0.isSnapshot }.map(\.member)).sorted()
         let gone = roster.members.filter { !left.contains($0) }
-        guard 2 * Set(waiting).count <= gone.count + left.count else { return }
+        // A member that has no peers wins each election.
+        guard waiting.count == 1 || 2 * waiting.count <= gone.count + left.count else { return }
         // Members that were not seen may have a leader among themselves, and newer data.
         let isLost = roster.isListed && 2 * roster.unseen.count <= roster.members.count
         let ends = logEnds(of: left)
         let newest = isLost && roster.unseen.isEmpty && ends.count == left.count ? ends[0].member : nil
+        let errors = gone.map { failures(toReach: $0).between(since - 5, .infinity) }
+        let reasons = errors.compactMap { facts in
+            facts.last { $0.entry?.rank == .hint }.flatMap { fact in fact.entry.map { title($0, fact) } }
+        }
         report(
             Finding(
                 isLost
                     ? "The quorum is lost" + (newest.map { ", and \($0) has the newest data" } ?? "")
                     : "\(left.listed) cannot reach a majority: the others are down, or it is cut off from them",
-                about: gone + left,
-                story: "Since \(Timestamp(seconds: since).clock), \(Set(waiting).sorted().listed) found no majority "
-                    + "of the members, and therefore no leader. No write succeeds there.",
+                about: isLost ? gone + left : left,
+                story: (since > 0 ? "Since \(Timestamp(seconds: since).clock), " : "In these lines, ")
+                    + "\(waiting.listed) found no majority of the members, and therefore no leader. No write succeeds "
+                    + "there." + reasons.map { " \($0)." }.joined(),
                 innocent: "The members that are left. Their elections and timeouts only follow.",
-                clues: stuck.map(\.facts) + [live] + gone.map { failures(toReach: $0).between(since - 5, .infinity) }
-                    + ends.map { [$0.fact] },
+                clues: stuck.map(\.facts) + [live] + errors + ends.map { [$0.fact] },
                 .inferred("No source shows a member with a leader since."),
-                missing: roster.gaps + (isLost && ends.count < left.count ? ["the end of each member's log"] : []),
+                // That these members have no majority is true whatever the others do.
+                missing: (isLost ? roster.gaps + (ends.count < left.count ? ["the end of each member's log"] : []) : [])
+                    + (stuck.allSatisfy(\.hasLasted) ? [] : ["lines which show that it lasts"]),
                 steps: [
                     "Look at the other members and at the network to them. If enough of them come back with their "
                         + "disks, nothing is lost. Add any other disk that survived to the sources: it may be newer."
-                ], remedy: .continueAlone(newest ?? "")))
+                ], remedy: .continueAlone(newest ?? ""), entry: Catalogue["no-majority"]))
+    }
+
+    /// Enough members run, but none wins. Call it last, because many causes lead to this.
+    func findFailingElections() {
+        let stuck = self.stuck
+        guard stuck.count > 1, outcome != .cause else { return }
+        report(
+            Finding(
+                "\(stuck.map(\.member).sorted().listed) are running, but elect no leader",
+                story:
+                    "Each of them campaigns again and again. Their messages are lost or late, or they are no majority.",
+                clues: stuck.map(\.facts), .inferred("No source shows them with a leader since."),
+                steps: steps(of: Catalogue["no-majority"])))
     }
 
     /// Where the log of each member ends, the newest first by Raft's rule: the higher term, then the higher index.

@@ -4,6 +4,7 @@
 // out. Reporting all of them would be as confusing as the log. The checks therefore run from causes to symptoms, and
 // each one skips what an earlier one has explained:
 //
+//     one member has data that the others have lost                  it must not be outvoted
 //     a line or a file states the cause                              the catalogue says what it means
 //     members disagree about IDs, certificates, data or time         the rules find the odd one
 //     a process was killed, a majority is gone
@@ -42,12 +43,12 @@ package final class Diagnosis {
         let changes = evidence[.launched] + evidence[.leaderLost] + evidence[.campaign] + evidence[.leaderSeen]
         leadership = Dictionary(uniqueKeysWithValues: changes.sortedByTime.grouped { $0.member }.map { ($0, $1) })
         let checks = [
-            findInjectedFaults, findCopiedDirectory, findDemotedVoters, findDifferentData,
-            findBadCertificates, findFailedStarts, findOtherCluster, findRestore, findFullDatabase,
+            findInjectedFaults, findLastCopy, findCopiedDirectory, findDemotedVoters, findDifferentData,
+            findBadCertificates, findFailedStarts, findOtherCluster, findSeveralClusters, findRestore, findFullDatabase,
             findRefusedAddition, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
             findKilledProcesses, findSlowWatchers, findLeakedLeases, findSlowDisks, findBlockingMaintenance,
             findHeavyRequests, findStalledLeaders, findIsolatedMembers, findSlowNetwork,
-            findLeaderChanges, findExpiredLeases, findAbsentMembers, findHints,
+            findLeaderChanges, findExpiredLeases, findAbsentMembers, findHints, findFailingElections, findSymptoms,
         ]
         for check in checks { check() }
     }
@@ -70,8 +71,13 @@ package final class Diagnosis {
         }
         if finding.missing.isEmpty, !unseen.isEmpty { finding.missing = ["the log of \(unseen.listed)"] }
         if !roster.gaps.isEmpty || finding.sureness == .possible { finding.innocent = "" }
-        findings.append(finding)
+        if let index = findings.firstIndex(where: { $0.joined(with: finding) != nil }) {
+            findings[index] = findings[index].joined(with: finding) ?? finding
+        } else {
+            findings.append(finding)
+        }
         reportedEntries.formUnion(finding.clues.joined().compactMap { $0.entry?.name })
+        if let entry = finding.entry { reportedEntries.insert(entry.name) }
         for burst in finding.clues.flatMap({ $0.bursts(gap: Self.aftermath) }) {
             guard let first = burst.first, let last = burst.last, first.time > 0 else { continue }
             let start = first.time - min(first.seconds, 3600) - 2
@@ -114,5 +120,18 @@ package final class Diagnosis {
     }
 
     /// The flag that sends a command of etcdctl to this member.
-    func endpoint(_ member: String) -> String { "--endpoints=" + (evidence.clientURLs[member] ?? "URL-OF-\(member)") }
+    func endpoint(_ member: String) -> String {
+        "--endpoints=" + (evidence.clientURLs[member] ?? "URL-OF-\(member)").asShellWord
+    }
+
+    /// The client URLs of all members, or nil if one is not known.
+    var allEndpoints: String? {
+        // The output of `endpoint status` may be all that tells of the members.
+        if roster.members.isEmpty, evidence.clientURLs.count > 1 {
+            return evidence.clientURLs.values.sorted().joined(separator: ",")
+        }
+        let urls = roster.members.compactMap { evidence.clientURLs[$0] }
+        return roster.isListed && !urls.isEmpty && urls.count == roster.members.count
+            ? urls.joined(separator: ",") : nil
+    }
 }

@@ -101,7 +101,12 @@ extension Diagnosis {
         for (index, finding) in findings.enumerated() {
             page.heading(index == 0 ? "WHAT HAPPENED: " + title : "ALSO FOUND: " + finding.title)
             page.paragraph(finding.story)
-            if !finding.innocent.isEmpty { page.paragraph("Innocent: " + finding.innocent) }
+            for sign in finding.signs.prefix(5) { page.paragraph("The same fault: \(sign).") }
+            if finding.signs.count > 5 { page.paragraph("And \(finding.signs.count - 5) more like these.") }
+            // A rule calls things innocent without knowing of other faults.
+            if !finding.innocent.isEmpty, findings.count == 1, finding.signs.isEmpty {
+                page.paragraph("Innocent: " + finding.innocent)
+            }
             page.heading("EVIDENCE")
             for facts in finding.clues {
                 number += 1
@@ -123,8 +128,13 @@ extension Diagnosis {
             let ends = logEnds(of: Set(evidence.stores.filter { !$0.isSnapshot }.map(\.member)).sorted())
             if ends.count > 1 { page.paragraph("Of these data directories, that of \(ends[0].member) is the newest.") }
             for end in ends { page.cite([end.fact]) }
+            let printed = evidence.statuses.filter { !$0.isLive && outcome != .healthy }
+            if printed.count > 1 { page.paragraph("What the members have reported shows no contradiction.") }
+            for status in printed { page.cite([status.fact]) }
             // An operator who pastes a few warnings wants to know that they are harmless.
-            let notices = roster.isListed ? [] : evidence.complaints.filter { $0.entry?.rank == .notice }
+            let notices =
+                roster.isListed
+                ? [] : evidence.complaints.filter { $0.entry?.rank == .notice && $0.context <= .unknownProgram }
             for (_, facts) in notices.grouped(by: { $0.entry?.name }) {
                 page.cite(facts)
                 page.paragraph("Harmless. " + (facts[0].entry?.meaning ?? ""))
@@ -154,7 +164,10 @@ extension Diagnosis {
         let absent = [
             (evidence.metrics.isEmpty, "metrics, which show short syncs, watchers and leases"),
             (evidence.stores.isEmpty, "data directories or snapshots, which show the keys"),
-            (evidence[.output].isEmpty, "output of clients, whose errors members do not log"),
+            (
+                evidence[.output].isEmpty && evidence.statuses.allSatisfy(\.isLive),
+                "output of clients, whose errors members do not log"
+            ),
         ]
         return (roster.unseen.isEmpty ? [] : ["There is no log of \(roster.unseen.listed)."])
             + (roster.isListed ? [] : ["No source lists the members. A log does so at its start."])

@@ -6,8 +6,11 @@
 //     several facts fit it    likely  <--+     costs one step
 //                             possible <-'
 //
+// One fault is one finding. A second finding with the same fault is joined to the first, which then lists it.
+//
 // READ NEXT  Roster.swift
 
+import Catalogue
 import Evidence
 import GoText
 
@@ -24,12 +27,12 @@ package struct Finding {
 
     let title: String
     /// The members that have the fault.
-    let members: [String]
+    private(set) var members: [String]
     let story: String
     /// What looks guilty, but is not.
     var innocent: String
     /// Groups of similar facts that support it. The first one of each is shown, and the others are counted.
-    let clues: [[Fact]]
+    private(set) var clues: [[Fact]]
     let basis: Basis
     let against: [Fact]
     /// The sources that would confirm or refute it.
@@ -38,16 +41,39 @@ package struct Finding {
     let steps: [String]
     /// What can lose data or the quorum. Gate.swift decides about it.
     let remedy: Remedy?
+    /// The entry of the catalogue that describes this fault, if there is one.
+    let entry: KnownMessage?
+    /// The titles of the findings that were joined to this one.
+    private(set) var signs: [String] = []
 
     init(
         _ title: String, about members: [String] = [], story: String, innocent: String = "", clues: [[Fact]],
-        _ basis: Basis, against: [Fact] = [], missing: [String] = [], steps: [String] = [], remedy: Remedy? = nil
+        _ basis: Basis, against: [Fact] = [], missing: [String] = [], steps: [String] = [], remedy: Remedy? = nil,
+        entry: KnownMessage? = nil
     ) {
         // The member of a paste has no name.
         self.title = title.hasPrefix("this member") ? "T" + title.dropFirst() : title
         (self.members, self.story, self.innocent) = (members, story, innocent)
         (self.clues, self.basis, self.against) = (clues.filter { !$0.isEmpty }, basis, against)
-        (self.missing, self.steps, self.remedy) = (missing, steps, remedy)
+        (self.missing, self.steps, self.remedy, self.entry) = (missing, steps, remedy, entry)
+    }
+
+    /// What is wrong, without who has it.
+    private var fault: String {
+        entry?.name ?? title.split(separator: " ").filter { !members.contains(String($0)) }.joined(separator: " ")
+    }
+
+    /// Both as one finding, in the words of the one that says more. Nil if they have different faults.
+    func joined(with other: Finding) -> Finding? {
+        let isOrigin = entry?.origins.contains(other.fault) == true
+        guard fault == other.fault || isOrigin || other.entry?.origins.contains(fault) == true else { return nil }
+        let isSurer = fault == other.fault && other.sureness.rawValue < sureness.rawValue && !other.members.isEmpty
+        var (main, sign) = isOrigin || isSurer ? (other, self) : (self, other)
+        main.members += sign.members.filter { !main.members.contains($0) }
+        main.signs += ([sign.title] + sign.signs).filter { $0 != main.title && !main.signs.contains($0) }
+        // A thousand clients can have the same fault.
+        if main.clues.count < 8 { main.clues += sign.clues.prefix(1) }
+        return main
     }
 
     var isCause: Bool { if case .symptom = basis { false } else { true } }

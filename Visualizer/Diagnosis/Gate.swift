@@ -11,7 +11,7 @@
 // Then the steps begin with a backup. Otherwise the advice is a command that finds out what is missing. Deleting keys
 // is no remedy at all, because only their owner knows whether they are needed.
 //
-// READ NEXT  Complaints.swift
+// READ NEXT  Placeholders.swift
 
 import Evidence
 
@@ -39,16 +39,17 @@ enum Remedy {
 extension Diagnosis {
     /// All steps of a finding. Call it when the findings are complete.
     func advice(for finding: Finding) -> [String] {
-        guard let remedy = finding.remedy else { return finding.steps }
-        guard let objection = objection(to: remedy, for: finding) else { return finding.steps + steps(of: remedy) }
-        let urls = roster.members.compactMap { evidence.clientURLs[$0] }
-        let isComplete = roster.isListed && !urls.isEmpty && urls.count == roster.members.count
-        return finding.steps + [
+        let harmless = finding.steps.map { $0.filled(with: Placeholders(diagnosis: self, finding: finding).value) }
+        guard let remedy = finding.remedy else { return harmless }
+        guard let objection = objection(to: remedy, for: finding) else { return harmless + steps(of: remedy) }
+        let paths = evidence.paths.filter { $0 != "-" }.map(\.asShellWord)
+        let sources = paths + (!roster.gaps.isEmpty ? ["LOGS-OF-\(paths.isEmpty ? "ALL" : "OTHER")-MEMBERS"] : [])
+        return harmless + [
             "Keep all members and all data directories as they are: \(objection). The next step depends on whether a "
                 + "healthy majority has the data. If none has, these files and your backups are the only copies. "
                 + "This finds out, and then names the step:",
-            "$ visualizer explain \(isComplete ? "" : "LOGS-OF-ALL-MEMBERS ")--endpoints="
-                + (isComplete ? urls.joined(separator: ",") + " THESE-SOURCES" : "URLS-OF-ALL-MEMBERS"),
+            (["$ visualizer explain"] + sources).joined(separator: " ")
+                + " --endpoints=\(allEndpoints?.asShellWord ?? "URLS-OF-ALL-MEMBERS")",
         ]
     }
 
@@ -57,6 +58,7 @@ extension Diagnosis {
             return "the sources do not show the ID and the size of one cluster"
         }
         guard finding.sureness != .possible else { return "this cause is only possible" }
+        guard remedy.member != "" else { return "it is not known which member has the fault" }
         let others = roster.members.filter { $0 != remedy.member }
         let unseen = roster.unseen.filter(others.contains)
         guard unseen.isEmpty else { return "the state of \(unseen.listed) is not known" }
@@ -97,7 +99,7 @@ extension Diagnosis {
         let name = remedy.member ?? ""
         let remove = "\(etcdctl) member remove \(voter(named: name) ?? "")"
         let add = [
-            "\(etcdctl) member add \(name) --peer-urls=\(evidence.peerURLs[name] ?? "URL")",
+            "\(etcdctl) member add \(name.asShellWord) --peer-urls=\(evidence.peerURLs[name]?.asShellWord ?? "URL")",
             "Start it with an empty directory, the printed --initial-cluster, and --initial-cluster-state=existing.",
         ]
         let aside = "Stop \(name), move its data directory aside, and keep it. Then:"
@@ -116,9 +118,9 @@ extension Diagnosis {
             return [
                 "Cluster \(roster.cluster ?? "") has \(counted(roster.voters.count, "voter")). Only if a majority of "
                     + "them is gone for good: stop all members, and make a backup of each directory that is left.",
-                "$ cp -a DATA-DIR DATA-DIR.backup",
+                "$ cp -a DATA-DIR DATA-DIR.backup".filled { _ in evidence.dataDirectory(of: member) },
                 "Then start \(member) alone, once, and add new members one by one. The old ones must never start again.",
-                "$ etcd --name \(member) --force-new-cluster ...",
+                "$ etcd --name \(member.asShellWord) --force-new-cluster ...",
             ]
         }
     }

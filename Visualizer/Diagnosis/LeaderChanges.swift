@@ -27,6 +27,16 @@ struct Spell {
     var start: Double { facts[0].time }
     var seconds: Double { end - start }
 
+    /// How often it has campaigned. A pre-vote and the vote after it count once.
+    var rounds: Int {
+        let campaigns = facts.filter { $0.kind == .campaign }
+        let preVotes = campaigns.saying("pre-candidate").count
+        return max(preVotes, campaigns.count - preVotes)
+    }
+
+    /// Whether at least two elections have failed, which takes at most five seconds.
+    var hasLasted: Bool { rounds >= 3 || seconds >= 5 }
+
     static func all(in evidence: Evidence) -> [Spell] {
         var (spells, led) = ([Spell](), Set<String>())
         let lastRuns = Dictionary(evidence.runs.map { ($0.member, $0) }) { $1 }
@@ -72,15 +82,19 @@ struct Election {
 extension Diagnosis {
     func findIsolatedMembers() {
         // Without any sign of a leader, the others may as well be down.
-        guard !elections.isEmpty || !evidence[.leaderLost].isEmpty else { return }
-        let alone = spells.filter { $0.hadLeader && !isExplained($0.facts[0]) && !isPlanned($0.start) && isAlone($0) }
-        let disruptions = self.disruptions
-        for member in evidence.members where !isBlamed(member) {
-            let own = alone.filter { $0.member == member }.map(\.facts)
-            let hasLog = leadership[member] != nil
-            // Without its log, its requests for votes show each return: they arrive together when the link is back.
-            let asked = (evidence[.voteIgnored] + disruptions).filter { !hasLog && peer(of: $0) == member }
-            let times = hasLog ? own : unexplained(asked.sortedByTime).filter { !isPlanned($0.time) }.bursts(gap: 4)
+        guard !elections.isEmpty else { return }
+        let alone = spells.filter { $0.hadLeader && !isPlanned($0.start) && isAlone($0) }
+        let requests = (evidence[.voteIgnored] + disruptions).sortedByTime.filter { !isPlanned($0.time) }
+        // A member that returns can depose the leader, whose own log then looks as if it had been cut off.
+        let members =
+            evidence.members.filter { leadership[$0] == nil } + evidence.members.filter { leadership[$0] != nil }
+        for member in members where !isBlamed(member) {
+            let own = alone.filter { $0.member == member && !isExplained($0.facts[0]) }.map(\.facts)
+            guard !own.isEmpty || leadership[member] == nil else { continue }
+            // Where its log is missing, its requests for votes show each return: they arrive together when the link is back.
+            let logged = evidence.runs.first { $0.member == member && leadership[member] != nil }?.start ?? .infinity
+            let asked = unexplained(requests).filter { peer(of: $0) == member && $0.time < logged }
+            let times = asked.bursts(gap: 4) + own
             if !times.isEmpty { reportIsolation(of: member, times) }
         }
     }
@@ -89,6 +103,8 @@ extension Diagnosis {
     /// if the member returned to the leader that it had, in the same term.
     private func isAlone(_ spell: Spell) -> Bool {
         let own = leadership[spell.member] ?? []
+        // A member that wins shows that the others had no leader either.
+        if own.first(after: spell.end - 0.001).map(peer(of:)) == spell.member, leadership.count == 1 { return false }
         let isSameTerm = own.last(before: spell.start - 0.001)?["term"] == own.first(after: spell.end - 0.001)?["term"]
         guard spell.seconds >= (isSameTerm ? 0.5 : 2), spell.facts.contains(where: { $0.kind == .campaign }) else {
             return false
@@ -146,7 +162,7 @@ extension Diagnosis {
                 .inferred("It kept running, but only it had no leader."), missing: roster.gaps,
                 steps: [
                     "Check the link, switch, firewall and routes of \(member). Clients should know all endpoints.",
-                    "$ ip -s link; mtr \(evidence.peerURLs[member]?.host ?? "HOST")",
+                    "$ ip -s link; mtr HOST",
                 ] + (raisesTerm ? ["Start all members with --pre-vote=true, which is the default since 3.5."] : [])))
     }
 

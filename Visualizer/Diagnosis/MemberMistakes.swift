@@ -27,29 +27,40 @@ extension Diagnosis {
         }
     }
 
-    /// One fact for each cluster that has answered at an endpoint.
+    /// The replies of each cluster that has answered at an endpoint.
     var liveClusters: [[Fact]] {
-        evidence[.identified].grouped { $0["is-live"] == nil ? nil : $0["cluster-id"] }.map(\.facts)
+        let replies = evidence.statuses.filter { $0.kind == .reply }
+        let leaders = evidence.statuses.filter { $0.kind == .row && $0.isLeader }
+        // A table has no cluster IDs, but one cluster never has two leaders in the same term.
+        let rivals = leaders.filter { leader in leaders.count { $0.term == leader.term } > 1 }.map { [$0.fact] }
+        let clusters = Dictionary(grouping: replies) { $0.cluster ?? "" }.sorted { $0.key < $1.key }
+        return clusters.count > 1 || rivals.isEmpty ? clusters.map { $0.value.map(\.fact) } : rivals
+    }
+
+    func findSeveralClusters() {
+        if liveClusters.count > 1, !isReported(Catalogue["other-cluster"]), !isReported(Catalogue["different-data"]) {
+            report(
+                Finding(
+                    "The endpoints belong to \(liveClusters.count) different clusters",
+                    story:
+                        "Each has its own ID and its own leader, so their data cannot be compared. The list mixes unrelated "
+                        + "clusters, or a member was started or restored as a cluster of its own.",
+                    clues: liveClusters, .stated("Each endpoint has told its cluster or its leader."),
+                    steps: ["Ask each cluster alone for its members:"]
+                        + liveClusters.map { "$ etcdctl \(endpoint($0[0].member)) member list" },
+                    entry: Catalogue["other-cluster"]))
+        }
     }
 
     func findOtherCluster() {
-        if liveClusters.count > 1 {
-            return report(
-                Finding(
-                    "The endpoints belong to \(liveClusters.count) different clusters",
-                    story: "Their cluster IDs differ, so their data cannot be compared. The list mixes unrelated "
-                        + "clusters, or a member was started or restored as a cluster of its own.",
-                    clues: liveClusters, .stated("Each endpoint has told its cluster ID."),
-                    steps: [
-                        "Ask each cluster alone. This shows the members of one:",
-                        "$ etcdctl --endpoints=URL member list",
-                    ]))
-        }
         // Both sides of a mismatch complain. The odd member is the only one that disagrees with several others.
         let facts = evidence[.otherCluster]
         let pairs = Set(facts.filter { !$0.peer.isEmpty }.map { [$0.member, peer(of: $0)].sorted() }).joined()
-        let suspects = Set(pairs).filter { member in pairs.count { $0 == member } > 1 }
-        guard suspects.count == 1, let odd = suspects.first, evidence.members.contains(odd), roster.healthy[odd] == nil
+        var suspects = Set(pairs).filter { member in pairs.count { $0 == member } > 1 }
+        // If no source connects its name with its ID, it appears under both.
+        if suspects.count > 1 { suspects.formIntersection(facts.members) }
+        guard suspects.count == 1, let odd = suspects.first, evidence.members.contains(odd), roster.healthy[odd] == nil,
+            !isBlamed(odd)
         else { return }
         let starts = evidence.runs.filter { $0.member == odd }
         let tokens = starts.compactMap { $0.setting("initial-cluster-token") }.filter { !$0.isEmpty }
@@ -62,7 +73,7 @@ extension Diagnosis {
                     + "restored alone." + token,
                 innocent: "The network and the other members. The elections of \(odd) only follow.",
                 clues: [starts.last?[.identified] ?? [], facts], .stated("The members compare their cluster IDs."),
-                missing: roster.gaps, remedy: .replace(odd)))
+                missing: roster.gaps, remedy: .replace(odd), entry: Catalogue["other-cluster"]))
     }
 
     /// 3.5.1 to 3.5.19 did not save a promotion in the database, from which 3.6 reads the members.

@@ -33,7 +33,7 @@ struct Roster {
         let configuration = informed.flatMap { $0[.configuration] }.sortedByTime.last
         voters = configuration?.ids("voters") ?? stores.last { $0.cluster == cluster }?.voters ?? []
         let removed = evidence[.memberRemoved].map { evidence.name(of: $0.peer) }
-        let peers = (evidence[.peerActive] + evidence[.peerFailed] + evidence[.leaderSeen]).map(\.peer)
+        let peers = [.peerActive, .peerFailed, .leaderSeen, .votesAsked].flatMap { evidence[$0].map(\.peer) }
         let mentioned = Set(peers).map(evidence.name(of:)) + evidence.members + evidence.peerURLs.keys
         members =
             voters.isEmpty

@@ -201,7 +201,7 @@ extension Diagnosis {
                 .inferred("The members measure it, but an overloaded member also answers late."),
                 steps: [
                     "Measure the link. If the distance is intended, raise --heartbeat-interval and --election-timeout.",
-                    "$ mtr \(evidence.peerURLs[worst.ends[1]]?.host ?? "HOST")",
+                    "$ mtr \(evidence.peerURLs[worst.ends[1]]?.host.asShellWord ?? "HOST")",
                 ]))
     }
 }

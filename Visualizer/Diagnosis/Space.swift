@@ -8,7 +8,7 @@
 // The largest part is the cause. A database file gives all three exactly. Metrics give the free pages. With logs
 // alone, the catalogue lists all three.
 //
-// READ NEXT  DataLoss.swift
+// READ NEXT  DifferentData.swift
 
 import Evidence
 

@@ -5,6 +5,7 @@
 //
 //     logs, terminals, traces, a live cluster --> Fact          one line that matters, grouped into runs
 //     pages of /metrics                       --> MetricsPage
+//     `endpoint status`, a live cluster       --> MemberStatus
 //     data directories, snapshots             --> StoredData
 //
 // A RUN is one process of one member, from its start to its last line. Members are known by name. Logs mention other
@@ -35,7 +36,7 @@ package final class Run {
 
     /// A value that the process reported while it started.
     package func setting(_ name: String) -> String? {
-        facts.prefix(12).lazy.filter { [.launched, .configured, .identified].contains($0.kind) }
+        facts.prefix(16).lazy.filter { [.launched, .configured, .identified].contains($0.kind) }
             .compactMap { $0[name] }.first
     }
 
@@ -53,6 +54,10 @@ package struct Evidence {
     /// The pages of one member are in the order in which they were saved.
     package internal(set) var metrics: [MetricsPage] = []
     package internal(set) var stores: [StoredData] = []
+    /// The last reply of each kind from each member.
+    package internal(set) var statuses: [MemberStatus] = []
+    /// As they were given.
+    package internal(set) var paths: [String] = []
     /// The sources that could not be used, and why.
     package internal(set) var unread: [String] = []
     /// The members that any source mentions, sorted.
@@ -92,6 +97,7 @@ package struct Evidence {
         // A log without its beginning tells its ID, but no name.
         for run in runs where !run.id.isEmpty && names[run.id] == nil { names[run.id] = run.member }
         for index in stores.indices { stores[index].member = name(of: stores[index].member) }
+        nameStatuses()
         for (index, page) in metrics.enumerated() {
             // A log of warnings tells neither ID nor name. Then only the names of the files connect it to a page.
             let file = page.file.split(separator: "/").last ?? ""
@@ -102,6 +108,19 @@ package struct Evidence {
         let listed = self[.memberAdded].map { name(of: $0.peer) } + stores.flatMap(\.voters).map(name(of:))
         members = Set(runs.map(\.member) + metrics.map(\.member) + listed).sorted()
         complaints = (complaints + runs.flatMap(\.complaints) + measuredComplaints).sortedByTime
+    }
+
+    /// An endpoint names a member only if no other one has it, too: each member may have been asked as `localhost`.
+    private mutating func nameStatuses() {
+        for status in statuses {
+            let isOwn =
+                !status.endpoint.isEmpty && statuses.allSatisfy { $0.endpoint != status.endpoint || $0.id == status.id }
+            status.fact.member = names[status.id] ?? (isOwn ? status.endpoint : status.id)
+            if isOwn { clientURLs[status.member] = clientURLs[status.member] ?? status.endpoint }
+        }
+        statuses = statuses.filter { status in
+            statuses.last { $0.member == status.member && $0.kind == status.kind }?.fact === status.fact
+        }
     }
 
     /// What a server would say about these data directories and these metrics.

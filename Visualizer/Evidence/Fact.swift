@@ -16,7 +16,7 @@ import GoText
 package final class Fact {
     package enum Kind: Sendable {
         // The life of a process.
-        case flags, launched, configured, identified, raftStarted, storeOpened, ready, stopping, fatal
+        case flags, launched, certificates, configured, identified, raftStarted, storeOpened, ready, stopping, fatal
         // Elections.
         case leaderSeen, leaderLost, campaign, votesAsked, voteIgnored, higherTerm, steppedDown, transfer
         // Connections.
@@ -39,6 +39,20 @@ package final class Fact {
         case measured
         /// Any other warning or error, of any program.
         case complaint
+
+        static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .votesAsked]
+    }
+
+    /// How much is known about a line besides the phrase that the catalogue has found in it. The best case is first.
+    package enum Context: Comparable, Sendable {
+        /// etcd or its client wrote it, and it is known what failed.
+        case known
+        /// A member that kept running gave the phrase as the reason why an unknown operation failed.
+        case unknownOperation
+        /// Nothing shows which program wrote it.
+        case unknownProgram
+        /// It is from the log of a program that does not mention etcd.
+        case otherProgram
     }
 
     package let kind: Kind
@@ -53,6 +67,7 @@ package final class Fact {
     package private(set) var seconds = 0.0
     /// What the catalogue knows about the line.
     package internal(set) var entry: KnownMessage?
+    package internal(set) var context = Context.known
     /// Whether a member logged it as an error or worse.
     package internal(set) var isSevere = false
     private let words: ByteSlice
@@ -83,8 +98,8 @@ package final class Fact {
     }
 
     /// The same fact, with this entry of the catalogue.
-    func known(as entry: KnownMessage?) -> Fact {
-        self.entry = entry
+    func known(as entry: KnownMessage?, in context: Context = .known) -> Fact {
+        (self.entry, self.context) = (entry, context)
         return self
     }
 
@@ -99,8 +114,9 @@ package final class Fact {
     package func number(_ name: String) -> Int? { self[name].flatMap { Int($0) } }
     package func duration(_ name: String) -> Double { Double(self[name].flatMap(GoValues.duration) ?? 0) / 1e9 }
 
-    /// The ID of the other member that the line is about.
-    package private(set) lazy var peer: String = Self.peerFields.lazy.compactMap { self[$0] }.first ?? ""
+    /// The ID of the other member that the line is about. A member that wins an election names only itself.
+    package private(set) lazy var peer: String =
+        Self.peerFields.lazy.compactMap { self[$0] }.first ?? (kind == .leaderSeen ? self["id"] ?? "" : "")
 
     private static let peerFields = [
         "peer", "remote-peer-id", "peer-id", "remote-member-id", "added-peer-id", "removed-remote-peer-id",

@@ -7,7 +7,7 @@
 //     .gz                                       unpacked in memory
 //     .ndjson                                   a trace of this server
 //     .db, or a file that begins like bbolt's   a snapshot
-//     other text                                a page of metrics, or else a log
+//     other text                                a page of metrics, or else a log, which may contain the output of `endpoint status`
 //
 // A member is named after its file only if the log itself has no name.
 
@@ -26,6 +26,7 @@ package struct EvidenceError: Error, CustomStringConvertible {
 extension Evidence {
     package init(paths: [String], endpoints: [String]) throws(EvidenceError) {
         self.init()
+        self.paths = paths
         for path in paths {
             if path == "-" {
                 var text = ByteBuffer()
@@ -116,7 +117,9 @@ extension Evidence {
     private mutating func readText(_ text: ByteSlice, file: String) {
         if let page = MetricsPage(text, file: file) { return metrics.append(page) }
         let log = LogReading(text, file: file)
-        if log.runs.isEmpty, log.outside.isEmpty, log.complaints.isEmpty {
+        let printed = MemberStatus.all(in: text, file: file)
+        statuses += printed
+        if log.runs.isEmpty, log.outside.isEmpty, log.complaints.isEmpty, printed.isEmpty {
             unread.append("\(file) contains nothing about etcd that matters")
         }
         runs += log.runs

@@ -64,10 +64,11 @@ extension Evidence {
         }
         let leader = status.leader == .none ? "no leader" : "leader \(status.leader)"
         let cluster = "\(status.header?.clusterID ?? .none)"
-        add(.identified, "member \(run.id) of cluster \(cluster)", ["cluster-id": cluster, "is-live": "true"])
+        add(.identified, "member \(run.id) of cluster \(cluster)", ["cluster-id": cluster])
         add(
             .status, "\(leader), term \(status.raftTerm), index \(status.raftIndex)",
             ["term": "\(status.raftTerm)", "index": "\(status.raftIndex)", "is-learner": "\(status.isLearner)"])
+        statuses.append(MemberStatus(status, from: endpoint))
         for error in status.errors where error.has("NOSPACE", "CORRUPT") {
             add(error.has("NOSPACE") ? .noSpace : .hashDiffers, error)
         }

@@ -10,6 +10,7 @@
 //     Dec 21 07:51:45 host etcd[812]: LINE          [pod/etcd-0/etcd] LINE          etcd-0  | LINE
 //
 // The message is therefore searched for, not expected at the start. The prefix tells the members in one file apart.
+// Raft's lines about elections are recognized in any format, because they begin with the ID of their member.
 //
 // READ NEXT  LogReading.swift
 
@@ -26,9 +27,8 @@ struct LogLine {
     var json = ByteSlice()
 
     init?(_ line: ByteSlice) {
-        guard let found = Self.json(line) ?? Self.console(line) ?? Self.old(line) ?? Self.journal(line) else {
-            return nil
-        }
+        let formats = Self.json(line) ?? Self.console(line) ?? Self.old(line) ?? Self.journal(line)
+        guard let found = formats ?? Self.election(line) else { return nil }
         self = found
     }
 
@@ -50,8 +50,7 @@ struct LogLine {
 
     private static func json(_ line: ByteSlice) -> LogLine? {
         guard let start = line.view.find("{\"") else { return nil }
-        var json = line.dropFirst(start)
-        while json[json.count - 1] <= UInt8(ascii: " ") { json = json.prefix(json.count - 1) }
+        let json = line.dropFirst(start).trimmed
         guard let message = json.field("msg"), let time = json.field("ts") else { return nil }
         var found = LogLine(prefix: line.prefix(start), message: message)
         found.stamp = Timestamp(time.view) ?? Timestamp(number: time.lossyText)
@@ -60,24 +59,25 @@ struct LogLine {
         return found
     }
 
+    /// A terminal or a web page may have turned the tabs into spaces.
     private static func console(_ line: ByteSlice) -> LogLine? {
-        var (parts, rest) = ([ByteSlice](), line)
-        while let tab = rest.view.firstIndex(of: 9) {
-            parts.append(rest.prefix(tab))
-            rest = rest.dropFirst(tab + 1)
-        }
-        guard parts.count >= 3, !parts[1].isEmpty, let (start, stamp) = Timestamp.last(in: parts[0].view) else {
-            return nil
-        }
-        parts.append(rest)
-        // The name of a logger may come before the caller.
-        let caller = parts[2].view.firstIndex(of: UInt8(ascii: ":")) == nil ? 3 : 2
-        guard caller + 1 < parts.count else { return nil }
-        var found = LogLine(prefix: line.prefix(start), message: parts[caller + 1])
-        (found.stamp, found.level, found.origin) = (stamp, parts[1][0] | 0x20, parts[caller])
-        if caller + 2 < parts.count { found.json = parts[caller + 2] }
+        let text = line.view
+        guard let suffix = text.find(".go:") ?? text.find(".swift:"),
+            let (start, stamp) = Timestamp.last(in: text.prefix(suffix))
+        else { return nil }
+        // The time, the level, perhaps the name of a logger, and the caller.
+        let words = line[start..<suffix].lossyText.split(whereSeparator: \.isWhitespace)
+        guard (3...4).contains(words.count), let level = levels.first(where: { $0 == words[1].lowercased() }),
+            let end = (suffix..<text.count).first(where: { text[$0] <= UInt8(ascii: " ") })
+        else { return nil }
+        let fields = text.find("\t{\"", from: end) ?? text.find(" {\"", from: end) ?? text.count
+        var found = LogLine(prefix: line.prefix(start), message: line[end..<fields].trimmed)
+        (found.stamp, found.level) = (stamp, Array(level.utf8)[0])
+        (found.origin, found.json) = (ByteSlice(utf8: String(words[words.count - 1])), line.dropFirst(fields).trimmed)
         return found
     }
+
+    private static let levels = ["debug", "info", "warn", "error", "panic", "fatal"]
 
     private static func old(_ line: ByteSlice) -> LogLine? {
         let text = line.view
@@ -103,25 +103,49 @@ struct LogLine {
 
     /// Under systemd, 3.4 leaves time, level and package to the journal.
     private static func journal(_ line: ByteSlice) -> LogLine? {
-        guard let start = line.view.find(" etcd["), let end = line.view.find("]: ", from: start) else { return nil }
-        var found = LogLine(prefix: line.prefix(end + 3), message: line.dropFirst(end + 3))
+        guard let start = line.view.find(" etcd[") ?? line.view.find(" etcd: "),
+            let end = line.view.find(": "), start < end, line.view.prefix(start).hasClock
+        else { return nil }
+        var found = LogLine(prefix: line.prefix(end + 2), message: line.dropFirst(end + 2))
         (found.level, found.origin) = (UInt8(ascii: "?"), "etcd")
         return found
     }
 
-    /// The part of a prefix that is the same in all lines of one program on one machine.
-    static func speaker(in prefix: ByteSlice) -> ByteSlice {
-        let text = prefix.view
-        if text.starts(with: "[pod/"), let end = text.find("]") { return prefix.prefix(end) }
-        if var end = text.find("]: ") {
-            while end > 0, text[end] != UInt8(ascii: "[") { end -= 1 }
-            var (start, spaces) = (end, 0)
-            while start > 0, spaces < 2 {
-                start -= 1
-                if text[start] == UInt8(ascii: " ") { spaces += 1 }
-            }
-            return prefix[start..<end]
+    /// A program that embeds etcd, or a collector of logs, may have a format of its own.
+    private static func election(_ line: ByteSlice) -> LogLine? {
+        let text = line.view
+        guard let term = text.find(" at term "),
+            let start = (0..<term).first(where: { Wording.isElection(text.dropFirst($0)) })
+        else { return nil }
+        let end = (term + 9..<text.count).first { text.digits($0, 1) == nil } ?? text.count
+        guard start < end else { return nil }
+        var found = LogLine(prefix: line.prefix(start), message: line[start..<end])
+        (found.stamp, found.origin) = (Timestamp.last(in: text)?.stamp, "raft")
+        return found
+    }
+
+    /// The part of a prefix that is the same in all lines of one program on one machine. Its first word names the
+    /// pod, the container or the host. Empty if the prefix names none of them.
+    static func speaker(in prefix: ByteSlice) -> String {
+        if prefix.isEmpty { return "" }
+        let words = prefix.lossyText.split(whereSeparator: \.isWhitespace)
+        if let pod = words.first, pod.hasPrefix("[pod/") {
+            return pod.dropFirst(5).split(separator: "/").joined(separator: " ")
         }
-        return prefix.prefix(text.find("| ") ?? 0)
+        let container = prefix.view.find("| ").flatMap { prefix.prefix($0).lossyText.split(separator: " ").last }
+        // The single letter before a bar is a level.
+        if let container, container.count > 1, isName(container) { return String(container) }
+        let isSyslog = Timestamp(syslog: prefix.view, before: 0) != nil
+        guard let tag = words.firstIndex(where: { $0.hasSuffix("]:") || (isSyslog && $0.hasSuffix(":")) }), tag > 0,
+            isName(words[tag - 1])
+        else { return "" }
+        return "\(words[tag - 1]) \(words[tag].prefix { $0 != "[" && $0 != ":" })"
+    }
+
+    /// Whether this word is anything else than a part of a date or a time. An IP address is a name.
+    private static func isName(_ word: Substring) -> Bool {
+        let isNumeric = word.allSatisfy { $0.isNumber || "-/:.,+TZ[]".contains($0) }
+        return isNumeric
+            ? word.count { $0 == "." } == 3 : !(Timestamp.months + ["UTC", "AM", "PM"]).contains(String(word))
     }
 }

@@ -8,8 +8,8 @@
 //     anything else                         ignored, unless it is an error of etcd's client or of the kernel about etcd
 //
 // Besides, each line but a command is a COMPLAINT if the catalogue knows it, or if a member wrote it as a warning or an
-// error. Phrases such as "permission denied" count only in a line about etcd, or in an excerpt, because the operator has
-// chosen its lines.
+// error. A phrase such as "permission denied" proves little alone, so each complaint records its `Fact.Context`. In a line
+// that does not mention etcd, such a phrase counts only in an excerpt, because the operator has chosen its lines.
 //
 // READ NEXT  Timestamp.swift
 
@@ -26,7 +26,7 @@ struct LogReading {
     /// Complaints that any program may have written.
     private var doubtful: [Fact] = []
     /// The run that each speaker in this file is writing.
-    private var current: [ByteSlice: Run] = [:]
+    private var current: [String: Run] = [:]
     private var command: Fact?
     private var isClientOutput = false
     private var number = 0
@@ -54,7 +54,7 @@ struct LogReading {
             }
             read(Self.unwrapped(line))
         }
-        if runs.isEmpty, number <= 50 || file == Self.paste { complaints += doubtful }
+        if number <= 50 || file == Self.paste { complaints += doubtful }
     }
 
     /// Docker's files and `journalctl -o json` contain each line as a JSON string.
@@ -76,12 +76,17 @@ struct LogReading {
         stamp = stamp ?? Timestamp(syslog: line.prefix.view, before: Double(SystemClock.wallNanoseconds) / 1e9)
         // Raft in 3.4 writes whole seconds, which must not move its line before the previous one.
         if let seconds = stamp?.seconds, seconds != time.rounded(.down) { time = seconds }
+        let meaning = meaning(of: line)
+        // A member's log can follow a terminal without another prompt. Only tools for data files write such lines.
+        if meaning != nil, command?.says(["etcdutl ", "snapshot ", "defrag", "migrate"]) != true {
+            isClientOutput = false
+        }
         if isClientOutput || line.message.view.starts(with: "retrying of unary invoker") {
             let entry = Catalogue.entry(for: text.view, isAboutEtcd: true)
             return addOutput(line.message, json: line.json, time: time, entry)
         }
         let speaker = LogLine.speaker(in: line.prefix)
-        guard let (kind, captures) = meaning(of: line) else {
+        guard let (kind, captures) = meaning else {
             guard line.isFromServer else { return complain(about: text, time: time) }
             current[speaker]?.end = time
             let fact = Fact(.complaint, line.message, json: line.json, file: file, line: number, time: time)
@@ -91,7 +96,7 @@ struct LogReading {
         let fact = Fact(kind, line.message, json: line.json, captures: captures, file: file, line: number, time: time)
         let run = run(of: speaker, for: fact)
         run.isLocalTime = stamp?.hasZone == false
-        if run.id.isEmpty { run.id = fact["id"] ?? fact["local-member-id"] ?? "" }
+        if run.id.isEmpty || kind == .identified { run.id = fact["id"] ?? fact["local-member-id"] ?? run.id }
         run.facts.append(fact)
         run.end = time
         if kind != .revisionSeen, isComplaint(fact, line) { run.complaints.append(fact) }
@@ -103,24 +108,35 @@ struct LogReading {
         let words = detail.map { ByteSlice(line.message.array + [32] + $0.array) } ?? line.message
         fact.entry = fact.kind == .slowRequest ? Self.slowRequest : Catalogue.entry(for: words.view, isAboutEtcd: true)
         fact.isSevere = line.isSevere
+        // Whatever ended a process is not harmless.
+        if line.isFatal, fact.entry?.rank == .notice { fact.entry = nil }
+        if fact.kind == .complaint, let entry = fact.entry {
+            // Go reports an error as "what failed: why". A phrase that begins in the first part describes the whole.
+            let end = line.message.view.find(": ") ?? line.message.count
+            let isWhole = Catalogue.entry(for: words.view, isAboutEtcd: true, beginningBefore: end) === entry
+            if !isWhole { fact.context = .unknownOperation }
+        }
         return fact.entry != nil || line.isSevere || line.isWarning
     }
 
     private static let slowRequest = Catalogue["slow-request"]
-    private static let signsOfEtcd: [ByteSlice] = ["etcd", "ETCD", "Etcd", ":2379", ":2380"]
+    private static let signsOfEtcd: [ByteSlice] = ["etcd", "ETCD", "Etcd", ":2379", ":2380", " k3s[", " rke2["]
 
-    private func entry(for line: ByteSlice) -> (entry: KnownMessage?, isDoubtful: Bool) {
-        guard let entry = Catalogue.entry(for: line.view, isAboutEtcd: true) else { return (nil, false) }
-        if isClientOutput || Self.signsOfEtcd.contains(where: { line.view.find($0.view) != nil }) {
-            return (entry, false)
-        }
-        return Catalogue.entry(for: line.view, isAboutEtcd: false).map { ($0, false) } ?? (entry, true)
+    /// Looks up a line that is not in a member's format. It is doubtful if any program could have written it.
+    private func lookUp(_ line: ByteSlice) -> (entry: KnownMessage, context: Fact.Context, isDoubtful: Bool)? {
+        let text = line.view
+        guard let entry = Catalogue.entry(for: text, isAboutEtcd: true) else { return nil }
+        // All errors of etcd's API begin with this word, whichever client prints them.
+        if isClientOutput || text.find("etcdserver: ") != nil { return (entry, .known, false) }
+        if Self.signsOfEtcd.contains(where: { text.find($0.view) != nil }) { return (entry, .unknownProgram, false) }
+        if let own = Catalogue.entry(for: text, isAboutEtcd: false) { return (own, .unknownProgram, false) }
+        return (entry, text.hasClock ? .otherProgram : .unknownProgram, true)
     }
 
     /// Keeps a line of another program if the catalogue knows it.
     private mutating func complain(about line: ByteSlice, time: Double) {
-        guard case (let entry?, let isDoubtful) = entry(for: line) else { return }
-        let fact = Fact(.complaint, line, file: file, line: number, time: time).known(as: entry)
+        guard let (entry, context, isDoubtful) = lookUp(line) else { return }
+        let fact = Fact(.complaint, line, file: file, line: number, time: time).known(as: entry, in: context)
         if isDoubtful { doubtful.append(fact) } else { complaints.append(fact) }
     }
 
@@ -142,16 +158,20 @@ struct LogReading {
         return nil
     }
 
-    private mutating func run(of speaker: ByteSlice, for fact: Fact) -> Run {
+    private mutating func run(of speaker: String, for fact: Fact) -> Run {
         let last = current[speaker]
         let isStart = fact.kind == .flags || (fact.kind == .launched && last?.facts.last?.kind != .flags)
-        if let last, !isStart { return last }
+        if let last, !isStart {
+            current[speaker] = author(of: fact, after: last)
+            return current[speaker] ?? last
+        }
+        // The lines just before a start come from the new process.
+        if let last, last.end > fact.time - 1 { last.end = last.facts.last?.time ?? last.end }
         // A process can fail before it tells its name. It is then the same member as before.
         let run = Run()
-        let label = speaker.isEmpty ? file.split(separator: "/").last ?? "" : speaker.lossyText[...]
-        let word = label.split { $0 == " " || $0 == "/" }.first { $0 != "[pod" } ?? label
+        let label = speaker.split(separator: " ").first ?? file.split(separator: "/").last ?? ""
         run.member =
-            last.map { $0.setting("name") ?? $0.member } ?? String(word.dropLast(word.hasSuffix(".log") ? 4 : 0))
+            last.map { $0.setting("name") ?? $0.member } ?? String(label.dropLast(label.hasSuffix(".log") ? 4 : 0))
         if run.member == Self.paste { run.member = "this member" }
         run.member = fact["args"]?.text(after: "\"--name=", until: "\"") ?? run.member
         if last?.id.isEmpty == false, last?.setting("name") == nil { run.id = last?.id ?? "" }
@@ -160,9 +180,22 @@ struct LogReading {
         return run
     }
 
+    /// Excerpts of several members can follow each other without a prefix. Only Raft's IDs tell them apart.
+    private mutating func author(of fact: Fact, after last: Run) -> Run {
+        guard Fact.Kind.elections.contains(fact.kind), let id = fact["id"], !["", "0", id].contains(last.id) else {
+            return last
+        }
+        if let known = runs.last(where: { $0.id == id }) { return known }
+        let run = Run()
+        (run.id, run.member, last.member) = (id, id, last.id)
+        runs.append(run)
+        return run
+    }
+
     private mutating func readPlain(_ line: ByteSlice) {
         let text = line.view
-        if let prompt = text.prefix(min(text.count, 80)).find("$ ") {
+        let head = text.prefix(min(text.count, 80))
+        if let prompt = head.find("$ ") ?? head.find("@").flatMap({ head.find("# ", from: $0) }) {
             time = Timestamp(text)?.seconds ?? time
             let typed = Fact(.command, line.dropFirst(prompt + 2), file: file, line: number, time: time)
             typed.member = String(text.prefix(prompt).lossyText.split(separator: " ").last ?? "")
@@ -180,25 +213,25 @@ struct LogReading {
             return run.complaints.append(fact)
         }
         let own = Timestamp(text)?.seconds
-        let isAboutEtcd = ["etcdserver: ", "etcd) total-vm", "'oom-kill'"].contains { (sign: ByteSlice) in
-            text.find(sign.view) != nil
-        }
+        let signs: [ByteSlice] = ["etcdserver: ", "etcd) total-vm", "etcd.service: Failed with result 'oom-kill'"]
+        let isAboutEtcd = signs.contains { text.find($0.view) != nil }
         guard isAboutEtcd || (command != nil && runs.isEmpty || isClientOutput) && !text.isEmpty else {
             return complain(about: line, time: own ?? time)
         }
-        let (entry, isDoubtful) = entry(for: line)
-        addOutput(line, time: own, isDoubtful ? nil : entry)
-        if isDoubtful { complain(about: line, time: own ?? time) }
+        let found = lookUp(line)
+        addOutput(line, time: own, found?.isDoubtful == true ? nil : found?.entry, in: found?.context ?? .known)
+        if found?.isDoubtful == true { complain(about: line, time: own ?? time) }
     }
 
     /// Output without a time of its own gets that of the line before, and a field that says so.
     private mutating func addOutput(
-        _ words: ByteSlice, json: ByteSlice = ByteSlice(), time own: Double?, _ entry: KnownMessage?
+        _ words: ByteSlice, json: ByteSlice = ByteSlice(), time own: Double?, _ entry: KnownMessage?,
+        in context: Fact.Context = .known
     ) {
         let typed = [("command", command?.message ?? "")] + (own == nil ? [("is-later", "true")] : [])
         let fact = Fact(.output, words, json: json, captures: typed, file: file, line: number, time: own ?? time)
         fact.member = command?.member ?? ""
         outside.append(fact)
-        if entry != nil { complaints.append(fact.known(as: entry)) }
+        if entry != nil { complaints.append(fact.known(as: entry, in: context)) }
     }
 }

@@ -3,7 +3,7 @@
 // Most metrics count since the start of the process. A month of good syncs hides a bad minute, so two pages of the same
 // process say more than one: their difference covers only the time between them.
 //
-// READ NEXT  StoredData.swift
+// READ NEXT  MemberStatus.swift
 
 import Bytes
 

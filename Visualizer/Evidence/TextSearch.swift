@@ -31,9 +31,24 @@ extension ByteView {
         }
         return number
     }
+
+    /// Whether it contains a time of day, as every line of a log does.
+    var hasClock: Bool {
+        (0..<Swift.max(0, count - 7)).contains {
+            self[$0 + 2] == UInt8(ascii: ":") && self[$0 + 5] == UInt8(ascii: ":") && digits($0, 2) != nil
+        }
+    }
 }
 
 extension ByteSlice {
+    /// Without the spaces and control characters at both ends.
+    var trimmed: ByteSlice {
+        var (start, end) = (0, count)
+        while start < end, self[start] <= UInt8(ascii: " ") { start += 1 }
+        while start < end, self[end - 1] <= UInt8(ascii: " ") { end -= 1 }
+        return self[start..<end]
+    }
+
     /// The value of a field of this JSON object: the contents of a string, or the text of a number or a list.
     /// Nil if the value is cut off, because `115ms` without its end means 115 minutes.
     func field(_ name: ByteSlice) -> ByteSlice? {

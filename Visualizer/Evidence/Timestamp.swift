@@ -12,6 +12,8 @@ package struct Timestamp {
     let seconds: Double
     let hasZone: Bool
 
+    static let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
+
     package init(seconds: Double, hasZone: Bool = true) { (self.seconds, self.hasZone) = (seconds, hasZone) }
 
     /// Reads the time at the beginning of the text.
@@ -43,12 +45,12 @@ package struct Timestamp {
 
     /// Syslog leaves out the year. The last such date before `now` is taken, with a day to spare for zones.
     init?(syslog text: ByteView, before now: Double) {
-        let months: ByteView = "JanFebMarAprMayJunJulAugSepOctNovDec"
-        guard text.count >= 15, let month = months.find(text.prefix(3)), let clock = Self.clock(text.dropFirst(7)),
+        guard text.count >= 15, let month = Self.months.firstIndex(of: text.prefix(3).lossyText),
+            let clock = Self.clock(text.dropFirst(7)),
             let day = text.digits(4, 2) ?? text.digits(5, 1)
         else { return nil }
         let year = Timestamp(seconds: now).date.year
-        let times = [year, year - 1].map { Double(Self.days($0, month / 3 + 1, day) * 86400 + clock) }
+        let times = [year, year - 1].map { Double(Self.days($0, month + 1, day) * 86400 + clock) }
         self.init(seconds: times[0] > now + 86400 ? times[1] : times[0], hasZone: false)
     }
 

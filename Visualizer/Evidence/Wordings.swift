@@ -14,7 +14,13 @@ struct Wording: Sendable {
     private static let table: KeyValuePairs<Fact.Kind, [String]> = [
         .flags: ["Running: "],
         .launched: ["configuring peer listeners", "etcd Version: {etcd-version}"],
-        .configured: ["starting an etcd server", "name = {name}", "advertise client URLs = {advertise-client-urls}"],
+        .certificates: [
+            "starting with peer TLS", "starting with client TLS", "peerTLS: {tls-info}", "ClientTLS: {tls-info}",
+        ],
+        .configured: [
+            "starting an etcd server", "name = {name}", "data dir = {data-dir}",
+            "advertise client URLs = {advertise-client-urls}",
+        ],
         .identified: [
             "starting local member", "restarting local member", "starting member {id} in cluster {cluster-id}",
             "restarting member {id} in cluster {cluster-id} at",
@@ -26,11 +32,15 @@ struct Wording: Sendable {
 
         .leaderSeen: [
             "raft.node: {id} elected leader {peer} at term {term}",
-            "raft.node: {id} changed leader from {} to {peer} at term {term}", "leadership changed",
+            "raft.node: {id} changed leader from {} to {peer} at term {term}", "became leader at term {term}",
+            "leadership changed",
         ],
         .leaderLost: ["raft.node: {id} lost leader {peer} at term {term}"],
         .campaign: ["became pre-candidate at term {term}", "became candidate at term {term}"],
-        .votesAsked: ["[logterm: {term}, index: {index}] sent Msg", "[logterm: {term}, index: {index}, {}] cast Msg"],
+        .votesAsked: [
+            "[logterm: {term}, index: {index}] sent Msg{} request to {peer} at",
+            "[logterm: {term}, index: {index}, {}] cast Msg",
+        ],
         .voteIgnored: ["[logterm: {}] ignored Msg{}Vote from {peer} "],
         .higherTerm: ["[term: {}] received a Msg{}Resp message with higher term from {peer} "],
         .steppedDown: ["stepped down to follower since quorum is not active"],
@@ -134,6 +144,12 @@ struct Wording: Sendable {
             return (wording.kind, hasID ? captures + [("id", message.prefix(digits).lossyText)] : captures)
         }
         return nil
+    }
+
+    /// Whether the text begins with one of Raft's messages about elections, including the ID of its member.
+    static func isElection(_ text: ByteView) -> Bool {
+        guard let (kind, captures) = meaning(of: text) else { return false }
+        return Fact.Kind.elections.contains(kind) && captures.contains { $0.name == "id" }
     }
 
     private func captures(in message: ByteView) -> Captures? {

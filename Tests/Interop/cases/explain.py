@@ -161,6 +161,14 @@ def harm(text, harmless=(), innocent=()):
     return problems
 
 
+#: The placeholders whose values a capture does not have.
+UNNAMED = {"a20": {"LEASE"}}
+
+
+def placeholders(text):
+    return [word for command in re.findall(r"^    \$ .*", text, re.M) for word in re.findall(r"(?<=[ =/])[A-Z][A-Z-]+\b", command)]
+
+
 def says(text, cause, what):
     first, *rest = cause.split(" ... ")
     pattern = ".*".join(map(re.escape, [first, *rest]))
@@ -274,7 +282,9 @@ def incidents():
         form = list(FORMATS)[number % len(FORMATS)]
         changed = copy(f"{folder}/{name}", lambda place, lines, form=form: noisy(place, FORMATS[form](place, lines)))
         says(explain(changed), CAUSES.get(name, HEALTHY), f"{name} as {form}, with noise")
-        says(explain(copy(f"{folder}/{name}")), CAUSES.get(name, HEALTHY), name)
+        text = explain(copy(f"{folder}/{name}"))
+        says(text, CAUSES.get(name, HEALTHY), name)
+        expect(set(placeholders(text)) <= UNNAMED.get(name, set()), f"{name} has placeholders:\n{text}")
     says(explain(copy(f"{folder}/a42", each(in_zone))), CAUSES["a42"], "times without a zone")
     for missing, cause in WITHOUT.items():
         name, member = missing.split("/")
@@ -308,13 +318,21 @@ def parts_of(name):
 
 
 def subsets():
-    """No part of any capture leads to advice that harms the true cluster, to certainty about an innocent member, or to a false all-clear."""
+    """No part of any capture leads to advice that harms the true cluster, to certainty about an innocent member, to a false all-clear,
+    or to two findings. If a part names the cause, so does each part that contains it."""
     def judge(name):
         parts, members = parts_of(name)
         innocent, problems = set(members) - set(GUILTY.get(name, [])), []
-        for part in parts:
+        right = []
+        for part in sorted(parts, key=len):
             text = explain(*part, "--width", "500")
             found = harm(text, HARMLESS.get(name, ()), innocent)
+            if CAUSES.get(name, HEALTHY).partition(" ... ")[0] in text.partition("\n")[0]:
+                right.append(set(part))
+            elif any(smaller < set(part) for smaller in right):
+                found.append("is worse than a part of it")
+            # In h11, a client makes two different mistakes.
+            found += ["has two findings"] * ("ALSO FOUND" in text and name != "h11")
             logged = {pathlib.Path(path).stem for path in part if path.endswith(".log")}
             if HEALTHY in text and set(members) - logged - NO_VOTERS.get(name, set()):
                 found.append("calls a cluster healthy without seeing all members")
@@ -341,7 +359,7 @@ def planted():
 PASTES = [line.split(" => ") for line in r"""
 etcdserver: the member has been permanently removed from the cluster => was removed from the cluster
 {"level":"warn","ts":"2026-01-05T10:00:00.000Z","caller":"wal/wal.go:805","msg":"slow fdatasync","took":"7.5s","expected-duration":"1s"} => disk of this member is slow
-Jan  5 10:00:00 db1 etcd: sync duration of 7.5s, expected less than 1s => disk of a member is slow
+Jan  5 10:00:00 db1 etcd: sync duration of 7.5s, expected less than 1s => disk of db1 is slow
 Error from server: rpc error: code = DataLoss desc = etcdserver: corrupt cluster => different data
 E0105 10:00:00.000000 1 status.go:71] apiserver received an error: etcdserver: mvcc: database space exceeded => Space exceeded
 Jan 05 10:00:00 n1 k3s[9]: time="2026-01-05T10:00:00Z" level=fatal msg="etcd cluster join failed: duplicate node name found" => already in the cluster
@@ -372,11 +390,190 @@ def pastes():
         says(explain("-", paste=random.Random(seed).randbytes(seed * 20_000).decode("utf-8", "surrogateescape")), UNKNOWN, "random bytes")
 
 
+def log_line(level, message, second=0, caller="etcdserver/server.go:1", **fields):
+    """A line as etcd 3.5 writes it."""
+    fields = {name.replace("_", "-"): value for name, value in fields.items()}
+    line = {"level": level, "ts": f"2026-03-05T10:{second // 60:02}:{second % 60:02}.000Z", "caller": caller, "msg": message, **fields}
+    return json.dumps(line, separators=(",", ":")) + "\n"
+
+
+def judge_pastes(cases):
+    """Each case is a paste, its explanation, and what that must not contain."""
+    problems = []
+    for paste, cause, *forbidden in cases:
+        text = explain("-", "--width", "500", paste=paste + "\n")
+        try:
+            says(text, cause, paste)
+            expect(not harm(text) and not any(re.search(word, text) for word in forbidden), f"{paste} should not lead to {forbidden}:\n{text}")
+        except results.Wrong as problem:
+            problems.append(str(problem))
+    expect(not problems, f"{len(problems)} of {len(cases)} pastes:\n" + "\n".join(problems))
+    return f"{len(cases)} pastes"
+
+
+def certainty():
+    """A phrase is certain only with the rest of its message, and only if etcd wrote it. The same holds for harmless ones."""
+    locked, full = "fileutil: file already locked", "write /data/x: no space left on device"
+    def confstate(second):
+        return log_line("error", "failed to update storage version", second, error="cannot detect storage schema version: missing confstate information")
+    return judge_pastes([
+        (log_line("warn", "failed to lock file", caller="fileutil/purge.go:80", path="/d/member/wal/0-0.wal", error=locked), f"{UNKNOWN} ... Harmless"),
+        (log_line("fatal", "failed to open WAL", error=locked), "Another process uses ... Certain"),
+        (log_line("info", "db file is flocked by another process, or taking too long", path="/d/member/snap/db"), "waits for its database", "Certain"),
+        (log_line("warn", "failed to write a profile", error=full), "is full ... Likely"),
+        (log_line("fatal", "failed to save Raft hard state and entries", error=full), "is full ... Certain"),
+        (confstate(0), "cannot update the version of its storage ... Likely", "Harmless"),
+        (confstate(0) + confstate(60), "cannot update the version of its storage ... Certain"),
+        (log_line("error", "failed to update storage version", error="the moon is in the wrong phase"), f"{UNKNOWN} ... NOT EXPLAINED", "Harmless"),
+        (log_line("fatal", "failed to start", error="context canceled"), f"{UNKNOWN} ... NOT EXPLAINED", "Harmless"),
+        ('10.0.0.9 - - [05/Mar/2026:10:00:00 +0000] "GET /v2/shop/cart HTTP/1.1" 404 Not Found', UNKNOWN),
+        ('2026/03/05 10:00:00 [error] 7#7: *1 upstream replied: 404 page not found, client: 10.0.0.9', UNKNOWN),
+        ('2026/03/05 10:00:00 [error] 7#7: *1 "/srv/docs/etcd/" 404 page not found', "does not know the path ... Possible"),
+        ("Mar  5 10:00:00 web kafka[7]: Cluster ID mismatch", UNKNOWN),
+        ("Mar  5 10:00:00 web containerd[7]: panic: freepages: failed to get all reachable pages", UNKNOWN),
+        ("x509: certificate has expired or is not yet valid", "certificate has expired ... Likely"),
+        ("root@db1:~# etcdctl get a\nError: x509: certificate has expired or is not yet valid", "certificate has expired ... Certain"),
+    ])
+
+
+def elections(member, others, rounds, form=lambda second, text: log_line("info", text, second, "v3@v3.5.0/raft.go:1")):
+    """The lines of a member that asks for votes once a second, and gets none."""
+    texts = ["became pre-candidate at term 4"] + [f"[logterm: 4, index: 90] sent MsgPreVote request to {other} at term 4" for other in others]
+    return "".join(form(second, f"{member} {text}") for second in range(rounds) for text in texts)
+
+
+A, B, C = "a10d8f7920cc71c7", "b2705b7bc6c4bf28", "c4b162836d3eaf3a"
+
+
+def prefixes():
+    """No prefix turns a part of a date into the name of a member."""
+    line = log_line("warn", "slow fdatasync", caller="wal/wal.go:805", took="7.5s").strip()
+    names = {"Mar  5 10:00:00 db1 docker: etcd-0  | ": "etcd-0", "Mar 5, 2026 @ 10:00:00.000 | ": "this member", "Mar 05 10:00:00 db1 etcd: ": "db1",
+             "Mar 05 10:00:00 etcd[7]: ": "this member", "Thu 2026-03-05 10:00:00 UTC db1 etcd[7]: ": "db1", "Mar 05 10:00:00 10.0.0.1 etcd[7]: ": "10.0.0.1",
+             "5 Mar | ": "this member"}
+    return judge_pastes([(prefix + line, f"disk of {name} is slow") for prefix, name in names.items()])
+
+
+def status(*members, indent=None):
+    """The output of `endpoint status -w json`, for members with an ID, a revision, an applied index and perhaps a cluster."""
+    return json.dumps([
+        {"Endpoint": f"10.0.0.{number}:2379", "Status": {
+            "header": {"cluster_id": cluster[0] if cluster else 7, "member_id": int(name, 16), "revision": revision, "raft_term": 4},
+            "version": "3.5.0", "leader": int(A, 16), "raftIndex": index, "raftTerm": 4, "raftAppliedIndex": index}}
+        for number, (name, revision, index, *cluster) in enumerate(members, 1)], indent=indent, separators=(",", ": " if indent else ":"))
+
+
+def state():
+    """Statuses, hashes and elections show faults without any error line."""
+    diverged = [(A, 1300, 1400), (B, 1300, 1400), (C, 1100, 1400)]
+    def hashes(*members):
+        return json.dumps([{"Endpoint": f"h{number}:2379", "HashKV": {"header": {"cluster_id": 7, "member_id": number, "revision": revision, "raft_term": 4},
+                                                                      "hash": value, "compact_revision": -1}} for number, (revision, value) in enumerate(members, 1)])
+    table = "| ENDPOINT | ID | IS LEADER | RAFT TERM |\n" + f"| h1:2379 | {A} | true | 2 |\n| h2:2379 | {B} | %s | 2 |"
+    refused = "".join(log_line("warn", "prober detected unhealthy status", 1, remote_peer_id=peer, error="dial tcp 10.0.0.2:2380: connect: connection refused")
+                      for peer in (B, C))
+    forms = [lambda second, text: f"{text}\n", lambda second, text: f"2026-03-05T10:00:0{second}Z   INFO   raft   v3@v3.5.0/raft.go:1   {text}\n",
+             lambda second, text: f"raft2026/03/05 10:00:0{second} INFO: {text}\n", lambda second, text: f'{{"message":"{text}","level":6}}\n']
+    return judge_pastes([
+        (status(*diverged), "10.0.0.3:2379 has different data ... revision 1100 at entry 1400 ... Certain"),
+        (status(*diverged, indent=2)[:-8], "10.0.0.3:2379 has different data"),
+        ("\n".join(map(status, diverged)), f"{C} has different data"),
+        (status(*diverged[1:]), "The members have different data", "Innocent"),
+        (status((A, 1300, 1400), (B, 1302, 1403), (C, 900, 1401)), "10.0.0.3:2379 has different data"),
+        (status((A, 1300, 1400), (B, 1302, 1403), (C, 900, 950)), f"{UNKNOWN} ... no contradiction", "nothing about etcd"),
+        (status((A, 1300, 1400), (B, 1301, 1400)), "different data ... Possible"),
+        (status((A, 1300, 1400), (B, 1, 1400), (C, 1, 1400)), "Only 10.0.0.1:2379 has data", "Innocent"),
+        (status((A, 1300, 1400), (B, 20, 30, 8), (C, 20, 30, 8)), "Only 10.0.0.1:2379 has data", "Innocent"),
+        (status((A, 1300, 1400), (B, 1300, 1400), (C, 1, 4, 8)), "2 different clusters"),
+        (hashes((9, 5), (9, 6), (9, 5)), "h2:2379 has different data"),
+        (hashes((9, 5), (10, 6), (9, 5)), UNKNOWN),
+        (table % "true", "2 different clusters"),
+        (table % "false", UNKNOWN),
+        (elections(A, [B, C], 3), "cannot reach a majority ... Likely"),
+        (elections(A, [B, C], 3) + refused, "cannot reach a majority ... is not running ... Likely"),
+        ("h$ etcdctl get a\nError: context deadline exceeded\n" + elections(A, [B, C], 3), "cannot reach a majority ... Likely"),
+        (elections(A, [B, C], 2), "cannot reach a majority ... Possible"),
+        (elections(A, [B, C], 1), UNKNOWN),
+        (elections(A, [B, C], 3) + log_line("info", f"{A} became leader at term 5", 3), UNKNOWN),
+        (elections(A, [B, C], 3) + elections(B, [A, C], 3), f"{A} and {B} are running, but elect no leader"),
+    ] + [(elections(A, [B, C], 3, form), "cannot reach a majority") for form in forms])
+
+
+def one_fault():
+    """Several members, hosts or wordings do not make several findings, but two faults do."""
+    def pod(name, line):
+        return f"[pod/{name}/etcd] {line}"
+    def unknown(host, second):
+        return log_line("warn", "failed to resolve URL Host", second, error=f"lookup {host} on 10.0.0.10:53: no such host")
+    full = log_line("fatal", "failed to save Raft hard state and entries", error="no space left on device")
+    text = explain("-", paste=pod("p1", full) + pod("p2", log_line("fatal", "failed to open WAL", 50, error="walpb: crc mismatch")))
+    expect(text.count("ALSO FOUND") == 1, text)
+    return judge_pastes([
+        (pod("p1", full) + pod("p2", full), "disk of p1 is full ... The same fault: The disk of p2 is full"),
+        (unknown("db1", 0) + unknown("db2", 0) + unknown("db3", 0), "db1 cannot be resolved ... db2 ... db3"),
+        (unknown("db1", 0) + log_line("fatal", "discovery failed", 40, error="cannot fetch cluster info from peer urls"), "db1 cannot be resolved ... cannot join"),
+        ("".join(pod(name, log_line("warn", "slow fdatasync", second, took="3s")) for name, second in [("p1", 0), ("p2", 100)]), "disk of p1 is slow ... disk of p2"),
+        ("x509: certificate signed by unknown authority\nremote error: tls: bad certificate", "authority that the other side does not trust"),
+    ])
+
+
+def commands():
+    """A command has the names that the evidence gives, and a shell reads each of them as one word."""
+    def typed(command, error):
+        return f"h$ {command}\nError: {error}"
+    return judge_pastes([(paste, cause, r"\$ .*[ =/](HOST|FILE|PATH|DATA-DIR|URL|USER|LEASE)\b") for paste, cause in [
+        ("etcd: dial tcp: lookup db3.example on 10.0.0.10:53: no such host", "cannot be resolved ... getent hosts db3.example"),
+        ("etcd: dial tcp 10.0.0.7:12380: connect: no route to host", "blocks the way ... ping 10.0.0.7; nc -vz 10.0.0.7 12380"),
+        ("etcd: dial tcp [fd00::7]:2379: i/o timeout", "drops the client's packets ... nc -vz -w 3 fd00::7 2379"),
+        (typed("etcdctl --endpoints=db1:4001 get a", "context deadline exceeded"), f"{UNKNOWN} ... https://db1:4001/version"),
+        (typed("etcdutl snapshot restore monday", "expected sha256 [1], got [2]"), "snapshot file is damaged ... sha256sum monday"),
+        (typed("etcdctl --cert /pki/me.pem get a", "remote error: tls: bad certificate"), "is rejected ... -in /pki/me.pem"),
+        (typed("etcdctl --user=ann:SECRET get a", "etcdserver: permission denied"), "no permission ... user get ann --detail"),
+        ("etcd: open /pki/ca.crt: permission denied", "may not read ... namei -l /pki/ca.crt"),
+        ("etcd: open /pki/`id`.crt: permission denied", "may not read ... namei -l '/pki/`id`.crt'"),
+        (log_line("fatal", "failed to save", error="write /srv/e/member/wal/0.tmp: no space left on device"), "is full ... df -h /srv/e;"),
+        ("Get http://db1:2379/v2/keys/a: 404 Not Found", "does not offer ... curl http://db1:2379/version"),
+    ]])
+
+
+def last_copy():
+    """Two members lose their directories and form a new majority. No source may turn that against the third one."""
+    cluster = Cluster(["ours"] * 3).start()
+    try:
+        keeper, *others = cluster.members
+        for number in range(20):
+            cluster.ask("Put", pb.PutRequest(key=b"old%d" % number, value=b"1"))
+        retry(lambda: keeper.ask("Range", pb.RangeRequest(key=b"old0")), "the first member has all keys")
+        for member in cluster.members:
+            member.stop()
+        for member in others:
+            shutil.rmtree(f"{member.directory}/member")
+            member.spawn()
+        for member in others:
+            member.wait_until_ready()
+        cluster.ask("Put", pb.PutRequest(key=b"new", value=b"1"))
+        for member in others:
+            retry(lambda member=member: member.ask("Range", pb.RangeRequest(key=b"new")), "both have the new key")
+        endpoints = "--endpoints=" + ",".join(member.address for member in others)
+        texts = [explain(keeper.directory, endpoints)]
+        for member in others:
+            member.stop()
+        logs, folders = [member.log for member in cluster.members], [member.directory for member in cluster.members]
+        for text in texts + [explain(*logs), explain(*folders), explain(*logs, *folders)]:
+            says(text, f"Only {keeper.name} has data ... cp -a {keeper.directory}", "two empty members")
+            expect(not harm(text) and "Innocent" not in text, text)
+    finally:
+        cluster.close()
+
+
 def catalogue():
     """The page is up to date, each of its phrases leads to its own entry, and no entry gives risky advice."""
     page = visualizer("explain", "--list").stdout
     expect(page == pathlib.Path(CHECKOUT, "Tutorials/error-messages.md").read_text(),
            "run `visualizer explain --list > Tutorials/error-messages.md`")
+    entries = pathlib.Path(CHECKOUT, "Visualizer/Catalogue/Messages.txt").read_text()
+    origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
+    expect(origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry")
     cases = [(title, phrase) for title, phrases in re.findall(r"^### (.*)\n\n```text\n([^`]*)```", page, re.M) for phrase in phrases.splitlines()]
     harmless = page.partition("## Warnings that need no action")[2]
     def check(title, phrase):
@@ -546,6 +743,6 @@ def speed():
 
 
 if __name__ == "__main__":
-    results.run_all([formats, citations, pictures, incidents, subsets, planted, pastes, catalogue, directories, access, live, traces,
-                     distance, speed])
+    results.run_all([formats, citations, pictures, incidents, subsets, planted, pastes, certainty, prefixes, state, one_fault, commands,
+                     last_copy, catalogue, directories, access, live, traces, distance, speed])
     results.finish()

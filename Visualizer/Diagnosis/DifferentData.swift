@@ -1,0 +1,135 @@
+// DifferentData.swift: members whose keys differ, although they have applied the same log.
+//
+// Most of them log nothing, so their state is compared:
+//
+//     two databases        the first revision in which they differ
+//     two statuses         an entry of the log adds at most one revision, so the same index means the same revision
+//     two hashes           of the same revisions
+//
+// A member is blamed only if the others agree with each other, and only if LastCopy.swift has found that they did not
+// simply lose more.
+//
+// READ NEXT  LastCopy.swift
+
+import Catalogue
+import Evidence
+
+/// Two members whose data differ. Each pair occurs in both orders.
+struct Difference {
+    let member: String
+    let other: String
+    let story: String
+    let clues: [[Fact]]
+    /// What is missing to rule out that one of them only lags.
+    var missing: [String] = []
+}
+
+extension Diagnosis {
+    /// The first change in which two copies differ, among the revisions that both must have.
+    func firstDifference(_ one: StoredData, _ other: StoredData) -> StoredData.Change? {
+        let (compacted, newest) = (max(one.compacted, other.compacted), min(one.revision, other.revision))
+        // Up to a compaction, only the last change of each key is certain to be there.
+        func comparable(_ store: StoredData) -> [StoredData.Change] {
+            var last: [String: StoredData.Change] = [:]
+            for change in store.changes where change.revision <= compacted {
+                last[change.key] = change.value == nil ? nil : change
+            }
+            return store.changes.filter { $0.revision <= compacted ? last[$0.key] == $0 : $0.revision <= newest }
+        }
+        guard compacted <= newest else { return nil }
+        let (left, right) = (comparable(one), comparable(other))
+        if let (a, b) = zip(left, right).first(where: { $0 != $1 }) { return a.revision <= b.revision ? a : b }
+        return left.dropFirst(right.count).first ?? right.dropFirst(left.count).first
+    }
+
+    private func difference(_ one: StoredData, _ other: StoredData) -> Difference? {
+        guard one.cluster == other.cluster, one.member != other.member, let change = firstDifference(one, other) else {
+            return nil
+        }
+        var story =
+            "The databases of \(one.member) and \(other.member) first differ at revision \(change.revision), in the "
+            + "key \(change.key)."
+        var clues: [[Fact]] = []
+        if let request = requests(behind: change.key, in: other)[change.revision] {
+            clues.append(other.cite("entry \(request.index) of term \(request.term) wrote it: \(request.summary)"))
+            if one.requests.contains(where: { $0.index == request.index && $0.summary == request.summary }) {
+                story += " Both logs have entry \(request.index), which wrote it, so the database changed, not the log."
+            }
+        }
+        let hasChange = one.changes.contains { $0.revision == change.revision && $0.key == change.key }
+        clues.append(
+            one.cite("revision \(change.revision) " + (hasChange ? "has other contents" : "lacks this change")))
+        return Difference(member: one.member, other: other.member, story: story, clues: clues)
+    }
+
+    private func difference(_ one: MemberStatus, _ other: MemberStatus) -> Difference? {
+        // A restore may lie between two different terms.
+        guard one.cluster == other.cluster, one.term == other.term, one.id != other.id else { return nil }
+        let clues = [[one.fact], [other.fact]]
+        if let own = one.hash, let theirs = other.hash {
+            guard own.revisions == theirs.revisions, own.value != theirs.value else { return nil }
+            let story = "\(one.member) and \(other.member) have different hashes for the same revisions."
+            return Difference(member: one.member, other: other.member, story: story, clues: clues)
+        }
+        guard let own = one.revision, let ownIndex = one.applied ?? one.index,
+            let theirs = other.revision, let theirIndex = other.applied ?? other.index
+        else { return nil }
+        let (revisions, entries) = (own - theirs, ownIndex - theirIndex)
+        let excess = max(revisions - max(entries, 0), min(entries, 0) - revisions)
+        // A busy member applies a few entries between reading the two numbers. A live one also tells its hash.
+        let isClear = excess >= 10
+        guard isClear || (excess > 0 && !one.isLive) else { return nil }
+        return Difference(
+            member: one.member, other: other.member,
+            story:
+                "\(one.member) has revision \(own) at entry \(ownIndex) of the log, but \(other.member) has revision "
+                + "\(theirs) at entry \(theirIndex). The same entries must lead to the same revision.",
+            clues: clues,
+            missing: (isClear ? [] : ["a second status", "the hashes"])
+                + (one.applied == nil || other.applied == nil ? ["the applied index"] : []))
+    }
+
+    /// The doubtful ones count only if there is no clear one.
+    var differences: [Difference] {
+        let stores = evidence.stores.filter { !$0.isSnapshot && $0.databaseDamage == nil }
+        let all =
+            stores.flatMap { one in stores.compactMap { difference(one, $0) } }
+            + evidence.statuses.flatMap { one in evidence.statuses.compactMap { difference(one, $0) } }
+        let clear = all.filter(\.missing.isEmpty)
+        return clear.isEmpty ? all : clear
+    }
+
+    /// The lines in which members report different hashes.
+    var hashReports: [Fact] { (evidence[.hashDiffers] + failures.saying("data inconsistency")).sortedByTime }
+
+    /// The member that differs from all others, while they agree with each other.
+    var outvoted: String? {
+        let opponents = Dictionary(grouping: differences, by: \.member).mapValues { Set($0.map(\.other)).count }
+        let compared = opponents.filter { $0.value > 1 }.keys
+        // A member that fails its check at a start, or has no majority for its hash, is the odd one. A periodic check
+        // only says that the leader and another member differ.
+        let odd =
+            compared.isEmpty ? hashReports.filter { $0.kind == .fatal || $0["own"] != nil }.members : Array(compared)
+        return odd.count == 1 ? odd[0] : nil
+    }
+
+    func findDifferentData() {
+        let (differences, reports, odd) = (differences, hashReports, outvoted)
+        guard !differences.isEmpty || !reports.isEmpty, !isReported(Catalogue["different-data"]) else { return }
+        let difference = differences.first { $0.member == odd } ?? differences.first
+        let missing = reports.isEmpty ? difference?.missing ?? [] : []
+        let accused = odd ?? reports.first.map { evidence.name(of: $0["from"] ?? $0.peer) }
+        let name = accused.flatMap { evidence.members.contains($0) ? $0 : nil } ?? "a member"
+        report(
+            Finding(
+                odd.map { "\($0) has different data than the other members" } ?? "The members have different data",
+                about: odd.map { [$0] } ?? [],
+                story: difference?.story ?? "The hash of the keys of \(name) differs from that of another member.",
+                innocent: odd == nil ? "" : "The members that agree with each other.",
+                clues: [reports] + (difference?.clues ?? []),
+                missing.isEmpty ? .stated("The copies were compared.") : .inferred("A busy member can look the same."),
+                missing: missing,
+                steps: ["$ etcdctl endpoint hashkv --cluster -w json"], remedy: .replaceDiverged(odd ?? ""),
+                entry: Catalogue["different-data"]))
+    }
+}
