@@ -55,7 +55,9 @@ extension Diagnosis {
     func findOtherCluster() {
         // Both sides of a mismatch complain. The odd member is the only one that disagrees with several others.
         let facts = evidence[.otherCluster]
-        let pairs = Set(facts.filter { !$0.peer.isEmpty }.map { [$0.member, peer(of: $0)].sorted() }).joined()
+        // A sender's own ID can be another one than the cluster has for it, so only the replies are counted.
+        let replies = facts.filter { !$0.peer.isEmpty && $0["remote-peer-server-name"] == nil }
+        let pairs = Set(replies.map { [$0.member, peer(of: $0)].sorted() }).joined()
         var suspects = Set(pairs).filter { member in pairs.count { $0 == member } > 1 }
         // If no source connects its name with its ID, it appears under both.
         if suspects.count > 1 { suspects.formIntersection(facts.members) }
