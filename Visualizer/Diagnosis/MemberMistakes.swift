@@ -47,7 +47,10 @@ extension Diagnosis {
                         + "clusters, or a member was started or restored as a cluster of its own.",
                     clues: liveClusters, .stated("Each endpoint has told its cluster or its leader."),
                     steps: ["Ask each cluster alone for its members:"]
-                        + liveClusters.map { "$ etcdctl \(endpoint($0[0].member)) member list" },
+                        + evidence.statuses.filter { status in liveClusters.contains { $0[0] === status.fact } }
+                        .map {
+                            "$ etcdctl --endpoints=\($0.endpoint.isEmpty ? "URL" : $0.endpoint.asShellWord) member list"
+                        },
                     entry: Catalogue["other-cluster"]))
         }
     }

@@ -119,7 +119,8 @@ package struct Evidence {
             if isOwn { clientURLs[status.member] = clientURLs[status.member] ?? status.endpoint }
         }
         statuses = statuses.filter { status in
-            statuses.last { $0.member == status.member && $0.kind == status.kind }?.fact === status.fact
+            statuses.last { $0.id == status.id && $0.cluster == status.cluster && $0.kind == status.kind }?.fact
+                === status.fact
         }
     }
 
