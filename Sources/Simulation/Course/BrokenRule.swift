@@ -30,12 +30,16 @@ package struct BrokenRule: Error {
         case readsAreConfirmed = "Course-R5"
         /// After `compact`, a snapshot has replaced the applied entries.
         case logsAreCompacted = "Course-R6"
+        /// A snapshot has nothing from the entries after its index.
+        case snapshotsEndAtTheirIndex = "Course-R7"
         /// Without faults, a leader stays in office.
         case workingLeaderStays = "Course-T1"
         /// Without a timer or a request, the members stop sending.
         case messagesComeToAnEnd = "Course-T2"
         /// The election timer restarts for the current leader and for a vote, and for no member that is refused.
         case timersFollowTheLeader = "Course-T3"
+        /// A majority that is connected elects a leader and serves clients, without the other members.
+        case bareMajorityIsEnough = "Course-T4"
         /// A write that was refused never takes effect.
         case refusedWritesHaveNoEffect = "Course-K1"
     }
@@ -63,7 +67,8 @@ package struct BrokenRule: Error {
     package var isRepeatable: Bool { own != .everyInputIsAnswered && own != .sameInputsSameEffects }
     /// Whether the cluster has failed to make progress, so that no single input is to blame.
     package var isStandstill: Bool {
-        own == .messagesComeToAnEnd || rule.hasPrefix(RuleViolation.Rule.clusterRecovers.rawValue)
+        own == .messagesComeToAnEnd || own == .bareMajorityIsEnough
+            || rule.hasPrefix(RuleViolation.Rule.clusterRecovers.rawValue)
     }
     /// After a stray line, the real answer may still be in the pipe.
     var needsNewProcesses: Bool { own == .programKeepsRunning || own == .answersFollowTheProtocol }

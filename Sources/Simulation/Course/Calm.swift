@@ -1,42 +1,58 @@
-// Calm.swift: the end of every run, in which the cluster must work again.
+// Calm.swift: the times in a run in which the cluster must work.
 //
-// A program that does nothing breaks no rule of safety. So the faults end, and time passes in heartbeat intervals.
-// Every message now arrives at once, and an election timer fires only when it is due. Within 100 intervals the cluster
-// must elect a leader, commit a put everywhere, and show each feature of its stage: take a snapshot, answer a get, change
-// its members, bring all watches up to date, and answer a repeated put. A program cannot pass by ignoring an input.
+// A program that does nothing breaks no rule of safety, so the faults pause, and time passes in heartbeat intervals.
+// Every message now arrives at once, and an election timer fires only when it is due. Within 100 intervals the members
+// must elect a leader, commit a put, and show each feature of their stage: answer a get, bring all watches up to date,
+// and answer a repeated put. A program cannot pass by ignoring an input.
 //
-// READ NEXT  StudentTrace.swift
+// The step `wait` demands this of one side of a split network. The calm at the end of every run demands it of all
+// members, which must also change their list and take a snapshot.
+//
+// READ NEXT  BareMajority.swift
 
-import RandomGenerator
 import Simulation
 
 extension StudentCluster {
-    var newestLeader: Int? { ids.filter { judge[$0].role == .leader }.max { judge[$0].term < judge[$1].term } }
+    var newestLeader: Int? { newestLeader(among: ids) }
+
+    func newestLeader(among side: [Int]) -> Int? {
+        side.filter { judge[$0].role == .leader }.max { judge[$0].term < judge[$1].term }
+    }
 
     func calm() throws(BrokenRule) {
-        var random = RandomGenerator(seed: seed)
         try execute(.split([]))
-        (settled, silence) = (sent.count, [:])
-        let firstRequest = judge.clients.requests.count
-        for interval in 1... {
-            try passInterval(&random)
-            guard let problem = try probe(since: firstRequest) else { break }
-            if interval == 100 {
-                throw BrokenRule(cluster: .clusterRecovers, "after 100 heartbeat intervals, \(problem).")
-            }
-        }
+        try wait(for: ids, changesMembers: shows(.membership))
         if shows(.snapshots) { try compactAll() }
         // Waiting costs as much as the rest of a run, and later stages seldom break this.
         guard stage == .elections || seed % 8 == 0, let leader = newestLeader else { return }
         let term = judge[leader].term
-        for _ in 0..<7 {
-            try passInterval(&random)
+        for interval in 1...7 {
+            try pass(interval, for: ids)
             guard newestLeader == leader, judge[leader].term == term else {
                 throw BrokenRule(
                     .workingLeaderStays,
                     "n\(leader) lost its office, although all messages arrived. A leader sends to all followers at "
                         + "each `heartbeat`, and a follower answers each such message with `resetTimer`.")
             }
+        }
+    }
+
+    /// Lets time pass for these members until they work. The others get no input.
+    func wait(for side: [Int], changesMembers: Bool = false) throws(BrokenRule) {
+        trace?.beginWait()
+        (settled, silence) = (sent.count, [:])
+        let (firstMessage, firstRequest) = (sent.count, judge.clients.requests.count)
+        // A leader may go back by one entry per heartbeat, and then send one per heartbeat.
+        let limit = 100 + 2 * side.map { judge[$0].log.count }.max()!
+        for interval in 1...limit {
+            try pass(interval, for: side)
+            guard let problem = try probe(side, since: firstRequest, changesMembers: changesMembers) else { return }
+            guard interval == limit else { continue }
+            let what = "after \(limit) heartbeat intervals, \(problem)"
+            let advice = newestLeader(among: side) == nil ? " " + whyNoLeader(among: side, since: firstMessage) : ""
+            throw side == ids
+                ? BrokenRule(cluster: .clusterRecovers, "\(what), although all messages arrive.\(advice)")
+                : BrokenRule(.bareMajorityIsEnough, "\(what), although the majority \(side) is connected.\(advice)")
         }
     }
 
@@ -55,14 +71,17 @@ extension StudentCluster {
         }
     }
 
-    private func passInterval(_ random: inout RandomGenerator) throws(BrokenRule) {
-        for id in ids {
+    /// The members take turns at having the shortest timer, because perhaps only one of them can be elected. With
+    /// random timers, a correct program would fail in the rare run in which that member is never first.
+    private func pass(_ interval: Int, for side: [Int]) throws(BrokenRule) {
+        let quickest = side[(Int(seed) + interval / 10) % side.count]
+        for id in side {
             if judge[id].role == .leader {
                 try execute(.heartbeat(id))
-            } else if newestLeader.map({ judge.voters(of: $0).contains(id) }) ?? true {
+            } else if newestLeader(among: side).map({ judge.voters(of: $0).contains(id) }) ?? true {
                 // A removed member is left out: an operator would switch it off before it disturbs the leader.
                 silence[id, default: 0] += 1
-                guard silence[id]! >= random.roll(3...6) else { continue }
+                guard silence[id]! >= (id == quickest ? 3 : 6) else { continue }
                 silence[id] = 0
                 try execute(.timeout(id))
             }
@@ -71,9 +90,9 @@ extension StudentCluster {
     }
 
     /// Sends the next request that the cluster must serve. Returns what does not work yet, or nil.
-    private func probe(since firstRequest: Int) throws(BrokenRule) -> String? {
-        guard let leader = newestLeader else { return "there is no leader, although all messages arrive" }
-        let (voters, clients) = (judge.voters(of: leader), judge.clients)
+    private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(BrokenRule) -> String? {
+        guard let leader = newestLeader(among: side) else { return "there is no leader" }
+        let (voters, clients) = (judge.voters(of: leader).filter(side.contains), judge.clients)
         guard voters.contains(leader) else { return "n\(leader) still leads, although it was removed" }
         let stranger = voters.first {
             $0 != leader && (judge[$0].role, judge[$0].term) != (.follower, judge[leader].term)
@@ -85,14 +104,14 @@ extension StudentCluster {
             (shows(.retries), .again(back: 1), "a repeated put", { $0.isCopy }),
             (stage >= .reads, .get("a"), "a get", { $0.kind == .get }),
             (shows(.store), .get("a", back: 2), "a get of an old revision", { $0.kind == .get && $0.revision > 0 }),
-            (shows(.membership), .addOrRemove(other), "a change of the members", { $0.kind == .change }),
+            (changesMembers, .addOrRemove(other), "a change of the members", { $0.kind == .change }),
         ]
         for (isDue, call, name, fits) in calls where isDue {
             var isServed: Bool { clients.requests[firstRequest...].contains { fits($0) && $0.ok == true } }
             if isServed { continue }
             // One request per leader, unless it refuses. A request that is forgotten must not be hidden by the next.
             let waits = clients.requests[firstRequest...].contains { fits($0) && $0.member == leader && $0.ok == nil }
-            if !waits || judge[leader].term > probedTerm {
+            if !waits || judge[leader].term != probedTerm {
                 probedTerm = judge[leader].term
                 try execute(.request(call, at: leader))
                 try execute(.settle)

@@ -106,6 +106,11 @@ final class ClientJudge {
         puts.last { $0.value == "v\(put.original)" }
     }
 
+    /// Nil unless this request is a put that has taken effect, as only one of its copies does.
+    func value(writtenBy id: Int) -> String? {
+        self[id].flatMap { $0.kind == .put && $0.isCommitted ? "v\($0.original)" : nil }
+    }
+
     func disconnect(_ member: Int) {
         for place in requests.indices where requests[place].kind == .watch && requests[place].member == member {
             requests[place].ok = false

@@ -67,8 +67,11 @@ package final class Exam {
         if seed < firstRandomSeed { return tryAllOrders(after: stage.crossroads[Int(seed) - 1 - stories.count], seed) }
         var random = RandomGenerator(seed: seed &* 16 &+ UInt64(stage.rawValue))
         let voters = seed % 3 == 2 ? 5 : 3
-        let cluster = replay(searches[voters]?.beginning(using: &random) ?? [], seed: seed, voters: voters)
-        Troublemaker(cluster, random: random).play()
+        // A long run costs as much as eight others.
+        let isLong = (Int(seed) - firstRandomSeed) % 20 == 7
+        let beginning = isLong ? nil : searches[voters]?.beginning(using: &random)
+        let cluster = replay(beginning ?? [], seed: seed, voters: voters)
+        Troublemaker(cluster, random: random, isLong: isLong).play()
         return cluster
     }
 

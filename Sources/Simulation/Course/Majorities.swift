@@ -23,6 +23,16 @@ extension RaftJudge {
         voters(of: id, upTo: moment == .written ? .max : self[id].applied)
     }
 
+    /// Each list that a member may use from now on, with the entries that it has. The oldest comes first.
+    func possibleVoters(of id: Int) -> [[Int]] {
+        let changes = self[id].log.dropFirst(self[id].applied).compactMap { clients[$0.request]?.members }
+        return [voters(of: id, .applied)] + changes
+    }
+
+    var adviceOnMembers: String {
+        stage >= .membership ? " The members also change when an entry is replaced or a snapshot arrives." : ""
+    }
+
     func isChange(_ entry: StudentEntry) -> Bool { clients[entry.request]?.members != nil }
 
     /// Drops the explanations that do not allow what a member has done. False, without a change, if none allows it.

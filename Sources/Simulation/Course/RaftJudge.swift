@@ -123,7 +123,7 @@ final class RaftJudge {
             throw BrokenRule(
                 cluster: .leadersHaveDurableVotes,
                 "n\(id) leads term \(term), but of the members \(voters) only \(supporters.filter(voters.contains)) gave it a vote in this "
-                    + "term. A reply can arrive twice, or in a later term.")
+                    + "term. A reply can arrive twice, or in a later term.\(adviceOnMembers)")
         }
         if let other = leaders.updateValue(id, forKey: term), other != id {
             throw BrokenRule(raft: .oneLeaderPerTerm, "n\(other) and n\(id) both lead term \(term).")
@@ -181,6 +181,7 @@ final class RaftJudge {
             }
             try learnUnwritten(from: mail, in: turn)
             try checkEntries(of: mail)
+            if let snapshot = mail.snapshot { try checkContents(of: snapshot, id) }
             try commit(upTo: mail.commit, by: id)
         case .appendReply: if mail.ok { try acknowledge(mail, cause: turn.cause) }
         }
@@ -333,13 +334,29 @@ final class RaftJudge {
         }
         if !hasCommitted(id, at: index) { (self[id].log, self[id].durable) = (committed.prefix(index).map(\.entry), 0) }
         self[id].durable = max(self[id].durable, index)
-        let voters = voters(of: id, upTo: index)
+        try checkContents(of: snapshot, id)
+        (self[id].snapshot, self[id].applied) = (snapshot, max(self[id].applied, index))
+    }
+
+    /// A snapshot that was right when it was saved can be wrong when it is sent, if it shares memory with its member.
+    private func checkContents(of snapshot: StudentSnapshot, _ id: Int) throws(BrokenRule) {
+        let (index, voters) = (snapshot.index, voters(of: id, upTo: snapshot.index))
         guard snapshot.members.sorted() == voters else {
             throw BrokenRule(
                 raft: .configurationIsValid,
                 "the snapshot of n\(id) has the members \(snapshot.members). At index \(index) they were \(voters).")
         }
-        (self[id].snapshot, self[id].applied) = (snapshot, max(self[id].applied, index))
+        // The data can have any form, but each put has a value of its own, which gives it away.
+        let strings = Set(snapshot.json["data"]?.strings ?? [])
+        for place in committed.indices.dropFirst(index) {
+            guard let value = clients.value(writtenBy: committed[place].entry.request), strings.contains(value)
+            else { continue }
+            throw BrokenRule(
+                .snapshotsEndAtTheirIndex,
+                "the snapshot of n\(id) ends at index \(index), but has the value \"\(value)\" of entry \(place + 1). "
+                    + "A member that restores it applies that entry twice. Copy the data when you take a snapshot "
+                    + "and when you restore one, so that later puts do not change it.")
+        }
     }
 
     // MARK: Commits
@@ -355,7 +372,9 @@ final class RaftJudge {
             throw BrokenRule(
                 cluster: .commitsAreDurable,
                 "n\(id) commits entry \(index), but of the members \(voters) only \(holders) have it on disk "
-                    + "and have acknowledged it in this term. A reply can arrive twice, or in a later term.")
+                    + "and have acknowledged it in this term. A reply can arrive twice, or in a later term."
+                    + adviceOnMembers
+            )
         }
         guard stage < .repair || seat.term(at: index) == seat.term else {
             throw BrokenRule(

@@ -69,6 +69,8 @@ enum Step: Equatable {
     case lose
     /// Messages arrive in order, until none is left.
     case settle
+    /// Clocks run while the network stays as it is, and the side with a majority must work (BareMajority.swift).
+    case wait
     /// All faults end, clocks run, and the cluster must work again (Calm.swift).
     case calm
 

@@ -7,7 +7,7 @@
 // Each story belongs to the stage that introduces its danger, and is repeated in all later ones. Random runs also
 // continue it from any of its steps (Search.swift).
 //
-// READ NEXT  Troublemaker.swift
+// READ NEXT  Handovers.swift
 
 struct Story {
     let stage: Stage
@@ -15,7 +15,7 @@ struct Story {
     let play: (StudentCluster) -> Void
 
     static func all(upTo stage: Stage) -> [Story] {
-        (elections + logs + snapshots + reads + changes + clients).filter { $0.stage <= stage }
+        (elections + logs + snapshots + reads + changes + clients + handovers).filter { $0.stage <= stage }
     }
 
     private static var elections: [Story] {
@@ -258,21 +258,21 @@ struct Story {
 
 /// The actions of which stories consist. Each becomes ordinary steps, which the shrinker can delete one by one.
 extension StudentCluster {
-    fileprivate func steps(_ steps: Step...) { steps.forEach(perform) }
+    func steps(_ steps: Step...) { steps.forEach(perform) }
 
-    private func connect(_ id: Int, _ others: [Int]) {
+    func connect(_ id: Int, _ others: [Int]) {
         perform(.split(others.count + 1 >= ids.count ? [] : ([id] + others).sorted()))
     }
 
     fileprivate func restart(_ id: Int) { if stage >= .persistence { perform(.crash(id)) } }
 
     /// Messages arrive in order, but no more than a correct program needs.
-    fileprivate func deliver(until isDone: () -> Bool = { false }) {
+    func deliver(until isDone: () -> Bool = { false }) {
         for _ in 0..<200 where settled < sent.count && !isDone() { perform(.next) }
     }
 
     /// Stops at the moment at which the member leads, before any other knows it.
-    fileprivate func elect(_ id: Int, by voters: [Int], campaigns: Int = 3) {
+    func elect(_ id: Int, by voters: [Int], campaigns: Int = 3) {
         var leads: Bool { judge[id].role == .leader && voters.allSatisfy { judge[$0].term <= judge[id].term } }
         connect(id, voters)
         if campaigns == 0 { deliver { leads } }
@@ -283,12 +283,12 @@ extension StudentCluster {
         }
     }
 
-    fileprivate func lead(_ id: Int, _ followers: [Int]) {
+    func lead(_ id: Int, _ followers: [Int]) {
         elect(id, by: followers)
         steps(.settle, .heartbeat(id), .settle)
     }
 
-    fileprivate func put(_ count: Int, at id: Int, reaching followers: [Int]) {
+    func put(_ count: Int, at id: Int, reaching followers: [Int]) {
         connect(id, followers)
         for number in 0..<count { steps(.request(.put(number == 1 ? "b" : "a"), at: id), .settle) }
         steps(.heartbeat(id), .settle)

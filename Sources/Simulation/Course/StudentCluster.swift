@@ -38,9 +38,9 @@ package final class StudentCluster {
     var settled = 0
     private(set) var arrived: Set<Int> = []
     private(set) var cutOff: [Int] = []
-    /// Heartbeat intervals since each member's election timer was reset. Only the calm lets them pass.
+    /// Heartbeat intervals since each member's election timer was reset. They pass only in Calm.swift.
     var silence: [Int: Int] = [:]
-    /// The term in which the calm has sent its last request.
+    /// The term in which a wait has sent its last request.
     var probedTerm = 0
     private let programs: Programs
     /// The process of each member. The spare one is at place 0.
@@ -69,11 +69,12 @@ package final class StudentCluster {
         }
     }
 
-    /// Before the stage of repair, leaders change only while all logs are equal, and only the newest one gets requests.
+    /// Before the stage of repair, leaders change only while all logs are equal.
+    var mayLoseLeader: Bool {
+        stage >= .repair || stage == .elections || ids.allSatisfy { judge[$0].log == judge[1].log }
+    }
+
     private func isPossible(_ step: Step) -> Bool {
-        var mayLoseLeader: Bool {
-            stage >= .repair || stage == .elections || ids.allSatisfy { judge[$0].log == judge[1].log }
-        }
         switch step {
         case .timeout(let id): return judge[id].role != .leader && mayLoseLeader
         case .heartbeat(let id): return judge[id].role == .leader
@@ -85,7 +86,9 @@ package final class StudentCluster {
         case .request(.again(let back), _): return judge.clients.original(back: back) != nil
         case .next: return settled < sent.count
         case .lose: return settled < sent.count
+        // Before the stage of repair, only the newest leader gets requests.
         case .request(_, let id): return stage >= .repair || ids.allSatisfy { judge[$0].term <= judge[id].term }
+        case .wait: return workingSide != nil
         case .compact, .split, .settle, .calm: return true
         }
     }
@@ -113,6 +116,7 @@ package final class StudentCluster {
             if members != cutOff { trace?.split(members, among: ids) }
             cutOff = members
         case .settle: try settle()
+        case .wait: try wait(for: workingSide!)
         case .calm: try calm()
         }
     }
@@ -144,12 +148,13 @@ package final class StudentCluster {
     }
 
     private func settle() throws(BrokenRule) {
-        let limit = settled + 1000
+        // A follower may catch up one entry at a time, which takes many messages after a long run.
+        let (first, limit) = (settled, 1000 + 20 * judge.committed.count)
         while settled < sent.count {
-            guard settled < limit else {
+            guard settled < first + limit else {
                 throw BrokenRule(
                     .messagesComeToAnEnd,
-                    "1,000 messages followed each other without a pause. Answer a reply with another append only if "
+                    "\(limit) messages followed each other without a pause. Answer a reply with another append only if "
                         + "there is something new to send, and change the next index after a rejection.")
             }
             try deliverNext()

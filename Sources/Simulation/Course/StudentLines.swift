@@ -109,6 +109,7 @@ struct Mail {
     /// The entry that the message refers to: the last one, the one before `entries`, or the one that matches.
     var (index, logTerm) = (0, 0)
     var entries: [StudentEntry] = []
+    var snapshot: StudentSnapshot?
     var commit = 0
     var ok = true
     /// For pictures: the index of the message that a rejection answers.
@@ -132,7 +133,7 @@ struct Mail {
         case .appendReply: (ok, index) = (try json.flag("ok"), try json.number("index"))
         case .snapshot:
             let snapshot = try StudentSnapshot(in: json)
-            (index, logTerm) = (snapshot.index, snapshot.term)
+            (self.snapshot, index, logTerm) = (snapshot, snapshot.index, snapshot.term)
         }
     }
 
@@ -162,6 +163,9 @@ extension JSONValue {
         if let members { return .object(members.map { Member($0.name, $0.value.sorted) }.sorted { $0.name < $1.name }) }
         return elements.map { .array($0.map(\.sorted)) } ?? self
     }
+
+    /// All strings in this value, at any depth.
+    var strings: [String] { string.map { [$0] } ?? (elements ?? members?.map(\.value) ?? []).flatMap(\.strings) }
 
     fileprivate func field<Value>(_ name: String, _ expected: String, _ read: (JSONValue) -> Value?)
         throws(BrokenRule) -> Value

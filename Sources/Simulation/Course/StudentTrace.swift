@@ -20,6 +20,8 @@ package final class StudentTrace {
     private var shownVoters: [Int: [Int]] = [:]
     /// The number of the event with the judge's sentence, counted from 1.
     package private(set) var offence: Int?
+    /// The number of events before the last wait.
+    package private(set) var eventsBeforeWait = 0
     /// For each leader and follower, the entry after the last one that was sent.
     private var next: [[Int]: Int] = [:]
     private var milliseconds: Int64 = 0
@@ -27,6 +29,8 @@ package final class StudentTrace {
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
 
     func advanceClock() { milliseconds += 10 }
+
+    func beginWait() { eventsBeforeWait = records.count }
 
     @discardableResult
     private func record(_ id: Int, _ event: Event, message: MessageName? = nil) -> EventSequence {

@@ -4,7 +4,8 @@
 // way, and one side gets far enough to elect a leader and commit something. An episode ends after a random number of
 // steps, often in the middle of an exchange, and what was on its way then may arrive much later.
 //
-// Each run also draws how often each fault occurs. Some mistakes need many crashes, and others a long time without one.
+// Each run also draws how often each fault occurs. Some mistakes need many crashes, and others a long time without one:
+// a restart repairs whatever a member has wrong in its memory. A long run therefore has no crash, and many leaders.
 //
 // READ NEXT  Calm.swift
 
@@ -17,12 +18,13 @@ final class Troublemaker {
     /// Places in `StudentCluster.sent` of the messages on their way, and of those that were held back.
     private var (travelling, delayed): ([Int], [Int]) = ([], [])
     private var seen: Int
+    private let isLong: Bool
     /// In how many of 1,000 steps each of these happens.
     private let (crashes, timeouts, delays, echoes, requests): (Int, Int, Int, Int, Int)
 
-    init(_ cluster: StudentCluster, random generator: RandomGenerator) {
-        (self.cluster, random, seen) = (cluster, generator, cluster.settled)
-        crashes = cluster.stage >= .persistence ? random.pick([0, 15, 80]) : 0
+    init(_ cluster: StudentCluster, random generator: RandomGenerator, isLong: Bool) {
+        (self.cluster, random, seen, self.isLong) = (cluster, generator, cluster.settled, isLong)
+        crashes = cluster.stage >= .persistence && !isLong ? random.pick([0, 15, 80]) : 0
         timeouts = random.pick([0, 15, 80])
         delays = random.pick([0, 50, 200])
         echoes = random.pick([10, 50, 150])
@@ -32,12 +34,24 @@ final class Troublemaker {
     func play() {
         // A story has already led somewhere, so its network stays as it is for the first episode.
         let continues = cluster.stepCount > 0
-        for episode in 0..<random.roll(continues ? 1...3 : 3...(cluster.stage >= .repair ? 8 : 6)) {
+        let episodes = isLong ? 8 : random.roll(continues ? 1...3 : 3...(cluster.stage >= .repair ? 8 : 6))
+        for episode in 0..<episodes where cluster.finding == nil {
             if episode > 0 || !continues { beginEpisode() }
             for _ in 0..<random.roll(3...(cluster.ids.count * 7)) where cluster.finding == nil {
                 cluster.perform(nextStep())
             }
+            if isLong || episode == episodes - 1 && random.happens(perMille: 300) { demandProgress() }
         }
+    }
+
+    /// A bare majority must work with whatever the episode has left. In a long run, a chosen member then has to lead.
+    private func demandProgress() {
+        sortMessages()
+        let voters = cluster.judge.voters(of: cluster.newestLeader ?? 1).shuffled(using: &random)
+        cluster.connect(voters[0], Array(voters[1...(voters.count / 2)]))
+        cluster.perform(.wait)
+        if isLong { cluster.handOver(to: random.pick(voters)) }
+        (delayed, travelling, seen) = (delayed + travelling, [], cluster.sent.count)
     }
 
     private func beginEpisode() {

@@ -125,8 +125,8 @@ struct Examiner {
             try write("trace.ndjson", lines.view.lossyText)
             let visualizer = joinPath(parentPath(of: ThisProcess.executable), "visualizer")
             let source = ["--from", joinPath(output, "trace.ndjson"), "--title", title]
-            // A standstill repeats itself for hundreds of lines.
-            let window = ["--window", "0-\(40 + 6 * run.stepCount)"]
+            // A standstill repeats itself for hundreds of lines, so only its first events are printed.
+            let window = ["--window", "0-\(50 + max(6 * run.stepCount, run.trace?.eventsBeforeWait ?? 0))"]
             Self.say("")
             for command in [
                 ["timeline"]

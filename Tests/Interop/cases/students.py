@@ -20,7 +20,7 @@ import time
 from lib import results
 from lib.go import go
 from lib.results import expect
-from lib.student_programs import DESIGNS, MISTAKES, REMOVALS
+from lib.student_programs import BEGINNER, DESIGNS, MISTAKES, REMOVALS
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
 COURSE = CHECKOUT / "Tutorials/build-your-own"
@@ -44,6 +44,13 @@ ACCIDENTS = [
     ("self.term += random.randrange(999)", "Course-P3", "random numbers"),
     ("Raft.count = getattr(Raft, 'count', 0) + 1; self.term += Raft.count", "Course-P3", "static"),
 ]
+
+# What the examiner must say about these mistakes.
+EXPLANATIONS = {
+    "wants both term and index as high": r"never gives n\d its vote.*only if the last terms are equal",
+    "does not undo a change": r"the members are \[1, 2, 3\]. But n1 asks only \[2\]",
+    "shares its data with a snapshot that it takes": r'has the value "v\d+" of entry.*Copy the data',
+}
 
 # A line that makes a template repeat each input as an effect.
 ECHOES = {"python": ("raft.py", 'self.emit(message["type"], **message)'), "go": ("raft.go", "r.emit(input)"),
@@ -94,6 +101,7 @@ def solutions():
 
 
 def designs():
+    passes(python_student("beginner", *BEGINNER), 2, 3)
     for name, changes in DESIGNS.items():
         passes(python_student(name, *changes), 7)
 
@@ -147,6 +155,18 @@ def offence():
     expect(after < before and re.search(r"is in term \d+, and this reply is of term \d+", output), output)
 
 
+def hidden_mistakes():
+    """A mistake that a spare member or a restart would hide is shrunk, drawn and explained like any other."""
+    for name, explanation in EXPLANATIONS.items():
+        stage, rule, *changes = MISTAKES[name]
+        folder = python_student(name, *changes)
+        output, _ = examine(folder, "--stage", stage)
+        before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", output).groups())
+        expect(after < before and re.search(f"{rule} .*{explanation}", output), output)
+        for picture in "election.svg", "replication.svg", "replay.html":
+            expect(rule in (folder / "last-run" / picture).read_text(), f"{name}: {picture} does not name the rule")
+
+
 def leftovers():
     """A process in a session of its own ends with the examiner, also if that is killed."""
     for ending in "exit", "kill":
@@ -190,7 +210,7 @@ def accidents():
 def templates():
     """Each template compiles, speaks the protocol, and fails only because it elects no leader. It can read and write all inputs."""
     folder = python_student("inputs")
-    inputs, seed = [], 23  # the last stories have changes, snapshots and watches
+    inputs, seed = [], 23  # the stories from here on have changes, snapshots and watches
     while len({json.loads(line)["type"] for line in inputs}) < 12:  # all but `timeout`, which the templates answer themselves
         seed += 1
         expect(seed < 40, "the runs lack a kind of input")
@@ -244,5 +264,5 @@ if __name__ == "__main__":
         SCRATCH = pathlib.Path(directory)
         if sys.argv[1:] == ["--draw"]:
             sys.exit(goals(draws=True))
-        results.run_all([solutions, designs, libraries, features, mistakes, report, offence, accidents, leftovers, templates, goals, handout, teacher])
+        results.run_all([solutions, designs, libraries, features, mistakes, report, offence, hidden_mistakes, accidents, leftovers, templates, goals, handout, teacher])
     results.finish()

@@ -3,6 +3,25 @@
 Each change is a text of solutions/raft.py and its replacement. Several such pairs can follow each other.
 """
 
+
+def storing_members(after_write, after_snapshot):
+    """The list of members becomes a variable, which these statements keep up to date."""
+    return ("        self.votes = set()\n", "        self.votes, self.stored = set(), self.members(self.last())\n",
+            '        """A change counts as soon as it is in the log, committed or not."""\n', "        if index is None:\n            return self.stored\n",
+            '        self.emit("write", index=index, entries=entries)\n',
+            '        self.emit("write", index=index, entries=entries)\n        changes = [entry["command"]["members"] for entry in entries '
+            f'if "members" in (entry["command"] or ())]\n        {after_write}\n',
+            "        self.snapshot = snapshot\n", f"        self.snapshot = snapshot\n        {after_snapshot}\n")
+
+
+def with_variable(name, value):
+    return "        self.round = 0  #", f"        self.{name} = {value}\n        self.round = 0  #"
+
+
+FROM_THE_LOG = "self.stored = self.members(self.last())"
+UP_TO_DATE = '(request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())'
+MAY_CAMPAIGN = "        if self.id not in self.members():\n"
+
 # The stage that must find it, the rule that it must name, and the change.
 MISTAKES = {
     "votes for every candidate": (1, "Raft-E2", ' and self.vote in (0, request["from"])', ""),
@@ -23,8 +42,7 @@ MISTAKES = {
     "does not save its vote": (3, "Raft-D2", 'self.save(self.term, request["from"])', 'self.vote = request["from"]'),
     "forgets its vote in a restart": (3, "Raft-E2", 'self.vote = start["vote"]', "self.vote = 0"),
     "does not compare prevTerm": (4, "Raft-R2", 'if self.term_at(previous) != message["prevTerm"]:', "if previous > self.last():"),
-    "votes for the longer log": (4, "Raft-R4", '(request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())',
-                                 'request["lastIndex"] >= self.last()'),
+    "votes for the longer log": (4, "Raft-R4", UP_TO_DATE, 'request["lastIndex"] >= self.last()'),
     "commits entries of earlier terms": (4, "Raft-R3", "if self.term_at(index) == self.term:", "if True:"),
     "commits beyond the entries that match": (4, "Raft-R5", 'min(message["commit"], matched)', 'min(message["commit"], self.last())'),
     "counts replies of earlier terms": (4, "Simulation-C4", ' or reply["term"] != self.term or', " or"),
@@ -70,6 +88,37 @@ MISTAKES = {
     "forgets the clients in a snapshot": (9, "Simulation-K7", '"data": list(self.store.puts)', '"data": [put[:2] for put in self.store.puts]'),
     "looks for copies only before it appends": (9, "Simulation-K7", "put in self.puts:", 'put in self.puts and command["known"]:', '        self.waiting.add(',
                                                 '        request["known"] = any(put[1] == request.get("value") for put in self.store.puts)\n        self.waiting.add('),
+    # A spare member hides these.
+    "needs one vote too many": (1, "Course-T4", "> len(self.members()) // 2:", "> (len(self.members()) + 1) // 2:"),
+    "commits only what all have": (2, "Course-T4", "reached[(len(reached) - 1) // 2]", "reached[0]"),
+    "does not count its own copy": (2, "Course-T4", "self.majority_has(self.last(), self.match)", "self.majority_has(0, self.match)"),
+    "wants both term and index as high": (4, "Course-T4", UP_TO_DATE, 'request["lastTerm"] >= self.term_at(self.last()) and request["lastIndex"] >= self.last()'),
+    "does not confirm its own read": (6, "Course-T4", "self.majority_has(self.round, self.confirmed)", "self.majority_has(0, self.confirmed)"),
+    # A restart repairs these.
+    "relies on the first commit of its last term": (6, "Simulation-K5", *with_variable("has_committed", False), " <= confirmed and self.knows_all_commits():",
+                                                    " <= confirmed and self.has_committed:", "            self.commit_up_to(index)\n",
+                                                    "            self.commit_up_to(index)\n            self.has_committed = True\n"),
+    "waits for a change that was replaced": (7, "Simulation-C6", *with_variable("changing", None), "if is_pending or not", "if self.changing or is_pending or not",
+                                             "        self.on_put(request)\n", '        self.changing = self.role == "leader" and request["id"]\n        self.on_put(request)\n',
+                                             '        if command["id"] in', '        if command["id"] == self.changing:\n            self.changing = None\n        if command["id"] in'),
+    "does not undo a change": (7, "Course-T4", *storing_members("self.stored = changes[-1] if changes else self.stored", FROM_THE_LOG)),
+    "undoes all changes since its snapshot": (7, "Simulation-C5", *storing_members(
+        'self.stored = changes[-1] if changes else self.snapshot["members"] if self.stored != self.members(self.last()) else self.stored', FROM_THE_LOG)),
+    "ignores the members of a snapshot": (7, "Simulation-C5", *storing_members(FROM_THE_LOG, "")),
+    "never campaigns after a removal": (7, "Course-T4", *with_variable("was_removed", False), MAY_CAMPAIGN, "        if self.id not in self.members() or self.was_removed:\n",
+                                        "            self.become_follower()\n\n", "            self.become_follower()\n            self.was_removed = True\n\n"),
+    # Two names for one list.
+    "shares its data with a snapshot that it takes": (5, "Course-R7", '"data": list(self.store.puts)', '"data": self.store.puts'),
+    "shares its data with the snapshot on its disk": (5, "Course-R7", 'list(self.snapshot["data"])', 'self.snapshot["data"]'),
+    "shares its data with a snapshot that it gets": (5, "Course-R7", 'snapshot["index"], list(snapshot["data"])', 'snapshot["index"], snapshot["data"]'),
+    "sends its newest data as an old snapshot": (5, "Course-R7", "snapshot=self.snapshot, round", 'snapshot={**self.snapshot, "data": self.store.puts}, round'),
+    # The members.
+    "never campaigns as a new member": (7, "Course-T4", *with_variable("is_member", "self.id in self.members()"), MAY_CAMPAIGN,
+                                        "        if self.id not in self.members() or not self.is_member:\n"),
+    "does not vote before it is a member": (7, "Course-T4", "        is_free = ", "        is_free = self.id in self.members() and "),
+    "votes only for members that it knows": (7, "Course-T4", "        is_free = ", '        is_free = request["from"] in self.members() and '),
+    "never needs fewer votes than at its start": (7, "Course-T4", *with_variable("size", "len(self.members())"), "> len(self.members()) // 2:",
+                                                  "> max(self.size, len(self.members())) // 2:"),
 }
 
 
@@ -112,6 +161,18 @@ PRE_VOTE = """
     def campaign(self):
 """
 
+# A program that has only what the first three stages ask for. It fails if they ever let a wrong log arise.
+BEGINNER = (UP_TO_DATE, "True", "        self.propose(None)\n", "        self.next = {member: self.last() + 1 for member in self.others()}\n        self.on_heartbeat(None)\n",
+            'if self.term_at(previous) != message["prevTerm"]:', "if previous > self.last():", 'min(old_next, reply["index"] + 1))', "old_next)",
+            'if self.term_at(previous + 1 + offset) != entry["term"]:', "if previous + 1 + offset > self.last():", "if self.term_at(index) == self.term:", "if True:")
+
+STICKY = """    def step(self, message):
+        if message["type"] == "timeout":
+            self.led_in = None
+        if message["type"] in ("vote", "preVote") and (self.role == "leader" or self.led_in == self.term):
+            return
+"""
+
 # Correct programs, which no stage may reject.
 DESIGNS = {
     "truncates, then appends": ("                self.write(previous + 1 + offset, entries[offset:])\n",
@@ -134,4 +195,9 @@ DESIGNS = {
                               '        if command["type"] == "get":\n            replaced = self.store.get(command["key"], command.get("revision"))\n        if command["id"] in'),
     "resets the timer in each new term": ('self.save(message["term"], 0)', 'self.save(message["term"], 0)\n            self.emit("resetTimer")'),
     "goes back one entry at a time": ('min(old_next, reply["index"] + 1))', "old_next - 1)", "BATCH = 2", "BATCH = 1"),
+    "stores its members": storing_members(FROM_THE_LOG, FROM_THE_LOG),
+    "ignores candidates while it has a leader": (*with_variable("led_in", None), "    def step(self, message):\n", STICKY,
+                                                 '        self.emit("resetTimer")\n        return True', '        self.emit("resetTimer")\n        self.led_in = self.term\n        return True'),
+    "sends a new snapshot each time": ("snapshot=self.snapshot, round", 'snapshot={"index": self.commit, "term": self.term_at(self.commit), '
+                                       '"members": self.members(self.commit), "data": self.store.puts}, round'),
 }
