@@ -44,8 +44,10 @@ struct ExpensiveWork {
     var isEmpty: Bool { watchers == nil && transactions.isEmpty && entry == nil }
 
     /// Returns false if too many transactions wait already.
-    mutating func add(transaction id: RequestID, _ message: ByteView) -> Bool {
-        guard transactions.count < Self.transactionLimit, transactionBytes < 64 << 20 else { return false }
+    mutating func add(transaction id: RequestID, _ message: ByteView, over connection: ClientConnection) -> Bool {
+        guard transactions.count < connection.limit(Self.transactionLimit),
+            transactionBytes < connection.limit(64 << 20)
+        else { return false }
         transactions.append((id, ByteSlice(copying: message)))
         transactionBytes += message.count
         return true
@@ -99,7 +101,9 @@ struct Inbox {
     var isEmpty: Bool { inputs.isEmpty }
 
     /// Whether further messages of clients are rejected. All other inputs answer an effect, which limits their number.
-    func isFull(_ options: Member.Options) -> Bool { inputs.count >= options.waitingRequests || byteCount >= 64 << 20 }
+    func isFull(_ options: Member.Options, for connection: ClientConnection) -> Bool {
+        inputs.count >= connection.limit(options.waitingRequests) || byteCount >= connection.limit(64 << 20)
+    }
 
     /// `renewalSince` is the current time if the input is the renewal of a lease.
     mutating func add(byteCount: Int = 0, renewalSince: Int64? = nil, _ input: @escaping Input) {

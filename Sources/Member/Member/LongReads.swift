@@ -154,7 +154,9 @@ extension ServingHalf {
         state.store.estimate(request, &cost)
         turn.count(cost)
         guard !cost.isSpent else {
-            if expensive.add(transaction: id, message) { return waiting.add(id, name, at: now, .job(for: identity)) }
+            if expensive.add(transaction: id, message, over: connection) {
+                return waiting.add(id, name, at: now, .job(for: identity))
+            }
             return reject(id, .tooManyRequests, name: name, into: &output)
         }
         do throws(StoreError) {

@@ -53,7 +53,10 @@ extension Member {
         }
         let isRenewal = method == .leaseKeepAlive
         if isRenewal, renewAhead(message, as: id, from: credentials, into: &output) { return }
-        if inbox.isFull(options) { return output.reject(id, .tooManyRequests) }
+        // A connection's account does not know how many renewals its streams have sent.
+        if inbox.isFull(options, for: isRenewal ? ClientConnection() : connection) {
+            return output.reject(id, .tooManyRequests)
+        }
         postpone(message, isRenewal: isRenewal, into: &output) {
             $0.request(method, $1, as: id, from: credentials, over: connection, into: &$2)
         }
@@ -95,7 +98,7 @@ extension Member {
         over connection: ClientConnection = ClientConnection(), into output: inout Output
     ) {
         if hasFailed { return }
-        if inbox.isFull(options), !credentials.isServer {
+        if inbox.isFull(options, for: connection), !credentials.isServer {
             return output.effects.append(.rejectWatch(stream, .tooManyRequests))
         }
         if inbox.unopenedStreams.remove(stream.rawValue) != nil { pass { $0.openWatch(stream, over: connection) } }

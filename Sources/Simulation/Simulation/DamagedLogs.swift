@@ -32,7 +32,7 @@ package struct LastSyncs {
         last = end
     }
 
-    /// Damages a sector that was complete before the last sync. Returns false if there is none.
+    /// Damages a sector that was complete before the last sync. Returns false if the log is too short.
     package func damage(
         logIn directory: String, on disk: SimulatedDisk, random: inout RandomGenerator
     ) throws(DiskError) -> Bool {
