@@ -165,7 +165,7 @@ extension WriteAheadLog {
         return Held(name: name, file: file)
     }
 
-    /// Repairs the end of the newest file if the table in Recovery.swift asks for it, and makes everything durable that
+    /// Repairs the end of the newest file if that is the verdict of Recovery.swift, and makes everything durable that
     /// `open` has read. Before a repair, it copies the file and calls `report`.
     package mutating func prepareForAppending(report: (LogEnd, _ copy: String) -> Void = { _, _ in }) throws(LogError) {
         guard let end = foundEnd.take() else { return }
@@ -266,7 +266,7 @@ extension WriteAheadLog {
     }
 
     private func checkRunning() throws(LogError) {
-        precondition(foundEnd == nil, "WriteAheadLog-L5: the log was opened, but not prepared for appending")
+        precondition(foundEnd == nil, "the log was opened, but not prepared for appending")
         if let failure { throw .stopped(because: failure) }
     }
 

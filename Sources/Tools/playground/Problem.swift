@@ -1,6 +1,6 @@
 // Problem.swift: what went wrong, and small files that are read and written as lines.
 //
-// READ NEXT  MemberStatus.swift
+// READ NEXT  StatusTable.swift
 
 import Bytes
 import Disk

@@ -93,10 +93,13 @@ struct WaitingReadTests {
         let (group, leader, follower) = try ReadTests.three()
         let alice = try Self.logIn(at: leader, group.runUntilIdle)
         group.holding = .readIndexResp
+        // A transaction is linearizable only if it contains a linearizable range.
+        var transaction = Self.guess
+        transaction.success = [RequestOp(request: .requestRange(RangeRequest(key: "b")))]
         let reads = [
             follower.send(.range, RangeRequest(key: "b"), from: alice),
             follower.send(.rangeStream, RangeRequest(key: "b"), from: alice),
-            follower.send(.txn, Self.guess, from: alice),
+            follower.send(.txn, transaction, from: alice),
         ]
         let members = follower.send(.memberList, MemberListRequest(linearizable: true), from: alice)
         loss.begin(at: leader)
@@ -169,6 +172,7 @@ struct WaitingReadTests {
         Loss.deletion.begin(at: leader)
         group.runUntilIdle()
         leader.send(.put, PutRequest(key: "b", lease: 1), from: .server)
+        group.runUntilIdle()
         let request = LeaseTimeToLiveRequest(id: 1, keys: true)
         let (there, here) = (
             leader.send(.leaseTimeToLive, request, from: .server), follower.send(.leaseTimeToLive, request, from: alice)

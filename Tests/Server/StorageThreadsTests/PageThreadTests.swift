@@ -114,10 +114,13 @@ extension OnRealFiles {
                 }
                 pages.stop()
             }
-            let storage = try files.open()
+            var storage = try files.open()
             #expect(storage.memory.snapshot.index == 7)
             #expect(try storage.database.backend().applied.index == 7)
-            #expect(try FileSystem().status(of: folder["member/snap/0000000000000007.snap.db"]) == nil)
+            let received = folder["member/snap/0000000000000007.snap.db"]
+            #expect(try (FileSystem().status(of: received) != nil) == isInterrupted)
+            _ = try storage.beginWriting()
+            #expect(try FileSystem().status(of: received) == nil)
         }
 
         @Test("a leader's database that is missing or incomplete is rejected", arguments: [0, 100, 9000])

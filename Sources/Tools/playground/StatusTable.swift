@@ -1,4 +1,4 @@
-// MemberStatus.swift: what each member says about itself, as a table.
+// StatusTable.swift: what each member says about itself, as a table.
 //
 //     MEMBER  ROLE      TERM  REVISION  DATABASE  HEALTH     CLIENTS CONNECT TO
 //     n1      leader       2        14     33 kB  ok         http://127.0.0.1:23701
