@@ -15,7 +15,7 @@
 // see the `Summary` that it has left behind. Only leases cannot wait, so a stand-in serves them (LeaseStandIn.swift).
 //
 // RULES    Member-J1  a job does what the event loop would have done. Its cost decides only where.
-//          Member-J2  no lease expires while a renewal that came in time waits in the inbox.
+//          Member-J2  no lease expires while a renewal of it waits in the leader's inbox.
 // IN ETCD    entries are always applied by another goroutine than Raft's, and locks protect the store.
 // READ NEXT  ServingInputs.swift
 // SHOWN BY   JobTests; random runs of the simulator; Tests/Interop/cases/expensive_requests.py
@@ -89,10 +89,10 @@ package final class Job {
 struct Inbox {
     typealias Input = (inout ServingHalf, inout Member.Output) -> Void
 
-    private var inputs = Queue<(input: Input, byteCount: Int, renewalSince: Int64?)>()
+    private var inputs = Queue<(input: Input, byteCount: Int, renewing: LeaseID?)>()
     private(set) var byteCount = 0
-    /// How many of the inputs are renewals. None of those has arrived before this time.
-    private var renewals: (count: Int, since: Int64) = (0, 0)
+    /// How many renewals wait for each lease. These leases do not expire (Member-J2), but all others do.
+    private(set) var renewals: [LeaseID: Int] = [:]
     /// What the half has left behind. Nil while it is here.
     fileprivate(set) var summary: Member.Summary?
     /// The watch streams that the half does not know yet.
@@ -105,22 +105,18 @@ struct Inbox {
         inputs.count >= connection.limit(options.waitingRequests) || byteCount >= connection.limit(64 << 20)
     }
 
-    /// `renewalSince` is the current time if the input is the renewal of a lease.
-    mutating func add(byteCount: Int = 0, renewalSince: Int64? = nil, _ input: @escaping Input) {
-        if let renewalSince { renewals = (renewals.count + 1, renewals.count == 0 ? renewalSince : renewals.since) }
-        inputs.append((input, byteCount, renewalSince))
+    mutating func add(byteCount: Int = 0, renewing lease: LeaseID? = nil, _ input: @escaping Input) {
+        if let lease { renewals[lease, default: 0] += 1 }
+        inputs.append((input, byteCount, lease))
         self.byteCount += byteCount
     }
 
     fileprivate mutating func take() -> Input? {
         guard let first = inputs.popFirst() else { return nil }
         byteCount -= first.byteCount
-        if let since = first.renewalSince { renewals = (renewals.count - 1, since) }
+        if let lease = first.renewing { renewals[lease] = renewals[lease].flatMap { $0 > 1 ? $0 - 1 : nil } }
         return first.input
     }
-
-    /// The time by which a leader lets leases expire (Member-J2): never later than the oldest renewal that still waits.
-    func leaseTime(at now: Int64) -> Int64 { renewals.count == 0 ? now : renewals.since }
 }
 
 extension Member {

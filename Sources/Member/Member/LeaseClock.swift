@@ -151,16 +151,17 @@ struct LeaseClock {
     /// Returns the leases to revoke now, at most 100 in each step. They can no longer be renewed.
     ///
     /// The leader thus revokes at most 1,000 leases per second. Until its revocation is proposed, an expired lease can
-    /// still be renewed.
-    mutating func takeExpired(at now: Int64) -> [LeaseID] {
+    /// still be renewed. A lease in `renewals` is examined again in the next step.
+    mutating func takeExpired(at now: Int64, sparing renewals: [LeaseID: Int] = [:]) -> [LeaseID] {
         guard now >= nextRevocation else { return [] }
         nextRevocation = now + Self.stepMilliseconds
         let next = expired.prefix(Self.revocationsPerStep)
         expired.removeFirst(next.count)
         return next.filter { lease in
             guard let deadline = times[lease]?.deadline, deadline != Self.isEnding else { return false }
-            if deadline > now { list(lease, until: deadline) } else { times[lease]?.deadline = Self.isEnding }
-            return deadline <= now
+            let end = renewals[lease] == nil ? deadline : max(deadline, now + Self.stepMilliseconds)
+            if end > now { list(lease, until: end) } else { times[lease]?.deadline = Self.isEnding }
+            return end <= now
         }
     }
 
@@ -207,8 +208,10 @@ extension ServingHalf {
 
     var measuresLeases: Bool { leaseClock.isRunning(for: raft) }
 
-    /// Starts or stops the clock after a change of the leader, and revokes the leases that have expired by `time`.
-    mutating func updateLeases(at time: Int64, _ consensus: inout ConsensusHalf, into output: inout Output) {
+    /// Starts or stops the clock after a change of the leader, and revokes the leases that have expired.
+    mutating func updateLeases(
+        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Output
+    ) {
         guard isLeader else {
             guard leaseClock.term != .zero else { return }
             if options.flaws.contains(.revokesWhenDeposed) { forwardExpiredLeases() }
@@ -224,8 +227,12 @@ extension ServingHalf {
         guard leaseClock.isComplete else { return }
         var slice = turn.rest
         defer { turn.count(slice) }
-        if leaseClock.hasExpired(at: time, &slice) {
-            if hasRecentQuorum { revokeExpired(at: time, &consensus, into: &output) } else { confirmLeadership() }
+        if leaseClock.hasExpired(at: now, &slice) {
+            if hasRecentQuorum {
+                revokeExpired(sparing: renewals, &consensus, into: &output)
+            } else {
+                confirmLeadership()
+            }
         }
         if now >= leaseClock.nextCheckpoint {
             leaseClock.nextCheckpoint = now + Self.checkpointMilliseconds
@@ -244,8 +251,10 @@ extension ServingHalf {
     /// it only if a majority still follows this leader. (Releases of etcd before 3.5.13 forward it: issue 15247.) If
     /// the last contact with a majority is older than an election timeout, the leader first confirms that it still
     /// leads, and then proposes the revocation.
-    private mutating func revokeExpired(at time: Int64, _ consensus: inout ConsensusHalf, into output: inout Output) {
-        let expired = leaseClock.takeExpired(at: time)
+    private mutating func revokeExpired(
+        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Output
+    ) {
+        let expired = leaseClock.takeExpired(at: now, sparing: renewals)
         guard !expired.isEmpty else { return }
         if proposeHere(expired.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, &consensus, into: &output) != nil {
             leaseCounts.expired += expired.count

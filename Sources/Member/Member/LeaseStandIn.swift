@@ -17,7 +17,7 @@
 //     the user may not write the outline of the lease (StateMachine/LeaseOutlines.swift)
 //     the lease has a checkpoint to delete, or the gate `FastLeaseKeepAlive` is off
 //
-// At the leader, such a lease does not expire meanwhile (Member-J2).
+// At the leader, such a lease does not expire meanwhile (Member-J2). At a follower, a long job can cost it.
 //
 // READ NEXT  LeaseLists.swift
 // SHOWN BY   LeasesInJobsTests, Tests/Interop/cases/long_jobs.py
@@ -110,8 +110,10 @@ struct LeaseStandIn {
         calls.forwarded(id, status: status, body: body, facts, into: &output)
     }
 
-    /// Leases expire by `leaseTime`, which may be earlier than now (Job.swift).
-    mutating func finishTurn(_ consensus: inout ConsensusHalf, leaseTime: Int64, into output: inout Member.Output) {
+    /// `renewals` wait in the inbox, so their leases do not expire (Job.swift).
+    mutating func finishTurn(
+        _ consensus: inout ConsensusHalf, sparing renewals: [LeaseID: Int], into output: inout Member.Output
+    ) {
         // The serving half may be back for a single turn, and then needs a recent confirmation, too.
         consensus.confirmLeadership(every: options.electionMilliseconds / 4, into: &output)
         note(consensus.status)
@@ -119,7 +121,7 @@ struct LeaseStandIn {
         if measuresLeases { searchRevocations(in: consensus) }
         calls.examine(facts, &clock, into: &output)
         guard measuresLeases, searched == facts.raft.last else { return }
-        revokeExpired(at: leaseTime, &consensus, into: &output)
+        revokeExpired(sparing: renewals, &consensus, into: &output)
     }
 
     private mutating func note(_ raft: RaftStatus) {
@@ -143,12 +145,12 @@ struct LeaseStandIn {
 
     /// Appends revocations to this leader's own log, like the serving half (Member-L2).
     private mutating func revokeExpired(
-        at time: Int64, _ consensus: inout ConsensusHalf, into output: inout Member.Output
+        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Member.Output
     ) {
         var slice = Budget(options.work.turn)
-        guard clock.hasExpired(at: time, &slice), facts.confirmations.areRecent(at: facts.now, facts.raft, options)
+        guard clock.hasExpired(at: facts.now, &slice), facts.confirmations.areRecent(at: facts.now, facts.raft, options)
         else { return }
-        var expired = clock.takeExpired(at: time)
+        var expired = clock.takeExpired(at: facts.now, sparing: renewals)
         // The log may grant such a lease again, and a second revocation would end the new one.
         for lease in expired where facts.revoked.contains(lease) { clock.retry(lease, at: facts.now, after: 1000) }
         expired.removeAll(where: facts.revoked.contains)

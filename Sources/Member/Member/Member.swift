@@ -112,9 +112,9 @@ package struct Member: ~Copyable {
         lastTurnWork = 0
         guard !hasFailed else { return }
         deliverWaitingInputs(into: &output)
-        let leaseTime = inbox.leaseTime(at: now)
-        if isAway { return standIn!.finishTurn(&consensus, leaseTime: leaseTime, into: &output) }
-        lastTurnWork = servingIfHere!.finishTurn(&consensus, leaseTime: leaseTime, into: &output)
+        let renewals = inbox.renewals
+        if isAway { return standIn!.finishTurn(&consensus, sparing: renewals, into: &output) }
+        lastTurnWork = servingIfHere!.finishTurn(&consensus, sparing: renewals, into: &output)
         leaveIfNecessary(into: &output)
     }
 

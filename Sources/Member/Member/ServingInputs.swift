@@ -12,6 +12,7 @@ package import Containers
 package import EtcdAPI
 package import Identifiers
 package import MVCC
+import Protobuf
 import Raft
 package import Watch
 
@@ -29,11 +30,11 @@ extension Member {
     /// Adds a client's message to the inbox. For each new input, two old ones leave if they can, so that the inbox
     /// becomes empty however fast clients send.
     private mutating func postpone(
-        _ message: ByteView, isRenewal: Bool = false, into output: inout Output,
+        _ message: ByteView, renewing lease: LeaseID? = nil, into output: inout Output,
         _ input: @escaping (inout ServingHalf, ByteView, inout Output) -> Void
     ) {
         let copy = ByteSlice(copying: message)
-        inbox.add(byteCount: copy.count, renewalSince: isRenewal ? consensus.now : nil) { serving, output in
+        inbox.add(byteCount: copy.count, renewing: lease) { serving, output in
             withExtendedLifetime(copy) { input(&serving, copy.view, &output) }
         }
         deliverWaitingInputs(2, into: &output)
@@ -57,7 +58,8 @@ extension Member {
         if inbox.isFull(options, for: isRenewal ? ClientConnection() : connection) {
             return output.reject(id, .tooManyRequests)
         }
-        postpone(message, isRenewal: isRenewal, into: &output) {
+        let lease = isRenewal ? try? LeaseKeepAliveRequest(decoding: message).id : nil
+        postpone(message, renewing: lease, into: &output) {
             $0.request(method, $1, as: id, from: credentials, over: connection, into: &$2)
         }
     }

@@ -43,8 +43,10 @@ extension Int64 {
 }
 
 extension ServingHalf {
-    /// Returns the work of the turn. Leases expire by `leaseTime`, which may be earlier than `now` (Job.swift).
-    mutating func finishTurn(_ consensus: inout ConsensusHalf, leaseTime: Int64, into output: inout Output) -> Int {
+    /// Returns the work of the turn. `renewals` wait in the inbox, so their leases do not expire (Job.swift).
+    mutating func finishTurn(
+        _ consensus: inout ConsensusHalf, sparing renewals: [LeaseID: Int], into output: inout Output
+    ) -> Int {
         for step in TurnStep.inOrder where !hasFailed && !consensus.hasFailed {
             switch step {
             case .applyEntries: reactToRaft(&consensus, into: &output)
@@ -57,7 +59,7 @@ extension ServingHalf {
             case .checkData: checkData(into: &output)
             case .compactAutomatically: compactAutomatically()
             case .clearAlarm: clearAlarmIfSpaceIsFree()
-            case .expireLeases: updateLeases(at: leaseTime, &consensus, into: &output)
+            case .expireLeases: updateLeases(sparing: renewals, &consensus, into: &output)
             case .leaseCalls: serveLeaseCalls(&consensus, into: &output)
             case .propose: proposePending(&consensus, into: &output)
             case .requestReadIndex: requestReadIndex(&consensus, into: &output)

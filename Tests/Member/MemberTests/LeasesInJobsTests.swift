@@ -190,6 +190,7 @@ struct LeasesInJobsTests {
         let id = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: alice)
         group.wait(milliseconds: 5_000)
         #expect(leader.leaseResponses[id] == nil)
+        #expect(follower.member.leaseIDs == [1], "the abandoned lease must not wait for this renewal")
         endJobs()
         #expect(leader.responses().contains("#\(id.rawValue) renewed, 3 s") && leader.member.leaseIDs == [1])
     }
