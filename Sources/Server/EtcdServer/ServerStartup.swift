@@ -84,8 +84,9 @@ extension EtcdServer {
         let reports = Mailbox<StorageReport>(on: loop) { batch in
             for report in batch { relay.server?.take(report) }
         }
-        let parts = try restoreMember(directory, settings, log, listeners, reports)
         let tokens = try starting(in: settings) { try settings.tokens() }
+        // This changes the files, so nothing that can refuse the start may come after it.
+        let parts = try restoreMember(directory, settings, log, listeners, reports)
         let server = EtcdServer(parts, tokens, settings: settings, log: log, loop: loop)
         relay.server = server
         listeners.connect(to: server)

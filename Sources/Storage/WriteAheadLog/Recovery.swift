@@ -22,8 +22,8 @@
 //     reject   change nothing, and do not start
 //
 // ONE CASE CANNOT BE TOLD APART from a torn write: damage that reaches the last write, so that no later record remains
-// as proof. Small writes can share that last sector, and a file that was cut short has lost all proof. The member then
-// starts without entries that it may have acknowledged, unless its database contains them (StoredLog.swift).
+// as proof. Small writes can share that last sector, and a newest file that was cut short or deleted has lost all proof.
+// The member then starts without entries that it may have acknowledged, unless its database contains them.
 //
 // RULES    WriteAheadLog-T1  every finding in every place matches exactly one row.
 //          WriteAheadLog-T2  only the newest file is ever changed, and only after the last valid record.

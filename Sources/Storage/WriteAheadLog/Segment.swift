@@ -101,8 +101,10 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
     private(set) var offset = 0
     /// The running checksum after the last valid record.
     private(set) var checksum: UInt32
-    /// The number of valid records so far, and whether a sync mark was among them.
+    /// The number of valid records so far, and the types of the last two.
     private var records = 0
+    private var lastTypes = (RecordType.invalid, RecordType.invalid)
+    /// Whether the last write began with a sync mark. etcd and this server can take turns with one file.
     private var hasMarks = false
     private var window = ByteBuffer()
     private var windowStart = 0
@@ -184,7 +186,6 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
             guard found.crc == checksum else {
                 return stopInside(body, seen: "a sync mark stores the checksum \(hex(found.crc)), not \(hex(checksum))")
             }
-            hasMarks = true
         } else if found.type == .crc {
             // If this is the first file that was read, there is no checksum to compare with.
             guard checksum == 0 || checksum == found.crc else {
@@ -206,6 +207,8 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
                 return .stop(.typeUnknown, seen: "a valid record of type \(found.type.rawValue)")
             }
         }
+        if found.type == .crc || lastTypes == (.entry, .state) { hasMarks = found.type == .crc && offset > 0 }
+        lastTypes = (lastTypes.1, found.type)
         checksum = found.crc
         let record = LogRecord(
             type: found.type, data: found.data, offset: offset, recordBytes: recordBytes, paddingBytes: paddingBytes,

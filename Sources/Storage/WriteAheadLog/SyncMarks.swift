@@ -43,7 +43,7 @@ enum Remains: Equatable {
     /// The record at this offset was written after the hole had been synced.
     case synced(provedAt: Int)
 
-    /// Searches from the hole to the end of the file. `hasMarks` is whether a mark comes before the hole.
+    /// Searches from the hole to the end of the file. `hasMarks` is whether this server was the last writer.
     init(of file: some DiskFile, after hole: Int, hasMarks: Bool) throws(DiskError) {
         let partBytes = 256 << 10
         var search = ProofSearch(hole: hole, hasMarks: hasMarks)

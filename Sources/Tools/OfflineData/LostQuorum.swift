@@ -63,6 +63,8 @@ private struct CheckedDatabase {
     var revision = Revision.zero
 
     /// A missing database counts as an empty one, because a start creates it and fills it from the log.
+    init(missingAt path: String) { self.path = path }
+
     init(_ path: String) throws {
         self.path = path
         guard try FileSystem().status(of: path)?.size ?? 0 > 0 else { return }
@@ -110,6 +112,8 @@ private struct LostQuorum {
     /// The newest one first.
     private(set) var members: [RemainingMember] = []
     private var damaged: [(directory: String, reason: String)] = []
+    /// The damaged databases whose logs still contain every entry.
+    private var replaceable: [String] = []
     /// The newest database among those of the damaged directories.
     private var spareDatabase: CheckedDatabase?
 
@@ -125,6 +129,8 @@ private struct LostQuorum {
             database = try CheckedDatabase(path)
             members.append(try RemainingMember(directory, log: log, database!))
         } catch {
+            let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase(missingAt: path))) != nil
+            if database == nil, isLogComplete { replaceable.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
             // The rest of the error is advice for an operator who has a working cluster.
@@ -154,6 +160,12 @@ private struct LostQuorum {
                 "The log of \(member.directory) ends in an incomplete write, which a start removes. If its machine has not "
                     + "crashed, suspect the disk: that write may have been confirmed.")
         }
+        guard replaceable.isEmpty else {
+            output.line(
+                "A start can fill a new database from a complete log. Do this, and then run this command again:")
+            for path in replaceable { output.line("     " + commandLine(["mv", "-n", path, path + ".broken"])) }
+            return
+        }
         guard let newest = members.first else { return writeRestore(to: &output) }
         let voters = newest.cluster.voters
         let present = Set(members.map(\.cluster.ownID)).intersection(voters).count
@@ -163,7 +175,8 @@ private struct LostQuorum {
         guard present <= voters.count / 2 else {
             let them = damaged.isEmpty ? "them as usual" : "only the intact ones"
             let rest = present < voters.count ? ", and then replace the others one by one" : ""
-            return output.line("A majority has every confirmed write. Start \(them)\(rest).")
+            let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
+            return output.line("\(majority) has every confirmed write. Start \(them)\(rest).")
         }
         guard newest.last.index >= spareDatabase?.applied.index ?? .zero else { return writeRestore(to: &output) }
         writeForcedStart(of: newest, to: &output)

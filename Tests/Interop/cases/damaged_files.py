@@ -135,6 +135,28 @@ def other_refusals():
     refuses(server, "the log begins after the snapshot")
 
 
+def wrong_flag():
+    """a start that a flag refuses has not removed the other members"""
+    server = killed_after_puts("ours", 3)
+    server.flags = ["--force-new-cluster", "--auth-token=jwt,priv-key=/missing"]
+    refuses(server, "auth")
+
+
+def two_writers():
+    """a hole is also refused in the part of our log that etcd has written"""
+    server = killed_after_puts("ours", 3)
+    old = database_of(server).read_bytes()
+    server.kind, server.program = "real", PROGRAMS["real"]
+    server.start()
+    for number in range(3, 60):
+        ask(server, "Put", put(number))
+    server.kill()
+    database_of(server).write_bytes(old)
+    zero(log_of(server), place_of(server, 30) // 512 * 512)
+    server.kind, server.program = "ours", PROGRAMS["ours"]
+    refuses(server, "(hole-in-synced-part)")
+
+
 def torn_write():
     """a hole in the last write is copied, repaired and logged"""
     server = killed_after_puts("ours", 5).start()
@@ -182,7 +204,7 @@ def minority():
 
 
 def lost_page():
-    """recover does not count a member whose database has lost a page"""
+    """recover does not count a member whose database has lost a page, and says how its log can replace it"""
     server = killed_after_puts("ours", 100).start()
     server.stop()
     expect("Start them as usual" in etcdutl("recover", server.directory)[1], "the intact directory is not accepted")
@@ -193,8 +215,12 @@ def lost_page():
     code, text = etcdutl("recover", server.directory)
     expect(code == 1 and "its database cannot be read" in text and "Start " not in text, f"recover: {text}")
     refuses(server, "member/snap/db")
+    subprocess.run(shlex.split(text.splitlines()[-1]), check=True)
+    expect("Start them as usual" in etcdutl("recover", server.directory)[1], "the advice has not helped")
+    expect(key_count(server.start()) == 100, "the new database lacks keys")
+    server.stop()
 
 
 if __name__ == "__main__":
-    results.run_all([one_sector, other_refusals, torn_write, minority, lost_page], at_once=2)
+    results.run_all([one_sector, other_refusals, wrong_flag, two_writers, torn_write, minority, lost_page], at_once=2)
     results.finish()

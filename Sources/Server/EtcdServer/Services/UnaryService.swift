@@ -33,8 +33,8 @@ extension EtcdServer {
         let credentials = member.needsCredentials ? logIns.credentials(of: call) : .none
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
-        member.request(
-            method, message, as: id, from: credentials, over: ClientConnection(call.exchange.connection), into: &output)
+        let connection = ClientConnection(call.exchange.connection)
+        member.request(method, message, as: id, from: credentials, over: connection, into: &output)
     }
 
     /// The same for a response in many messages, as soon as there is memory for one (HTTP/ClientMemory.swift).
