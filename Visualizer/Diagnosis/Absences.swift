@@ -1,6 +1,7 @@
 // Absences.swift: members that went away without a word.
 //
-// Their own logs just end, so the evidence is what the others and the kernel have seen.
+// Their own logs just end, so the evidence is what the others and the kernel have seen. A member that still answers, but has
+// no leader or applies nothing, shows it in its status.
 //
 // READ NEXT  Connections.swift
 
@@ -11,7 +12,7 @@ extension Diagnosis {
     /// A process that is killed writes nothing. Its log just ends, and its connections break in the middle of a reply.
     func findKilledProcesses() {
         let kernel = evidence[.output].saying("(etcd)", "task=etcd", "oom-kill'", "OOMKilled")
-            .saying("ut of memory", "oom-kill", "OOMKilled")
+            .saying("ut of memory", "oom-kill", "OOMKilled").filter { $0.context != .otherProgram }
         for member in evidence.members where !isBlamed(member) {
             let runs = evidence.runs.filter { $0.member == member }
             let restarts = zip(runs, runs.dropFirst()).filter { old, new in
@@ -81,6 +82,34 @@ extension Diagnosis {
                     + "network is broken. Until it is back, the cluster tolerates one failure less.",
                 clues: [facts], .inferred("Nothing from \(member) itself says why."),
                 steps: ["On its machine:", "$ systemctl status etcd; journalctl -u etcd -n 50"]))
+    }
+
+    /// Members that answer, but do not take part. One status cannot show whether that lasts.
+    func findStuckMembers() {
+        guard outcome != .cause else { return }
+        let missing = ["a later status, which shows whether it lasts"]
+        let leaderless = evidence.statuses.filter(\.lacksLeader)
+        if !leaderless.isEmpty {
+            report(
+                Finding(
+                    "No leader is known to \(leaderless.map(\.member).listed)",
+                    story: "A member without a leader cannot write. During an election, that is normal for a moment.",
+                    clues: leaderless.map { [$0.fact] }, .inferred("The status names no leader."), missing: missing,
+                    steps: steps(of: Catalogue["no-majority"])))
+        }
+        for status in evidence.statuses {
+            // At this distance, etcd refuses new writes.
+            guard let index = status.index, let applied = status.applied, applied > 0, index > applied,
+                index - applied > 5000
+            else { continue }
+            report(
+                Finding(
+                    "\(status.member) is far behind in applying its log", about: [status.member],
+                    story: "It has applied \(applied) of \(index) committed entries. It is catching up, or a request "
+                        + "or its disk blocks it.",
+                    clues: [[status.fact]], .inferred("The two indexes are normally close."), missing: missing,
+                    steps: ["See whether its applied index grows:", "$ etcdctl endpoint status --cluster -w table"]))
+        }
     }
 
     func findInjectedFaults() {

@@ -48,7 +48,8 @@ package final class Diagnosis {
             findRefusedAddition, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
             findKilledProcesses, findSlowWatchers, findLeakedLeases, findSlowDisks, findBlockingMaintenance,
             findHeavyRequests, findStalledLeaders, findIsolatedMembers, findSlowNetwork,
-            findLeaderChanges, findExpiredLeases, findAbsentMembers, findHints, findFailingElections, findSymptoms,
+            findLeaderChanges, findExpiredLeases, findAbsentMembers, findHints, findFailingElections,
+            findStuckMembers, findSymptoms,
         ]
         for check in checks { check() }
     }

@@ -89,12 +89,34 @@ extension Diagnosis {
                 + (one.applied == nil || other.applied == nil ? ["the applied index"] : []))
     }
 
+    private func differences(among statuses: [MemberStatus]) -> [Difference] {
+        statuses.flatMap { one in statuses.compactMap { difference(one, $0) } }
+    }
+
+    /// The last statuses. If they neither show nor refute a difference that an earlier round has shown, that round.
+    var tellingStatuses: [MemberStatus] {
+        let last = evidence.statuses
+        guard !last.contains(where: \.isLive), !differences(among: last).contains(where: \.missing.isEmpty) else {
+            return last
+        }
+        let earlier = evidence.rounds.last { round in
+            differences(among: round).contains { difference in
+                let pair = last.filter {
+                    $0.kind == round[0].kind && [difference.member, difference.other].contains($0.member)
+                }
+                let states = pair.map { $0.hash.map { [$0.value, $0.revisions] } ?? ["\($0.revision ?? 0)"] }
+                return difference.missing.isEmpty && Set(states).count > 1
+            }
+        }
+        return earlier ?? last
+    }
+
     /// The doubtful ones count only if there is no clear one.
     var differences: [Difference] {
         let stores = evidence.stores.filter { !$0.isSnapshot && $0.databaseDamage == nil }
         let all =
             stores.flatMap { one in stores.compactMap { difference(one, $0) } }
-            + evidence.statuses.flatMap { one in evidence.statuses.compactMap { difference(one, $0) } }
+            + differences(among: tellingStatuses)
         let clear = all.filter(\.missing.isEmpty)
         return clear.isEmpty ? all : clear
     }
@@ -114,7 +136,7 @@ extension Diagnosis {
     }
 
     func findDifferentData() {
-        let (differences, reports, odd) = (differences, hashReports, outvoted)
+        let (differences, reports, odd) = (self.differences, hashReports, outvoted)
         guard !differences.isEmpty || !reports.isEmpty, !isReported(Catalogue["different-data"]) else { return }
         let difference = differences.first { $0.member == odd } ?? differences.first
         let missing = reports.isEmpty ? difference?.missing ?? [] : []

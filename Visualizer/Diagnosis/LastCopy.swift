@@ -29,7 +29,8 @@ private struct Holding {
 
 extension Diagnosis {
     func findLastCopy() {
-        guard let (keeper, others, story, clues) = keeperByRevision() ?? keeperByStart() else { return }
+        let shown = keeperByRevision() ?? keeperByStart()
+        guard let (keeper, others, story, clues) = shown ?? keeperByTerm() else { return }
         let directory = evidence.dataDirectory(of: keeper)?.asShellWord ?? "DATA-DIR"
         report(
             Finding(
@@ -37,6 +38,7 @@ extension Diagnosis {
                 story: story + " They may be a majority and agree with each other, but that does not make them right.",
                 clues: clues + [hashReports, evidence[.otherCluster]],
                 .inferred("No source shows whether this data is still wanted."),
+                missing: shown == nil ? ["a sign that the statuses are of one cluster and one moment"] : [],
                 steps: [
                     "Keep \(keeper) and its directory: it may be the only copy. Stop the clients and all members, and "
                         + "copy it:",
@@ -55,7 +57,7 @@ extension Diagnosis {
                 member: store.member, cluster: store.cluster, revision: store.revision, index: store.lastEntry.index,
                 term: nil, fact: store.cite("the database is at revision \(store.revision)")[0])
         }
-        let told = evidence.statuses.compactMap { status in
+        let told = tellingStatuses.compactMap { status in
             status.revision.map {
                 Holding(
                     member: status.member, cluster: status.cluster, revision: $0, index: status.index ?? .max,
@@ -87,6 +89,22 @@ extension Diagnosis {
             "\(own.member) is at revision \(own.revision), and the others "
             + (all[1].revision <= 1 ? "are empty." : "at no more than \(all[1].revision), with another history.")
         return (own.member, others.map(\.member).sorted(), story, all.map { [$0.fact] })
+    }
+
+    /// All others are in an earlier term, and one of them leads with less than half of the log. A member that was only
+    /// cut off has a higher term too, but no more entries.
+    private func keeperByTerm() -> Keeper? {
+        guard let round = evidence.rounds.last(where: { $0[0].kind != .hash }), round.count >= 3,
+            let own = round.max(by: { $0.term < $1.term }), let index = own.index
+        else { return nil }
+        let others = round.filter { $0.id != own.id }
+        guard let leader = others.first(where: \.isLeader),
+            others.allSatisfy({ $0.cluster == own.cluster && $0.term < own.term && $0.index ?? .max < index / 2 })
+        else { return nil }
+        let story =
+            "\(own.member) has \(index) entries in term \(own.term), but \(leader.member) leads with only "
+            + "\(leader.index ?? 0) in term \(leader.term), as if the others had started again without their data."
+        return (own.member, others.map(\.member).sorted(), story, ([own] + others).map { [$0.fact] })
     }
 
     /// The logs show that all other members started without data, and then elected one of themselves.

@@ -30,8 +30,9 @@ extension Diagnosis {
     /// The replies of each cluster that has answered at an endpoint.
     var liveClusters: [[Fact]] {
         let replies = evidence.statuses.filter { $0.kind == .reply }
-        let leaders = evidence.statuses.filter { $0.kind == .row && $0.isLeader }
-        // A table has no cluster IDs, but one cluster never has two leaders in the same term.
+        let claims = evidence.statuses.filter(\.isLeader)
+        let leaders = claims.filter { claim in claims.last { $0.id == claim.id }?.fact === claim.fact }
+        // Cluster IDs can be missing or equal, but one cluster never has two leaders in the same term.
         let rivals = leaders.filter { leader in leaders.count { $0.term == leader.term } > 1 }.map { [$0.fact] }
         let clusters = Dictionary(grouping: replies) { $0.cluster ?? "" }.sorted { $0.key < $1.key }
         return clusters.count > 1 || rivals.isEmpty ? clusters.map { $0.value.map(\.fact) } : rivals
@@ -43,7 +44,7 @@ extension Diagnosis {
                 Finding(
                     "The endpoints belong to \(liveClusters.count) different clusters",
                     story:
-                        "Each has its own ID and its own leader, so their data cannot be compared. The list mixes unrelated "
+                        "Each has its own ID or its own leader, so their data cannot be compared. The list mixes unrelated "
                         + "clusters, or a member was started or restored as a cluster of its own.",
                     clues: liveClusters, .stated("Each endpoint has told its cluster or its leader."),
                     steps: ["Ask each cluster alone for its members:"]

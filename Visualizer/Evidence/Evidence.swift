@@ -56,6 +56,8 @@ package struct Evidence {
     package internal(set) var stores: [StoredData] = []
     /// The last reply of each kind from each member.
     package internal(set) var statuses: [MemberStatus] = []
+    /// All replies, in their order. A round has one kind, and ends before a member replies again.
+    package internal(set) var rounds: [[MemberStatus]] = []
     /// As they were given.
     package internal(set) var paths: [String] = []
     /// The sources that could not be used, and why.
@@ -117,6 +119,11 @@ package struct Evidence {
                 !status.endpoint.isEmpty && statuses.allSatisfy { $0.endpoint != status.endpoint || $0.id == status.id }
             status.fact.member = names[status.id] ?? (isOwn ? status.endpoint : status.id)
             if isOwn { clientURLs[status.member] = clientURLs[status.member] ?? status.endpoint }
+            if let round = rounds.last, round.allSatisfy({ $0.kind == status.kind && $0.id != status.id }) {
+                rounds[rounds.count - 1].append(status)
+            } else {
+                rounds.append([status])
+            }
         }
         statuses = statuses.filter { status in
             statuses.last { $0.id == status.id && $0.cluster == status.cluster && $0.kind == status.kind }?.fact

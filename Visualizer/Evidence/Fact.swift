@@ -51,7 +51,7 @@ package final class Fact {
         case unknownOperation
         /// Nothing shows which program wrote it.
         case unknownProgram
-        /// It is from the log of a program that does not mention etcd.
+        /// It is from the log of a program that does not mention etcd, is about another one, or only quotes the phrase.
         case otherProgram
     }
 

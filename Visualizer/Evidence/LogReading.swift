@@ -29,6 +29,8 @@ struct LogReading {
     private var current: [String: Run] = [:]
     private var command: Fact?
     private var isClientOutput = false
+    /// The key or the prefix that the command reads.
+    private var key: String?
     private var number = 0
     private var time = 0.0
 
@@ -69,6 +71,7 @@ struct LogReading {
 
     private mutating func read(_ text: ByteSlice) {
         guard let line = LogLine(text) else { return readPlain(text) }
+        if isValue { return addOutput(text, time: nil, nil) }
         var stamp = line.stamp
         if stamp?.hasZone != true, let outer = Timestamp.last(in: line.prefix.view)?.stamp, outer.hasZone {
             stamp = outer
@@ -102,6 +105,12 @@ struct LogReading {
         if kind != .revisionSeen, isComplaint(fact, line) { run.complaints.append(fact) }
     }
 
+    /// etcdctl prints a value in the line after its key, and a value can contain any phrase.
+    private var isValue: Bool {
+        guard let key, let last = outside.last, last.kind == .output, last.line == number - 1 else { return false }
+        return last.message.hasPrefix(key) && !last.message.has(" ")
+    }
+
     /// Looks a member's line up. Only its message and its error count, because a key can contain any phrase.
     private func isComplaint(_ fact: Fact, _ line: LogLine) -> Bool {
         let detail = fact.kind == .slowRequest ? nil : line.json.field("error") ?? line.json.field("alarm")
@@ -126,11 +135,29 @@ struct LogReading {
     private func lookUp(_ line: ByteSlice) -> (entry: KnownMessage, context: Fact.Context, isDoubtful: Bool)? {
         let text = line.view
         guard let entry = Catalogue.entry(for: text, isAboutEtcd: true) else { return nil }
+        if !isClientOutput, Self.isQuotation(line) { return (entry, .otherProgram, true) }
         // All errors of etcd's API begin with this word, whichever client prints them.
         if isClientOutput || text.find("etcdserver: ") != nil { return (entry, .known, false) }
         if Self.signsOfEtcd.contains(where: { text.find($0.view) != nil }) { return (entry, .unknownProgram, false) }
+        if Self.namesOtherProgram(line) { return (entry, .otherProgram, true) }
         if let own = Catalogue.entry(for: text, isAboutEtcd: false) { return (own, .unknownProgram, false) }
         return (entry, text.hasClock ? .otherProgram : .unknownProgram, true)
+    }
+
+    /// Whether the line is a comment, or has an error of etcd inside a URL.
+    private static func isQuotation(_ line: ByteSlice) -> Bool {
+        let before = line.prefix(line.view.find("etcdserver: ") ?? 0).lossyText
+        return before.reversed().prefix { !" \t\"".contains($0) }.contains("/")
+            || ["# ", "// "].contains(where: line.trimmed.lossyText.hasPrefix)
+    }
+
+    /// Whether a line that does not mention etcd names another program: by its prefix, a port, or as a row of pods.
+    private static func namesOtherProgram(_ line: ByteSlice) -> Bool {
+        let speaker = LogLine.speaker(in: line.prefix(line.view.find(": ").map { $0 + 1 } ?? 0))
+        let text = line.lossyText
+        return (!speaker.isEmpty && !speaker.hasSuffix(" journal"))
+            || (text.has("listen tcp") && !text.has("2379", "2380"))
+            || (text.has("OOMKilled") && text.split(separator: " ").contains { $0.count == 3 && $0.contains("/") })
     }
 
     /// Keeps a line of another program if the catalogue knows it.
@@ -200,8 +227,11 @@ struct LogReading {
             let typed = Fact(.command, line.dropFirst(prompt + 2), file: file, line: number, time: time)
             typed.member = String(text.prefix(prompt).lossyText.split(separator: " ").last ?? "")
             (command, isClientOutput) = (typed, typed.says(["etcdctl ", "etcdutl "]))
+            let words = typed.message.split(separator: " ").drop { $0 != "get" && $0 != "watch" }.dropFirst()
+            key = isClientOutput ? words.first { !$0.hasPrefix("-") }.map { $0.filter { !"'\"".contains($0) } } : nil
             return outside.append(typed)
         }
+        if isValue { return addOutput(line, time: nil, nil) }
         // Go's runtime and its HTTP server write without the logger.
         if !isClientOutput, let start = text.find("panic: ") ?? text.find("fatal error: ") ?? text.find("http: Accept"),
             let run = current[LogLine.speaker(in: line.prefix(start))]
@@ -231,7 +261,7 @@ struct LogReading {
         let typed = [("command", command?.message ?? "")] + (own == nil ? [("is-later", "true")] : [])
         let fact = Fact(.output, words, json: json, captures: typed, file: file, line: number, time: own ?? time)
         fact.member = command?.member ?? ""
-        outside.append(fact)
-        if entry != nil { complaints.append(fact.known(as: entry, in: context)) }
+        outside.append(fact.known(as: entry, in: context))
+        if entry != nil { complaints.append(fact) }
     }
 }

@@ -2,7 +2,7 @@
 //
 // Members whose data differ often log nothing at all. The only sign is then in the numbers that `etcdctl endpoint status`
 // or `endpoint hashkv` has printed. People paste that JSON cut, indented or mixed with other text, so its fields are
-// searched for. The table has no revisions, but it shows who leads.
+// searched for. The table has no revisions, but it shows who leads, and how long each log is.
 //
 // READ NEXT  StoredData.swift
 
@@ -19,6 +19,8 @@ package struct MemberStatus {
     package let id: String
     package private(set) var cluster: String?
     package private(set) var isLeader = false
+    /// Whether the output says that it knows no leader.
+    package private(set) var lacksLeader = false
     package private(set) var isLive = false
     package private(set) var term = 0
     package private(set) var revision: Int?
@@ -93,6 +95,7 @@ package struct MemberStatus {
         self.init(text, id: id, endpoint: endpoint, file: file, line: line)
         cluster = identity("cluster_id")
         isLeader = identity("leader") == id
+        lacksLeader = identity("leader") == "0"
         term = number("raft_term") ?? 0
         self.revision = revision
         index = number("raftIndex")
@@ -119,6 +122,8 @@ package struct MemberStatus {
             var status = MemberStatus(text, id: id, endpoint: row["ENDPOINT"] ?? "", file: file, line: index + 1)
             status.isLeader = role == "true"
             status.term = term
+            status.index = row["RAFT INDEX"].flatMap { Int($0) }
+            status.applied = row["RAFT APPLIED INDEX"].flatMap { Int($0) }
             found.append(status)
         }
         return found

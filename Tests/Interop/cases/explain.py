@@ -414,6 +414,7 @@ def judge_pastes(cases):
 def certainty():
     """A phrase is certain only with the rest of its message, and only if etcd wrote it. The same holds for harmless ones."""
     locked, full = "fileutil: file already locked", "write /data/x: no space left on device"
+    quota = "etcdserver: mvcc: database space exceeded"
     def confstate(second):
         return log_line("error", "failed to update storage version", second, error="cannot detect storage schema version: missing confstate information")
     return judge_pastes([
@@ -431,6 +432,17 @@ def certainty():
         ('2026/03/05 10:00:00 [error] 7#7: *1 "/srv/docs/etcd/" 404 page not found', "does not know the path ... Possible"),
         ("Mar  5 10:00:00 web kafka[7]: Cluster ID mismatch", UNKNOWN),
         ("Mar  5 10:00:00 web containerd[7]: panic: freepages: failed to get all reachable pages", UNKNOWN),
+        (f'10.0.0.9 - - [05/Mar/2026:10:00:00 +0000] "GET /search?q={quota} HTTP/1.1" 404 153', UNKNOWN, "Certain"),
+        (f'# if you see "{quota}", run defrag', UNKNOWN, "Certain"),
+        (f"$ etcdctl get /alerts/last\n/alerts/last\n{quota}", UNKNOWN, "Certain"),
+        (f"$ etcdctl get /a\n/a\n$ etcdctl put /a 1\nError: {quota}", "Space exceeded ... Certain"),
+        (log_line("fatal", "failed to purge wal file", error=locked), "cannot delete an old file", "Another process"),
+        (f"2020-03-05 10:00:00.000000 C | etcdserver: failed to purge wal file {locked}", "cannot delete an old file", "Another process"),
+        ('Mar 05 10:00:00 host1 prometheus[33]: level=error msg="opening storage failed" err="wal: crc mismatch"', UNKNOWN),
+        ("Error starting userland proxy: listen tcp 0.0.0.0:80: bind: address already in use", UNKNOWN),
+        ("Error starting userland proxy: listen tcp 0.0.0.0:2379: bind: address already in use", "port 2379 is in use"),
+        ("etcd-cp1  1/1  Running  0  9d\nprometheus-0  0/1  OOMKilled  4  2d", UNKNOWN),
+        ("etcd-cp1  0/1  OOMKilled  4  9d\nprometheus-0  1/1  Running  0  2d", "HAPPENED: The kernel killed etcd"),
         ("x509: certificate has expired or is not yet valid", "certificate has expired ... Likely"),
         ("root@db1:~# etcdctl get a\nError: x509: certificate has expired or is not yet valid", "certificate has expired ... Certain"),
     ])
@@ -469,6 +481,12 @@ def state():
     def hashes(*members):
         return json.dumps([{"Endpoint": f"h{number}:2379", "HashKV": {"header": {"cluster_id": 7, "member_id": number, "revision": revision, "raft_term": 4},
                                                                       "hash": value, "compact_revision": -1}} for number, (revision, value) in enumerate(members, 1)])
+    def replies(*members):
+        """Each member has a leader, a term, a committed and an applied index."""
+        return json.dumps([{"Endpoint": f"h{number}:2379", "Status": {
+            "header": {"cluster_id": 7, "member_id": number, "revision": applied, "raft_term": term}, "leader": leader, "raftIndex": index,
+            "raftTerm": term, "raftAppliedIndex": applied}} for number, (leader, term, index, applied) in enumerate(members, 1)])
+    lengths = f"| ENDPOINT | ID | IS LEADER | RAFT TERM | RAFT INDEX |\n| h1:2379 | {A} | false | 9 | %d |\n| h2:2379 | {B} | true | 2 | 8 |\n| h3:2379 | {C} | false | 2 | 8 |"
     table = "| ENDPOINT | ID | IS LEADER | RAFT TERM |\n" + f"| h1:2379 | {A} | true | 2 |\n| h2:2379 | {B} | %s | 2 |"
     refused = "".join(log_line("warn", "prober detected unhealthy status", 1, remote_peer_id=peer, error="dial tcp 10.0.0.2:2380: connect: connection refused")
                       for peer in (B, C))
@@ -487,6 +505,19 @@ def state():
         (status((A, 1300, 1400), (B, 1300, 1400), (C, 1, 4, 8)), "2 different clusters"),
         (hashes((9, 5), (9, 6), (9, 5)), "h2:2379 has different data"),
         (hashes((9, 5), (10, 6), (9, 5)), UNKNOWN),
+        (hashes((9, 5), (9, 5), (9, 6)) + "\n" + hashes((10, 1), (11, 2), (12, 3)), "h3:2379 has different data"),
+        (hashes((9, 5), (9, 5), (9, 6)) + "\n" + hashes((10, 1), (10, 1), (10, 1)), UNKNOWN),
+        (status(*diverged) + "\n" + status((C, 1700, 2000)).replace("10.0.0.1", "10.0.0.3"), "10.0.0.3:2379 has different data"),
+        (status(*diverged) + "\n" + status(*[(name, 1700, 2000) for name in (A, B, C)]), UNKNOWN),
+        (status((A, 1300, 1400), (B, 1, 1400), (C, 1, 1400)) + "\n" + status((A, 1301, 3000)), "Only 10.0.0.1:2379 has data", "Innocent"),
+        (replies((1, 9, 9000, 9000), (2, 2, 38, 38), (2, 2, 38, 38)), "Only h1:2379 has data ... Possible"),
+        (replies((1, 2, 38, 38), (2, 2, 38, 38), (2, 2, 38, 38)), "2 different clusters"),
+        (replies((1, 3, 39, 39), (2, 2, 38, 38), (2, 2, 38, 38)), UNKNOWN),
+        (replies(*[(2, 2, 38, 38)] * 3) + "\n" + replies((1, 9, 9000, 9000)), UNKNOWN),
+        (replies(*[(0, 2, 38, 38)] * 3), "No leader is known to h1:2379, h2:2379 and h3:2379 ... Possible"),
+        (replies((1, 2, 9000, 9000), (1, 2, 9000, 8990), (1, 2, 9000, 500)), "h3:2379 is far behind ... Possible", "h2:2379 is far"),
+        (lengths % 5000, "Only h1:2379 has data ... Possible"),
+        (lengths % 8, UNKNOWN),
         (table % "true", "2 different clusters"),
         (table % "false", UNKNOWN),
         (elections(A, [B, C], 3), "cannot reach a majority ... Likely"),
