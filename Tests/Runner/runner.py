@@ -21,7 +21,7 @@ from attempts import Attempt, Result, lines_of
 from groups import BUILT, CHECKOUT, LOGS, SANITIZER, choose, read_table
 
 #: Time limits in seconds. They only stop tests that hang, so they are long enough for a busy machine.
-GROUP_LIMIT, TOTAL_LIMIT = (seconds * int(os.environ.get("ETCD_TEST_SLOWER") or 1) for seconds in (2400, 5000))
+GROUP_LIMIT, TOTAL_LIMIT = (seconds * int(os.environ.get("ETCD_TEST_SLOWER") or 1) for seconds in (2400, 5300))
 #: With more, the groups that mostly wait would be used up while the cores are busy anyway, and none would fill the gaps later.
 AT_ONCE = 3
 #: At most this many groups of Swift tests use the cores at a time, and this many others. With more, tests with timers fail.

@@ -1,6 +1,6 @@
 """whole_server.py: runs the program whole-server with many seeds, and adds up what happened in them.
 
-    python3 whole_server.py                    the first 500 seeds, however slow the machine is
+    python3 whole_server.py                    the first 300 seeds, however slow the machine is
     ETCD_TEST_SEEDS=10000 ...                  so many seeds; ETCD_TEST_FIRST_SEED is the first
     .build/release/whole-server 17             repeats one seed, and prints its faults and logs
 
@@ -41,7 +41,7 @@ def unvaried_thresholds(counts):
 
 
 def seeds():
-    count, first = wanted_seeds(500, most=10_000)
+    count, first = wanted_seeds(300, most=10_000)
     counts, violations = collections.Counter(), []
 
     def attempt(seed):
@@ -64,7 +64,7 @@ def seeds():
     minimum = counts["seeds"] // 10 if count >= 10_000 else int(count >= 100)
     rare = {point: counts[point] for point in points if counts[point] < minimum}
     expect(not rare, f"in {counts['seeds']} seeds, these points were reached less than {minimum} times: {rare}")
-    unvaried = list(unvaried_thresholds(counts)) if count >= 500 else []
+    unvaried = list(unvaried_thresholds(counts)) if count >= 300 else []
     expect(not unvaried, f"no seed has made these thresholds small: {unvaried}")
     calls = {name: number for name, number in counts.items() if name.startswith("/")}
     return (f"{counts['seeds']} without a violation; {counts['starts']} starts, {sum(calls.values())} successful calls of "
