@@ -118,8 +118,8 @@ extension EtcdServer {
         } catch { if isNew { throw StartFailure(error.description + directory.hintAboutLog) } }
         log.announceStart(settings, isInitialized: !isNew)
         return try starting(in: settings) { () throws in
-            if !isNew, try !directory.hasDatabase() { try checkLogSuffices(in: directory) }
             try directory.prepare()
+            if !isNew, try !directory.hasDatabase() { try checkLogSuffices(in: directory) }
             let database = try openDatabase(directory, log)
             try directory.checkIsWritable()
             let first = bootstrap.map { first in
