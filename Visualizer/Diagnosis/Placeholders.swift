@@ -3,7 +3,7 @@
 //     getent hosts HOST     +     "lookup db3.example on 10.0.0.2:53: no such host"     =     getent hosts db3.example
 //
 // A value comes from the lines that the finding cites, or else from the settings of the member that it is about. A
-// placeholder stays if no source has its value. People paste these commands into a shell, and anybody can get a word into
+// placeholder stays if no source has its value. People paste these commands into a shell, and a client can get a word into
 // a log, so values are quoted.
 //
 // READ NEXT  Complaints.swift

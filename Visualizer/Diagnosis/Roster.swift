@@ -40,7 +40,7 @@ struct Roster {
             ? Set(mentioned).subtracting(removed + [""]).sorted() : voters.map(evidence.name(of:)).sorted()
         unseen = members.filter { runs[$0] == nil }
         isListed = !voters.isEmpty || (!runs.isEmpty && runs.values.allSatisfy { !$0[.launched].isEmpty })
-        // A removed member loses all its connections, which says nothing about the others.
+        // A removed member loses all its connections, which is no evidence about the others.
         let witnesses = own.filter { [members] in $0.isRunning && members.contains($0.member) }
         let working = own.filter { run in run.hasLeader && !witnesses.contains { $0.hasLost(run) } }
         (self.cluster, healthy) = (cluster, Dictionary(uniqueKeysWithValues: working.map { ($0.member, $0) }))

@@ -1,4 +1,4 @@
-// MemberStatus.swift: what a member has said about its own state.
+// MemberStatus.swift: what a member reports about its own state.
 //
 // Members whose data differ often log nothing at all. The only sign is then in the numbers that `etcdctl endpoint status`
 // or `endpoint hashkv` has printed. People paste that JSON cut, indented or mixed with other text, so its fields are
