@@ -3,7 +3,7 @@
 // Package.swift: two libraries for other packages, and the modules of this one.
 //
 // A row has the folder of a module, what it depends on, and what its tests need in addition. It leaves out modules that
-// come with the named ones. Tutorials/modules.md lists all that a module may import, and Tests/Architecture enforces it.
+// come with the named ones. Tutorials/source/modules.md lists all that a module may import, and Tests/Architecture enforces it.
 // Everything comes from the toolchain and from Debian's C libraries; no Swift package is fetched.
 
 import PackageDescription

@@ -25,7 +25,7 @@ export LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive PATH=$PWD/.toolchain/usr/bi
 export ETCD_PIP=${ETCD_PIP:-$PWD/.pip} ETCD_DEBIAN=${ETCD_DEBIAN:-$PWD/.debian}
 logs=${ETCD_TEST_LOGS:-$PWD/.build/tests}
 
-# name in Debian | purpose. A test checks that Tutorials/building.md lists the same packages.
+# name in Debian | purpose. A test checks that Tutorials/project/building.md lists the same packages.
 read -r -d '' PACKAGES <<'END'
 libuv1-dev         | the event loop
 libnghttp2-dev     | HTTP/2
@@ -101,7 +101,7 @@ missing_packages() {
 
 # If no package is missing, this needs neither the network nor root.
 install_packages() {
-    command -v dpkg-query >/dev/null || stop 'This script needs Debian. Tutorials/building.md lists what to install on other systems.'
+    command -v dpkg-query >/dev/null || stop 'This script needs Debian. Tutorials/project/building.md lists what to install on other systems.'
     local missing name root=() policy=/usr/sbin/policy-rc.d ours=
     missing=$(missing_packages)
     begin "packages from Debian: ${missing:-all installed}"
@@ -167,15 +167,15 @@ install_tools() {
     begin 'mdbook, actionlint and Kubernetes, in .build/tools/'
     local name
     for name in mdbook actionlint; do
-        bash Tutorials/book/tool.sh "$name" >"$logs/tools.log" 2>&1 </dev/null || stop "Could not install $name." "$logs/tools.log"
+        bash Tutorials/scripts/book/tool.sh "$name" >"$logs/tools.log" 2>&1 </dev/null || stop "Could not install $name." "$logs/tools.log"
     done
-    bash Tutorials/kubernetes.sh --yes >"$logs/tools.log" 2>&1 </dev/null || stop 'Could not install Kubernetes.' "$logs/tools.log"
+    bash Tutorials/scripts/kubernetes.sh --yes >"$logs/tools.log" 2>&1 </dev/null || stop 'Could not install Kubernetes.' "$logs/tools.log"
 }
 
 # The tests run the code that we ship, and benchmarks of a debug build mean nothing.
 build() {
     begin "build: everything in release mode${ETCD_TEST_SANITIZE:+, with the $ETCD_TEST_SANITIZE sanitizer}"
-    command -v swift >/dev/null || stop 'There is no `swift` in PATH. `bash Tutorials/install.sh` installs it.'
+    command -v swift >/dev/null || stop 'There is no `swift` in PATH. `bash Tutorials/scripts/install.sh` installs it.'
     local built=.build${ETCD_TEST_SANITIZE:+/$ETCD_TEST_SANITIZE} flags=(-c release) limit=$((2400 * ${ETCD_TEST_SLOWER:-1}))
     if [[ -n ${ETCD_TEST_SANITIZE:-} ]]; then
         # The default linker fails with the sections that AddressSanitizer adds. The toolchain's own linker, lld, works.

@@ -70,7 +70,7 @@ elif [[ ! -e Package.swift ]]; then
     programs=bin
 else
     chapter 'install'
-    bash Tutorials/install.sh
+    bash Tutorials/scripts/install.sh
     PATH=$PWD/.toolchain/usr/bin:$PATH
     chapter 'build: a few minutes the first time'
     # If the tests run with a sanitizer, they have already built the programs with the flags for it.
@@ -115,7 +115,7 @@ expect 'a key and its value' playground get /lesson/1
 
 # ---- look -----------------------------------------------------------------------------------------
 chapter 'look inside: that election, and one write'
-echo 'Time flows down, and each column is a member. Tutorials/04-elections.md explains the steps of an election.'
+echo 'Time flows down, and each column is a member. Tutorials/lessons/04-elections.md explains the steps of an election.'
 pictures=$PWD/.build/quickstart
 rm -rf "$pictures"
 mkdir -p "$pictures"
@@ -138,4 +138,4 @@ echo "Now try it yourself, with a prompt:  $PWD/$programs/playground"
 if [[ -e .toolchain/usr && $programs == .build/release ]]; then
     echo "If you want to use \`swift\` in this terminal, type:  export PATH=$PWD/.toolchain/usr/bin:\$PATH"
 fi
-echo 'To learn etcd step by step, begin with Tutorials/01-first-keys.md.'
+echo 'To learn etcd step by step, begin with Tutorials/lessons/01-first-keys.md.'

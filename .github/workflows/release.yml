@@ -1,4 +1,4 @@
-# Publishes the archives and the image of a tag. Tutorials/publishing.md explains how to make a release.
+# Publishes the archives and the image of a tag. Tutorials/project/publishing.md explains how to make a release.
 name: release
 on:
   push:
@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
-      - run: bash Tutorials/operations/release.sh notes "$GITHUB_REF_NAME"
+      - run: bash Tutorials/project/release.sh notes "$GITHUB_REF_NAME"
 
   tests:
     needs: version
@@ -29,7 +29,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
-      - run: bash Tutorials/install.sh
+      - run: bash Tutorials/scripts/install.sh
       # This group makes the archive and tests it.
       - run: bash .ci/run archive
       - uses: actions/upload-artifact@v7
@@ -54,7 +54,7 @@ jobs:
         with:
           name: archive-${{ matrix.runner }}
           path: archives
-      - run: bash Tutorials/operations/release.sh image "$GITHUB_REF_NAME" "$IMAGE" archives
+      - run: bash Tutorials/project/release.sh image "$GITHUB_REF_NAME" "$IMAGE" archives
         env:
           GH_TOKEN: ${{ github.token }}
 
@@ -71,6 +71,6 @@ jobs:
           pattern: archive-*
           merge-multiple: true
           path: archives
-      - run: bash Tutorials/operations/release.sh publish "$GITHUB_REF_NAME" "$IMAGE" archives
+      - run: bash Tutorials/project/release.sh publish "$GITHUB_REF_NAME" "$IMAGE" archives
         env:
           GH_TOKEN: ${{ github.token }}

@@ -1,4 +1,4 @@
-# Publishes the book on GitHub Pages. Tutorials/publishing.md names the setting that this needs.
+# Publishes the book on GitHub Pages. Tutorials/project/publishing.md names the setting that this needs.
 name: site
 on:
   push:
@@ -17,11 +17,11 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
       - uses: actions/checkout@v6
-      - run: python3 Tutorials/book/build site
-      - run: bash Tutorials/install.sh
+      - run: python3 Tutorials/scripts/book/build site
+      - run: bash Tutorials/scripts/install.sh
       - id: pages
         uses: actions/configure-pages@v5
-      - run: python3 Tutorials/package/document site/swift "$BASE/swift"
+      - run: python3 Tutorials/reference/package/document site/swift "$BASE/swift"
         env:
           BASE: ${{ steps.pages.outputs.base_path }}
       - uses: actions/upload-pages-artifact@v4

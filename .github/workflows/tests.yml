@@ -17,7 +17,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
-      - run: bash Tutorials/install.sh
+      - run: bash Tutorials/scripts/install.sh
       - run: bash .ci/run
       - if: failure()
         uses: actions/upload-artifact@v7

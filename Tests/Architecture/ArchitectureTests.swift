@@ -1,6 +1,6 @@
 // ArchitectureTests.swift: checks all files of the project against its rules. START HERE.
 //
-// The rules are the module table in Tutorials/modules.md and those in Rules.swift. A failed test lists all violations with file
+// The rules are the module table in Tutorials/source/modules.md and those in Rules.swift. A failed test lists all violations with file
 // and line, so that you can fix them all at once.
 //
 // READ NEXT  Rules.swift: the rules for source files.
@@ -16,7 +16,7 @@ struct ArchitectureTests {
 
     @Test("all source files follow all rules")
     func rules() throws {
-        let table = try ModuleTable(page: Checkout.text("Tutorials/modules.md"))
+        let table = try ModuleTable(page: Checkout.text("Tutorials/source/modules.md"))
         let sources = try Checkout.sources() + [SourceText(path: "Package.swift", text: Checkout.text("Package.swift"))]
         #expect(sources.count > 10, "the walk over the files found too few")
         let wrong = sources.flatMap { Rules.check($0, in: table) } + Rules.ruleNames(in: sources)
@@ -50,16 +50,16 @@ struct ArchitectureTests {
         report(files.flatMap(names.missing).map(\.description))
     }
 
-    @Test("Tutorials/modules.md and the package have the same modules, imports and settings")
+    @Test("Tutorials/source/modules.md and the package have the same modules, imports and settings")
     func package() throws {
-        let table = try ModuleTable(page: Checkout.text("Tutorials/modules.md"))
+        let table = try ModuleTable(page: Checkout.text("Tutorials/source/modules.md"))
         let wrong = PackageRules.check(try Checkout.targets(), against: table)
         report(wrong)
     }
 
     @Test("the server cannot reach the module that decodes values, not even through other modules")
     func valuesAreBytes() throws {
-        let table = try ModuleTable(page: Checkout.text("Tutorials/modules.md"))
+        let table = try ModuleTable(page: Checkout.text("Tutorials/source/modules.md"))
         func reached(from name: String) -> Set<String> {
             var (seen, waiting): (Set<String>, [String]) = ([], [name])
             while let next = waiting.popLast() {
@@ -79,7 +79,7 @@ struct ArchitectureTests {
 
     @Test("building.md and Tests/run.sh install the same packages")
     func packagesToInstall() throws {
-        let page = PackageRules.packages(inPage: try Checkout.text("Tutorials/building.md"))
+        let page = PackageRules.packages(inPage: try Checkout.text("Tutorials/project/building.md"))
         let script = PackageRules.packages(inScript: try Checkout.text("Tests/run.sh"))
         #expect(!script.isEmpty)
         #expect(

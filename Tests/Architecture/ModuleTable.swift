@@ -1,4 +1,4 @@
-// ModuleTable.swift: reads from Tutorials/modules.md which module may import which.
+// ModuleTable.swift: reads from Tutorials/source/modules.md which module may import which.
 //
 // The table on that page is the only place where this is defined. A row looks like this:
 //

@@ -1,4 +1,4 @@
-// PackageRules.swift: checks that Package.swift agrees with the module table in Tutorials/modules.md.
+// PackageRules.swift: checks that Package.swift agrees with the module table in Tutorials/source/modules.md.
 //
 // Rules.swift compares each import with the table. What remains is to check that the rows of
 // Package.swift name no more than this table, that both contain the same modules in the same folders, and that all
@@ -34,12 +34,12 @@ enum PackageRules {
         }
         let names = Set(targets.map(\.name))
         for module in table.modules.keys.sorted() where !names.contains(module) {
-            wrong.append("Tutorials/modules.md has a module \(module) that the package does not have")
+            wrong.append("Tutorials/source/modules.md has a module \(module) that the package does not have")
         }
         for module in wrapped.sorted() {
             let owners = table.modules.values.filter { $0.imports.contains(module) }.map(\.name).sorted()
             if owners.count != 1 {
-                wrong.append("the C module \(module) needs one wrapper; Tutorials/modules.md names \(owners)")
+                wrong.append("the C module \(module) needs one wrapper; Tutorials/source/modules.md names \(owners)")
             }
         }
         return wrong
@@ -49,16 +49,16 @@ enum PackageRules {
         guard let module = table.modules[target.name] else {
             // Modules that several tests use are in Tests, and not in the table.
             if target.path.hasPrefix("Tests/") { return [] }
-            return ["the package has a module \(target.name) without a row in Tutorials/modules.md"]
+            return ["the package has a module \(target.name) without a row in Tutorials/source/modules.md"]
         }
         var wrong: [String] = []
         if target.path != module.folder {
-            wrong.append("\(target.name) is in \(target.path), Tutorials/modules.md says \(module.folder)")
+            wrong.append("\(target.name) is in \(target.path), Tutorials/source/modules.md says \(module.folder)")
         }
         let forbidden = target.dependencies.subtracting(module.imports)
         if !forbidden.isEmpty {
             let list = forbidden.sorted().joined(separator: ", ")
-            wrong.append("\(target.name) depends on \(list), which Tutorials/modules.md does not allow")
+            wrong.append("\(target.name) depends on \(list), which Tutorials/source/modules.md does not allow")
         }
         return wrong
     }

@@ -166,7 +166,7 @@ def main():
             busiest = max(busiest, busy)
             print(f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True)
     version = subprocess.run([PROGRAMS["newest"], "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[2]
-    folder = os.path.join(CHECKOUT, ".build/tests/how-fast" if SMALL else "Tutorials")
+    folder = os.path.join(CHECKOUT, ".build/tests/how-fast" if SMALL else "Tutorials/reference")
     plots = write_page(folder, points, version, busiest, MILLISECONDS / 1000, time.monotonic() - began, draws_all=SMALL)
     readme = with_table(pathlib.Path(CHECKOUT, "README.md").read_text("utf-8"), points, version)
     pathlib.Path(folder if SMALL else CHECKOUT, "README.md").write_text(readme, "utf-8")

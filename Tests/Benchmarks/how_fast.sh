@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests/Benchmarks/how_fast.sh: measures this server beside etcd, and writes Tutorials/how-fast.md with its plots,
+# Tests/Benchmarks/how_fast.sh: measures this server beside etcd, and writes Tutorials/reference/how-fast.md with its plots,
 # and the table in README.md.
 #
 #     bash Tests/Benchmarks/how_fast.sh               the page; it needs a quiet machine and 3 GB of disk

@@ -128,7 +128,7 @@ def prepare_environment():
     LOGS.mkdir(parents=True, exist_ok=True)
     packages = os.environ.get("ETCD_PIP") or str(CHECKOUT / ".pip")
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [packages, os.environ.get("PYTHONPATH")]))
-    os.environ["FONTCONFIG_FILE"] = str(CHECKOUT / "Tutorials/Pictures/fonts.conf")
+    os.environ["FONTCONFIG_FILE"] = str(CHECKOUT / "Tutorials/scripts/fonts.conf")
     if SANITIZER:
         # Leak detection needs permissions that containers usually do not have.
         os.environ["ASAN_OPTIONS"] = "detect_leaks=0"

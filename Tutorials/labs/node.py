@@ -1,4 +1,4 @@
-"""node.py: what the labs with Kubernetes share. Their machines are those of ../nodes, with the disks in the directory of the lab.
+"""node.py: what the labs with Kubernetes share. Their machines are those of ../scripts/nodes, with the disks in the directory of the lab.
 
 A check reads the manifests first, because that names a mistake at once, while an API server with a wrong address needs twenty seconds
 to give up. It accepts a solution only after the real programs have responded.
@@ -8,7 +8,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-sys.path.append(os.path.join(labs.HERE, "../nodes"))
+sys.path.append(os.path.join(labs.HERE, "../scripts/nodes"))
 import installation
 import kubelet
 from cluster import MANIFESTS, PROGRAM, Cluster, Problem, wait_for

@@ -1,6 +1,6 @@
 # Dockerfile: an image with the programs of this project.
 #
-#     bash Tutorials/operations/archive.sh
+#     bash Tutorials/project/archive.sh
 #     docker build -f Tutorials/operations/Dockerfile -t etcd .build/archive
 #     docker run -p 2379:2379 etcd etcd --listen-client-urls=http://0.0.0.0:2379 --advertise-client-urls=http://127.0.0.1:2379
 #

@@ -1,6 +1,6 @@
 // CataloguePage.swift: the catalogue as a page, for people who search for a message.
 //
-//     visualizer explain --list > Tutorials/error-messages.md
+//     visualizer explain --list > Tutorials/reference/error-messages.md
 
 extension Catalogue {
     private static let introduction = """

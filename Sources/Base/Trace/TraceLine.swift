@@ -17,7 +17,7 @@
 //          Trace-L3  reading a line gives exactly the record that was written.
 //
 // LineTranscoder.swift writes these lines. LineScanner.swift is a faster reader, which accepts only lines that are
-// written exactly as LineTranscoder writes them; this file accepts any JSON. Tutorials/trace-format.md describes the
+// written exactly as LineTranscoder writes them; this file accepts any JSON. Tutorials/reference/trace-format.md describes the
 // format for users.
 //
 // READ NEXT  LineScanner.swift

@@ -16,7 +16,7 @@
 //     when a leader's disk is too slow to lead      (not in the paper)
 //
 // Skip the lines that begin with `if has`: they let a test replace the decision by a wrong one (Flaws.swift), and are
-// never true in the server. Tutorials/why-each-rule-exists.md shows the disaster that follows from each wrong decision.
+// never true in the server. Tutorials/raft/why-each-rule-exists.md shows the disaster that follows from each wrong decision.
 //
 // IN ETCD    log.go in the library raft: isUpToDate, maybeCommit.
 // READ NEXT  Durability.swift

@@ -1,6 +1,6 @@
 // Course.swift: examining a Raft that a student has written, in any language. START HERE.
 //
-// The student's program answers each line of input with one line of effects (Tutorials/build-your-own/protocol.md).
+// The student's program answers each line of input with one line of effects (Tutorials/raft/build-your-own/protocol.md).
 // This module is everything around it:
 //
 //     steps ----------------> StudentCluster --input--> the student's program

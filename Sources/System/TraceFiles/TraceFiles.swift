@@ -21,7 +21,7 @@
 //          TraceFiles-F2  a file contains only complete lines, except possibly the last one after a crash of the
 //                         machine.
 // READ NEXT EpochFile.swift.
-// SHOWN BY  TraceFilesTests. The file format is described in Tutorials/trace-format.md.
+// SHOWN BY  TraceFilesTests. The file format is described in Tutorials/reference/trace-format.md.
 
 package import Bytes
 package import Disk

@@ -2,11 +2,11 @@
 //
 //     kubectl --> API server --> n1, n2, n3          the controllers, the scheduler and a pretend node use the API server, too
 //
-// The script Tutorials/control-plane starts the programs, and you can run it by hand on any etcd. They keep nothing but
+// The script Tutorials/scripts/control-plane starts the programs, and you can run it by hand on any etcd. They keep nothing but
 // certificates and logs, in the folder `kubernetes` of the cluster, so they simply end with the prompt. With the same
 // tag, the next control plane finds all objects in etcd again.
 //
-// READ NEXT  Tutorials/control-plane
+// READ NEXT  Tutorials/scripts/control-plane
 
 import Disk
 import Files
@@ -76,15 +76,16 @@ struct ControlPlane {
         }
     }
 
-    /// A file of the folder `Tutorials`, which is above this program in a checkout and in an archive.
+    /// A file of the folder `Tutorials/scripts`, which is above this program in a checkout and in an archive.
     private static func script(_ name: String) throws(Problem) -> String {
         var folder = ThisProcess.executable
         while folder != "/" && folder != "." {
             folder = parentPath(of: folder)
-            let path = joinPath(folder, "Tutorials/\(name)")
+            let path = joinPath(folder, "Tutorials/scripts/\(name)")
             if FileSystem().contains(path) { return path }
         }
-        throw Problem("--kubernetes needs Tutorials/\(name). Start `playground` from a checkout or an unpacked archive")
+        throw Problem(
+            "--kubernetes needs Tutorials/scripts/\(name). Start `playground` from a checkout or an unpacked archive")
     }
 }
 

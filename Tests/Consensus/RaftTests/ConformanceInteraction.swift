@@ -166,7 +166,7 @@ final class ScriptedCluster {
         }
         var options = Raft.Options()
         options.electionTicks = 3
-        // This is a difference from etcd (Tutorials/differences.md).
+        // This is a difference from etcd (Tutorials/reference/differences.md).
         options.preventsElectionDeadlocks = false
         options.preVote = step.value("prevote") == "true"
         options.checkQuorum = step.value("checkquorum") == "true"

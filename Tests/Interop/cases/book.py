@@ -1,4 +1,4 @@
-"""book.py: the site of Tutorials/book/build is complete and works in a browser, and the workflows that publish it are valid.
+"""book.py: the site of Tutorials/scripts/book/build is complete and works in a browser, and the workflows that publish it are valid.
 
     python3 book.py [TEST...]    needs no program of ours
 
@@ -62,7 +62,7 @@ def run(*command, **variables):
 
 
 def tool(name):
-    return run("bash", "Tutorials/book/tool.sh", name)[1].splitlines()[-1]
+    return run("bash", "Tutorials/scripts/book/tool.sh", name)[1].splitlines()[-1]
 
 
 @functools.cache
@@ -137,7 +137,7 @@ def guide():
 def beginning():
     """A lesson says at once that a program is missing, as after the README's first command."""
     (WORK / "etcd").touch()
-    _, printed = run("bash", "-c", "source Tutorials/begin.sh", ETCD_PROGRAMS=str(WORK), TMPDIR=str(WORK))
+    _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=str(WORK), TMPDIR=str(WORK))
     expect(re.findall(r"There is no (\w+)", printed) == ["etcdutl", "visualizer"], printed)
 
 
@@ -234,7 +234,7 @@ def downloads():
     run("tar", "-czf", folder / release, "-C", folder, "mdbook")
     variables = {"PATH": f"{folder}:{os.environ['PATH']}", "ETCD_TOOLS": f"{folder}/tools", "ETCD_TOOL_DOWNLOADS": f"file://{folder}"}
     installed = folder / "tools/mdbook/bin/mdbook"
-    status, printed = run("bash", "Tutorials/book/tool.sh", "mdbook", **variables)
+    status, printed = run("bash", "Tutorials/scripts/book/tool.sh", "mdbook", **variables)
     expect(status == 1 and "wrong checksum" in printed and not installed.exists(), printed)
     (folder / "tool.sh").write_text(script.replace(checksum, run("sha256sum", folder / release)[1].split()[0]))
     status, printed = run("bash", folder / "tool.sh", "mdbook", **variables)

@@ -8,7 +8,7 @@ servers use TLS. The script configures them with these commands:
 
     servers FLAGS         restarts both servers with these flags, on the same data. CERTS is a folder of certificates,
                           one per server, and PORT is the port for clients
-    ours PATTERN ; COMMAND  checks the output only for our server; Tutorials/differences.md explains why it differs
+    ours PATTERN ; COMMAND  checks the output only for our server; Tutorials/reference/differences.md explains why it differs
     log PATTERN           the log of our server must contain this line. (Where etcd only logs an error of Go's library, we
                           promise to name the file, the failed check and a solution.)
     mistake NAME ; PATTERN ; FLAGS

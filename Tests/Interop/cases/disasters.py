@@ -3,8 +3,8 @@
     python3 Tests/Interop/disasters.py             needs .build/release/visualizer (or ETCD_VISUALIZER)
     python3 Tests/Interop/disasters.py --record    writes the generated parts of the page, and its pictures
 
-In Tutorials/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is generated. The text
-around it names steps, so read it again when a picture changes. Tutorials/run checks the page's lines of code and its links.
+In Tutorials/raft/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is generated. The text
+around it names steps, so read it again when a picture changes. Tutorials/scripts/run checks the page's lines of code and its links.
 """
 import functools
 import json
@@ -25,7 +25,7 @@ PICTURES = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
 GENERATED = re.compile(r"(?ms)^(<!-- rule ([\w-]+), seed (\d+) -->\n).*?^(<!-- end -->)")
 SECONDS, STEPS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1)), 40
 RECORDS = "--record" in sys.argv
-os.environ["FONTCONFIG_FILE"] = os.path.join(CHECKOUT, "Tutorials/Pictures/fonts.conf")
+os.environ["FONTCONFIG_FILE"] = os.path.join(CHECKOUT, "Tutorials/scripts/fonts.conf")
 
 
 def rules():

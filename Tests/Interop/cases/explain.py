@@ -600,8 +600,8 @@ def last_copy():
 def catalogue():
     """The page is up to date, each of its phrases leads to its own entry, and no entry gives risky advice."""
     page = visualizer("explain", "--list").stdout
-    expect(page == pathlib.Path(CHECKOUT, "Tutorials/error-messages.md").read_text(),
-           "run `visualizer explain --list > Tutorials/error-messages.md`")
+    expect(page == pathlib.Path(CHECKOUT, "Tutorials/reference/error-messages.md").read_text(),
+           "run `visualizer explain --list > Tutorials/reference/error-messages.md`")
     entries = pathlib.Path(CHECKOUT, "Visualizer/Catalogue/Messages.txt").read_text()
     origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
     expect(origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry")

@@ -1,6 +1,6 @@
 """kubernetes_story.py: `visualizer kubernetes` tells what Kubernetes did, and claims no more than the history shows.
 
-The recording of Tutorials/inside-kubernetes.md is shown from a file, from etcd and from our server, and in a browser. Then
+The recording of Tutorials/lessons/inside-kubernetes.md is shown from a file, from etcd and from our server, and in a browser. Then
 a real control plane writes a new history. Its audit log knows who made each request, and judges the writers that we name.
 """
 import gzip
@@ -18,7 +18,7 @@ from lib.results import expect
 from lib.servers import CHECKOUT, ETCDCTL, ETCDUTL, PROGRAMS, Server, work_directory
 from lib.visualizer import visualizer
 
-FILES, WORK = pathlib.Path(CHECKOUT, "Tutorials/files/12"), pathlib.Path(work_directory())
+FILES, WORK = pathlib.Path(CHECKOUT, "Tutorials/lessons/inside-kubernetes"), pathlib.Path(work_directory())
 RECORDING, TRACE = str(WORK / "recording.db"), str(FILES / "conflict.ndjson")
 #: A lane, and the end of the name of the user with which that program calls the API server.
 USERS = {"scheduler": "kube-scheduler", "garbage collector": "generic-garbage-collector", "kubelet": "admin", "kubectl": "admin",

@@ -8,7 +8,7 @@ row says which members execute it:
     follower      only the other etcd. The one that received the request rejects it.
 
 The first part are the rules that etcd has changed up to 3.5.30 (StateMachine/Rules.swift). In the second part, etcd's
-members disagree with each other, or newer ones with older ones. Tutorials/differences.md explains these rows, and
+members disagree with each other, or newer ones with older ones. Tutorials/reference/differences.md explains these rows, and
 mixed_agreement.py leaves them out.
 """
 import re

@@ -151,7 +151,7 @@ def page():
     desk = Desk("page")
     commands = desk.run("help").split("\n\n")[-1]
     wanted = "".join(f"    {line}\n" for line in commands.splitlines())
-    expect(text.endswith(f"## All commands\n\n{wanted}"), f"Tutorials/playground.md should end with this list:\n{wanted}")
+    expect(text.endswith(f"## All commands\n\n{wanted}"), f"Tutorials/raft/playground.md should end with this list:\n{wanted}")
     for line in commands.splitlines():
         if line.startswith("  "):
             expect("example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}")

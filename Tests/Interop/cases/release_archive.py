@@ -1,4 +1,4 @@
-"""release_archive.py: the archive of Tutorials/operations/archive.sh runs on a machine without any library.
+"""release_archive.py: the archive of Tutorials/project/archive.sh runs on a machine without any library.
 
 Tutorials/operations/Dockerfile makes an image from the archive. Its base is on a registry, which tests do not need:
 buildah gets one under the same name that contains only a static busybox. The commands then run in this image as guides
@@ -33,7 +33,7 @@ BUILDAH = [shutil.which("buildah"), f"--root={work_directory()}/images", f"--run
 REGISTRY = f"oci:{work_directory()}/registry"
 #: What `gh` has published, under the path that GitHub gives it.
 RELEASED = os.path.join(work_directory(), "host/owner/repository/releases/latest/download")
-with open(os.path.join(CHECKOUT, "Tutorials/changes.md")) as changes:
+with open(os.path.join(CHECKOUT, "Tutorials/project/changes.md")) as changes:
     TAG = "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", changes.read())[1]
 
 
@@ -57,7 +57,7 @@ def with_scripts(**scripts):
 def release(*arguments):
     gh = f'[[ "$1 $2 $3" == "release create {TAG}" ]] && mkdir -p {RELEASED} && cp "${{@:8}}" {RELEASED}'
     environment = {**with_scripts(buildah=f'exec {shlex.join(BUILDAH)} "$@"', gh=gh), "BUILDAH_ISOLATION": "chroot"}
-    return output("bash", "Tutorials/operations/release.sh", *arguments, cwd=CHECKOUT, env=environment)
+    return output("bash", "Tutorials/project/release.sh", *arguments, cwd=CHECKOUT, env=environment)
 
 
 def make_image():
@@ -142,7 +142,7 @@ def check_image():
 
 def check_release(archive):
     """A release has the archives and images for both processors. A tag that changes.md does not list is refused."""
-    refused = subprocess.run(["bash", "Tutorials/operations/release.sh", "notes", "v0.0.0"], cwd=CHECKOUT, capture_output=True, text=True)
+    refused = subprocess.run(["bash", "Tutorials/project/release.sh", "notes", "v0.0.0"], cwd=CHECKOUT, capture_output=True, text=True)
     assert refused.returncode == 1 and "changes.md" in refused.stderr, refused
     folder, name = tempfile.mkdtemp(dir=work_directory()), os.path.basename(archive)
     own, other = sorted(("amd64", "arm64"), key=lambda machine: machine not in name)
@@ -167,7 +167,7 @@ def check_development_container():
     clone = os.path.join(work_directory(), "clone")
     for folder in "Tutorials", ".devcontainer":
         shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))
-    with open(f"{clone}/Tutorials/install.sh", "w") as file:
+    with open(f"{clone}/Tutorials/scripts/install.sh", "w") as file:
         file.write("exit 77\n")
     handler = type("Quiet", (http.server.SimpleHTTPRequestHandler,), {"log_message": lambda *_: None})
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(handler, directory=f"{work_directory()}/host")) as host:
@@ -180,7 +180,7 @@ def check_development_container():
         host.shutdown()
     assert without.returncode == 77, without
     assert "No confirmed write was lost" in released.stdout, released
-    found = output("bash", "-c", "unset ETCD_PROGRAMS; source Tutorials/begin.sh; command -v etcd", cwd=clone, env={**os.environ, "TMPDIR": clone})
+    found = output("bash", "-c", "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd", cwd=clone, env={**os.environ, "TMPDIR": clone})
     assert found == f"{clone}/.build/archived/bin/etcd", found
 
 
@@ -192,7 +192,7 @@ def check_completion(folder):
 
 
 def main():
-    archive = output("bash", "Tutorials/operations/archive.sh", cwd=CHECKOUT,
+    archive = output("bash", "Tutorials/project/archive.sh", cwd=CHECKOUT,
                      env={**os.environ, "PROGRAMS": os.path.dirname(PROGRAMS["ours"])})
     folder = archive.removesuffix(".tar.gz")
     results.run(check_image)

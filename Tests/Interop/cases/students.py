@@ -1,4 +1,4 @@
-"""students.py: the course in Tutorials/build-your-own accepts correct programs, and names the mistakes of others.
+"""students.py: the course in Tutorials/raft/build-your-own accepts correct programs, and names the mistakes of others.
 
     python3 Tests/Interop/cases/students.py             needs .build/release/examiner and visualizer, Go, Rust and Java
     python3 Tests/Interop/cases/students.py mistakes    only this check
@@ -23,13 +23,13 @@ from lib.results import expect
 from lib.student_programs import BEGINNER, DESIGNS, MISTAKES, REMOVALS
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
-COURSE = CHECKOUT / "Tutorials/build-your-own"
+COURSE = CHECKOUT / "Tutorials/raft/build-your-own"
 PROGRAMS = CHECKOUT / ".build" / os.environ.get("ETCD_TEST_SANITIZE", "") / "release"
 DEBIAN = pathlib.Path(os.environ.get("ETCD_DEBIAN") or CHECKOUT / ".debian") / "trixie"
 BENCH = os.environ.get("ETCD_BENCH") == "1"
 ENVIRONMENT = {**os.environ, "GOROOT": f"{DEBIAN}/usr/lib/go-1.24", "GOCACHE": f"{DEBIAN}/go-cache", "GOFLAGS": "-trimpath", "CGO_ENABLED": "0",
                "ETCD_PROGRAMS": str(PROGRAMS),
-               "FONTCONFIG_FILE": str(CHECKOUT / "Tutorials/Pictures/fonts.conf"),
+               "FONTCONFIG_FILE": str(CHECKOUT / "Tutorials/scripts/fonts.conf"),
                "PATH": f"{DEBIAN}/usr/lib/go-1.24/bin:/usr/bin:{os.environ['PATH']}"}
 SOLUTION = (COURSE / "solutions/raft.py").read_text()
 

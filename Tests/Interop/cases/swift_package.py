@@ -28,7 +28,7 @@ from lib.results import expect
 from lib.servers import CERTIFICATES_SCRIPT, CHECKOUT, SANITIZE, free_ports, work_directory
 
 TOP, WORK = pathlib.Path(CHECKOUT), pathlib.Path(work_directory())
-EXAMPLES, TRIALS = TOP / "Tutorials/package", TOP / "Tests/Client/trials"
+EXAMPLES, TRIALS = TOP / "Tutorials/reference/package", TOP / "Tests/Client/trials"
 SCRATCH, MODE = TOP / ".build" / SANITIZE / "package", "release" if results.JUDGES_TIMES else "debug"
 
 
@@ -178,7 +178,7 @@ def secure():
 
 def documented(language):
     """The blocks of code in the articles, in package.md, and in the comments of public declarations."""
-    pages = [file.read_text() for file in [*sorted(EXAMPLES.glob("*.docc/*.md")), TOP / "Tutorials/package.md"]]
+    pages = [file.read_text() for file in [*sorted(EXAMPLES.glob("*.docc/*.md")), TOP / "Tutorials/reference/package.md"]]
     sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
     comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
     for text in pages + comments:
@@ -228,7 +228,7 @@ def shell_examples():
     """Each documented command is one that this script runs, with other folders and ports."""
     install, *others = (line.strip() for block in documented("sh") for line in block.splitlines())
     run("dpkg", "--status", *install.removeprefix("apt-get install ").split())
-    expect(others == ["swift run --package-path Tutorials/package/counter", "Tutorials/package/document .build/reference",
+    expect(others == ["swift run --package-path Tutorials/reference/package/counter", "Tutorials/reference/package/document .build/reference",
                       "python3 -m http.server --directory .build/reference"], others)
 
 

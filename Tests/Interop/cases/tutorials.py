@@ -18,11 +18,11 @@ from lib.results import Wrong
 from lib.servers import free_ports
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
-RUN = CHECKOUT / "Tutorials/run"
+RUN = CHECKOUT / "Tutorials/scripts/run"
 BUILT = CHECKOUT / ".build" / os.environ.get("ETCD_TEST_SANITIZE", "") / "release"
 ENVIRONMENT = {"ETCD_PROGRAMS": str(BUILT), **os.environ}
 
-BEGINNING = "```sh run\nsource Tutorials/begin.sh\n```\n"
+BEGINNING = "```sh run\nsource Tutorials/scripts/begin.sh\n```\n"
 
 #: A page without its beginning, and a part of the reason why it must fail; None if it must pass.
 PAGES = {
@@ -166,7 +166,7 @@ def main():
     results.add(*map(int, re.search(r"(\d+) passed, (\d+) failed\n$", output).groups()))
     for test in (test_killed, test_busy_port, test_class, test_stopped_servers):
         results.run(test)
-    results.check(subprocess.run([CHECKOUT / "Tutorials/api-reference", "--check"]).returncode == 0, "the API reference is up to date")
+    results.check(subprocess.run([CHECKOUT / "Tutorials/scripts/api-reference", "--check"]).returncode == 0, "the API reference is up to date")
     results.finish()
 
 

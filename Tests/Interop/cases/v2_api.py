@@ -4,7 +4,7 @@
     python3 v2_api.py listed ...    only these
 
 Both servers begin at the same index, and each write takes one, so status, header fields, body and indexes must be
-equal, except for what `comparable` removes. The other tests check what Tutorials/old-api.md lists as different.
+equal, except for what `comparable` removes. The other tests check what Tutorials/reference/old-api.md lists as different.
 v2_cluster.py has several members.
 """
 import base64

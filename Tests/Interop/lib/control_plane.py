@@ -1,4 +1,4 @@
-"""control_plane.py: starts Tutorials/control-plane for a test.
+"""control_plane.py: starts Tutorials/scripts/control-plane for a test.
 
     with ControlPlane([f"http://{server.address}"]) as plane:
         plane.kubectl("create", "deployment", "web", "--image=nginx")
@@ -14,7 +14,7 @@ from lib import results, servers
 @functools.cache
 def programs():
     """The folder with the programs of Kubernetes. Tests/run.sh installs them."""
-    return subprocess.check_output(["bash", os.path.join(servers.CHECKOUT, "Tutorials/kubernetes.sh")], stdin=subprocess.DEVNULL,
+    return subprocess.check_output(["bash", os.path.join(servers.CHECKOUT, "Tutorials/scripts/kubernetes.sh")], stdin=subprocess.DEVNULL,
                                    text=True).strip()
 
 
@@ -33,7 +33,7 @@ class ControlPlane:
     def __init__(self, endpoints, flags=()):
         self.directory = tempfile.mkdtemp(prefix="kubernetes-", dir=servers.work_directory())
         self.kubeconfig = os.path.join(self.directory, "kubeconfig")
-        self.command = [os.path.join(servers.CHECKOUT, "Tutorials/control-plane"), f"--dir={self.directory}",
+        self.command = [os.path.join(servers.CHECKOUT, "Tutorials/scripts/control-plane"), f"--dir={self.directory}",
                         f"--port={servers.free_ports(1)[0]}", f"--endpoints={','.join(endpoints)}", *flags]
 
     def __enter__(self):

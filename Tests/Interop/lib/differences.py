@@ -303,7 +303,7 @@ ABSENT_METRICS = {
 
 # ---- Our tools --------------------------------------------------------------------------------------------
 # In these commands, our etcdctl and etcdutl differ from etcd's on purpose. Each row has a pattern for the command
-# line, a pattern for what ours prints, and the reason. Tutorials/differences.md explains them to users.
+# line, a pattern for what ours prints, and the reason. Tutorials/reference/differences.md explains them to users.
 OWN_TOOLS = [
     (r"^etcdctl get .*-w table", r"^\| +KEY +\|", "ours prints the keys as a table, which the original cannot"),
     (r"^(?!etcdctl get ).*-w table", "^Error: table not supported",

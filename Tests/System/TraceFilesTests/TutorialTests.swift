@@ -1,4 +1,4 @@
-// TutorialTests.swift: runs the jq examples in Tutorials/trace-format.md and compares their output.
+// TutorialTests.swift: runs the jq examples in Tutorials/reference/trace-format.md and compares their output.
 
 import Bytes
 import Foundation
@@ -7,7 +7,7 @@ import Testing
 import Trace
 import TraceFiles
 
-@Suite("Tutorials/trace-format.md")
+@Suite("Tutorials/reference/trace-format.md")
 struct TutorialTests {
     /// A command on the page and its expected output.
     struct Example: Sendable {
@@ -17,7 +17,7 @@ struct TutorialTests {
 
     /// The pairs of code blocks after `<!-- test -->`.
     static let examples: [Example] = {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../../Tutorials/trace-format.md")
+        let page = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../../Tutorials/reference/trace-format.md")
             .standardized
         guard let text = try? String(contentsOf: page, encoding: .utf8) else { return [] }
         return text.components(separatedBy: "<!-- test -->\n").dropFirst().map { part in
@@ -74,7 +74,7 @@ struct TutorialTests {
 
     @Test("the line shown on the page is the same as in the file")
     func shownLine() throws {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../../Tutorials/trace-format.md")
+        let page = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../../Tutorials/reference/trace-format.md")
             .standardized
         let text = try String(contentsOf: page, encoding: .utf8)
         let block = try #require(

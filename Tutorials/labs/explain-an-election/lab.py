@@ -1,6 +1,6 @@
 """Explain an election: the student crashes a leader, and reads in the members' traces which member was elected, and by which votes.
 
-The members record every event (Tutorials/trace-format.md), so the check compares the answers with what really happened.
+The members record every event (Tutorials/reference/trace-format.md), so the check compares the answers with what really happened.
 """
 import glob
 import json

@@ -5,7 +5,7 @@
 //     request-received
 //     ...
 //
-// The response has one event per line, in the format of the trace files (Tutorials/trace-format.md). It ends when the
+// The response has one event per line, in the format of the trace files (Tutorials/reference/trace-format.md). It ends when the
 // client disconnects or the server stops.
 //
 // A SLOW CLIENT misses events once `limitBytes` are waiting for it, and a `gap` event says which ones. Everything

@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Tutorials/project/archive.sh: packs all programs and the libraries that they need, for machines that cannot build them.
+#
+#     bash Tutorials/project/archive.sh            writes .build/archive/etcd-vVERSION-linux-ARCH.tar.gz
+#     sha256sum --check SHA256SUMS                    checks a copy of it, if this file was copied, too
+#
+# It uses the programs in .build/release, or in the folder PROGRAMS. The archive can be unpacked anywhere:
+#
+#     etcd-v3.7.1-linux-amd64/
+#       bin/etcd, ...           small scripts that start the programs
+#       lib/                    the programs, and every library that they need
+#       lib/loader/             the loader, under the name of each program
+#       lib/graphviz/, fonts/   what the visualizer loads when it draws
+#       share/                  completion for bash, zsh and fish: `cp -r share /usr/local/`
+#       etcd.service            a unit file for systemd
+#       Tutorials/              all pages, and the labs, which use the programs in bin/
+#
+# WHY SCRIPTS? A program contains the path of the loader, which belongs to the C library of the machine. On an older
+# distribution, that library is too old. So the archive has its own C library, and the scripts start the loader in lib/ with the
+# program as its argument. They need only a shell. The process gets the name of the file that the script starts, and `pidof etcd` must
+# find it. So the loader has a link for each program.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+programs=${PROGRAMS:-.build/release}
+version=$("$programs/etcd" --version | sed -n 's/^etcd Version: //p')
+machine=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
+name=etcd-v$version-linux-$machine
+folder=.build/archive/$name
+# Remove older archives too, because the Dockerfile would unpack all of them.
+rm -rf .build/archive && mkdir -p "$folder/bin" "$folder/lib/graphviz" "$folder/lib/fonts" "$folder/lib/loader"
+
+# copy_libraries FILE...: copies the libraries that these files need.
+copy_libraries() { ldd "$@" 2>/dev/null | grep -oE '/[^ )]+' | grep -v ':$' | sort -u | xargs -I{} cp -Lu {} "$folder/lib/"; }
+
+for program in etcd etcdctl etcdutl playground visualizer examiner; do
+    [[ -x $programs/$program ]] || continue
+    # Only debuggers need the symbols, which are more than half of the file.
+    strip -o "$folder/lib/$program.elf" "$programs/$program"
+    copy_libraries "$programs/$program"
+    cat >"$folder/bin/$program" <<'SCRIPT'
+#!/bin/sh
+# Starts the program with the libraries of this archive.
+self=$0
+while [ -L "$self" ]; do
+    target=$(readlink "$self")
+    case $target in /*) self=$target ;; *) self=${self%/*}/$target ;; esac
+done
+case $self in */*) ;; *) self=$(command -v "$self") ;; esac
+lib=$(cd "${self%/*}/../lib" && pwd)
+export GVBINDIR="$lib/graphviz" FONTCONFIG_FILE="$lib/fonts/fonts.conf"
+exec "$lib/loader/${self##*/}" --library-path "$lib" --argv0 "$0" "$lib/${self##*/}.elf" "$@"
+SCRIPT
+    chmod +x "$folder/bin/$program"
+    ln -s ../"$(basename "$folder"/lib/ld-linux*)" "$folder/lib/loader/$program"
+    # A program that starts another one looks for it in the folder of the loader.
+    ln -s "../bin/$program" "$folder/lib/$program"
+done
+
+# complete SHELL FILE: writes the completion for each client, whose name replaces TOOL, to the file where this shell looks for it.
+complete() {
+    mkdir -p "$folder/share/${2%/*}"
+    for tool in etcdctl etcdutl; do "$programs/$tool" completion "$1" >"$folder/share/${2/TOOL/$tool}"; done
+}
+complete bash bash-completion/completions/TOOL
+complete zsh zsh/site-functions/_TOOL
+complete fish fish/vendor_completions.d/TOOL.fish
+
+# Graphviz loads its plugins by name, and they load the fonts.
+plugins=$(dirname "$(find /usr/lib -name 'libgvplugin_core.so*' | head -n 1)")
+cp -L "$plugins"/libgvplugin_{core,dot_layout,neato_layout,pango}.so.6 "$folder/lib/graphviz/"
+copy_libraries "$folder"/lib/graphviz/*.so.6
+# The list of plugins has a block for each one, which begins with its file name and ends with a brace.
+awk '/^libgvplugin/ { kept = /_(core|dot_layout|neato_layout|pango)\./ } kept' "$plugins/config6a" >"$folder/lib/graphviz/config6a"
+# Two versions of the font can be installed, and one cp would refuse to copy two files with the same name.
+for font in /usr/share/fonts/truetype/liberation*/LiberationSans-*.ttf; do cp "$font" "$folder/lib/fonts/"; done
+cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
+<?xml version="1.0"?>
+<!DOCTYPE fontconfig SYSTEM "fonts.dtd">
+<fontconfig><dir prefix="relative">.</dir><cachedir>/tmp/etcd-fonts</cachedir></fontconfig>
+FONTS
+
+cp LICENSE Tutorials/operations/{etcd.service,alerts.yml,dashboard.json} "$folder/"
+cp -r --parents Tutorials Visualizer/Pictures "$folder/"
+find "$folder/Tutorials" -name __pycache__ -prune -exec rm -r {} +
+# The archive has no source code, so links to it become plain text.
+perl -pi -e 's{\[([^]]*)\]\((\.\./)+(Sources|Tests|README|Visualizer/(?!Pictures/)|[^)]*\.swift)[^)]*\)}{$1}g' \
+    "$folder"/Tutorials/{,*/,raft/build-your-own/}*.md
+tar -C .build/archive -czf ".build/archive/$name.tar.gz" "$name"
+(cd .build/archive && sha256sum "$name.tar.gz" >SHA256SUMS)
+echo ".build/archive/$name.tar.gz"

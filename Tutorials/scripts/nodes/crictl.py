@@ -1,0 +1,76 @@
+"""crictl.py: the commands with which an administrator looks at a node when kubectl does not work.
+
+    crictl ps [-a] [-q] [--name NAME]    the containers that run; with -a, also those that have ended
+    crictl logs [--tail N] [-p] ID       what a container has printed; with -p, the one before it. A name works as an ID
+    crictl stop ID...                    stops containers, which the kubelet then starts again
+    journalctl -u kubelet [-n N]         what the kubelet has done, and why
+
+READ NEXT  Tutorials/lessons/12-kubernetes.md
+"""
+import argparse
+import contextlib
+import os
+import signal
+import time
+
+import kubelet
+from cluster import Problem, identify
+
+
+def crictl(node, arguments):
+    parser = argparse.ArgumentParser(prog="crictl", description="This crictl has only three commands.")
+    commands = parser.add_subparsers(dest="command", required=True)
+    listing, logs, stopping = (commands.add_parser(name) for name in ("ps", "logs", "stop"))
+    listing.add_argument("-a", "--all", action="store_true")
+    listing.add_argument("-q", "--quiet", action="store_true")
+    listing.add_argument("--name", default="")
+    logs.add_argument("--tail", type=int, default=0)
+    logs.add_argument("-p", "--previous", action="store_true")
+    logs.add_argument("id")
+    stopping.add_argument("ids", nargs="+")
+    options = parser.parse_args(arguments)
+    if options.command == "ps":
+        list_containers(node, options)
+    elif options.command == "logs":
+        log = find(node, options.id)["log"]
+        print_end(node.read(f"{os.path.dirname(log)}/previous.log" if options.previous else log), options.tail)
+    else:
+        for pod in [find(node, name) for name in options.ids]:
+            stop(pod)
+
+
+def list_containers(node, options):
+    if not options.quiet:
+        print(f"{'CONTAINER':15}{'STATE':9}{'READY':7}{'ATTEMPT':9}NAME")
+    for name, pod in sorted(node.pods().items()):
+        if (pod["process"] or options.all) and options.name in name:
+            columns = f"{'Running' if pod['process'] else 'Exited':9}{'yes' if pod['ready'] else 'no':7}{pod['starts'] - 1:<9}{name}"
+            print(pod["id"] if options.quiet else f"{pod['id']:15}{columns}")
+
+
+def find(node, word):
+    pods = node.pods()
+    found = [pods[word]] if word in pods else [pod for pod in pods.values() if word and pod["id"].startswith(word)]
+    if len(found) != 1:
+        raise Problem(f"There is no container {word}. An ID changes with each start, so try a name: {', '.join(pods)}.")
+    return found[0]
+
+
+def stop(pod):
+    deadline, how = time.monotonic() + 2, signal.SIGTERM
+    while pod["process"] and identify(pod["process"][0]) == pod["process"]:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pod["process"][0], how)
+        time.sleep(0.05)
+        how = signal.SIGKILL if time.monotonic() > deadline else 0
+
+
+def journalctl(node, arguments):
+    parser = argparse.ArgumentParser(prog="journalctl", description="This journalctl shows only the log of the kubelet.")
+    parser.add_argument("-n", "--lines", type=int, default=0)
+    print_end(node.read(kubelet.LOG), parser.parse_known_args(arguments)[0].lines)
+
+
+def print_end(text, count):
+    """All lines if `count` is 0."""
+    print("".join(text.splitlines(keepends=True)[-count:]), end="")

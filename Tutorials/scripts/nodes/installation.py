@@ -1,0 +1,165 @@
+"""installation.py: creates the nodes, and lets the real kubeadm install a control plane on the first one.
+
+    create     empty disks, and the commands for a shell on a node
+    install    the phases of `kubeadm init`: certificates, kubeconfig files and manifests. The kubelet starts the manifests, and
+               kubeadm stores in the cluster what other nodes need to join
+
+READ NEXT  crictl.py
+"""
+import json
+import os
+import pathlib
+import random
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+
+import machine
+import namespaces
+from cluster import COMMON_NAME, HERE, MANIFESTS, PROGRAM, Cluster, Problem, wait_for
+
+CONFIGURATION = "/etc/kubernetes/kubeadm.yaml"
+COMPONENTS = ["apiserver", "controller-manager", "scheduler"]
+NEEDS_NAMESPACES = """Several nodes need private namespaces and the program `ip` (package iproute2), and this system lacks one of them.
+On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In Docker, start the container with
+`--security-opt seccomp=unconfined --security-opt apparmor=unconfined`."""
+
+
+def find_kubernetes():
+    """The script asks before it downloads anything, and says itself what is missing."""
+    path = ":".join(folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin"))  # not those of other nodes
+    found = subprocess.run(["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path})
+    if found.returncode != 0:
+        raise Problem("The nodes need the programs of Kubernetes.")
+    return pathlib.Path(found.stdout.strip())
+
+
+def create(directory, etcd, count=1, only_api_server=False):
+    """`etcd` is the path of our server."""
+    kubernetes, directory = find_kubernetes(), pathlib.Path(directory).resolve()
+    has_namespaces = machine.find_ip() and namespaces.are_allowed()
+    if count > 1 and not has_namespaces:
+        raise Problem(NEEDS_NAMESPACES)
+    programs = {"etcd": os.path.realpath(etcd)} | {f"kube-{name}": os.path.realpath(kubernetes / f"kube-{name}") for name in COMPONENTS}
+    tools = {name: os.path.realpath(kubernetes / name) for name in ("kubeadm", "kubectl")}
+    image = files_of(programs.values())
+    settings = {"count": count, "components": COMPONENTS[:1] if only_api_server else COMPONENTS, "programs": programs, "image": image,
+                "needed": sorted({str(directory), str(HERE.parents[2]), sys.prefix, sys.base_prefix, *tools.values(), *image}),
+                "loopback": None if has_namespaces else f"127.{random.randrange(1, 255)}.{random.randrange(255)}."}
+    (directory / ".nodes/bin").mkdir(parents=True)
+    (directory / ".nodes").chmod(0o700)
+    (directory / ".nodes/cluster.json").write_text(json.dumps(settings, indent=1))
+    cluster = Cluster(directory)
+    for node in cluster.nodes.values():
+        machine.create_disk(node)
+    write_commands(cluster, tools)
+    return cluster
+
+
+def files_of(programs):
+    """What a container needs instead of an image: the programs, their libraries, and a shell for the scripts of an archive."""
+    listed = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
+    folders = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/\S+) \(0x", listed)]}
+    folders |= {os.path.normpath(f"{folder}/../lib") for folder in folders if os.path.isdir(f"{folder}/../lib/loader")}
+    folders |= {path for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64") if os.path.isdir(path)}
+    return sorted(folder for folder in folders if not any(other != folder and namespaces.is_below(folder, other) for other in folders))
+
+
+def write_commands(cluster, tools):
+    ours = shlex.join([*PROGRAM, f"--dir={cluster.directory}"])
+    scripts = {name: f'exec {shlex.quote(path)} "$@"' for name, path in tools.items()}
+    scripts |= {"nodes": f'exec {ours} "$@"', "crictl": f'exec {ours} crictl "$@"', "journalctl": f'exec {ours} journalctl "$@"'}
+    scripts["sudo"] = 'while [ "${1#-}" != "$1" ]; do shift; done; exec env "$@"'  # The user of a node is root already.
+    scripts["systemctl"] = "echo 'These nodes have no systemd. The kubelet always runs, and notices changed manifests itself.' >&2; exit 1"
+    if not cluster.has_namespaces:
+        scripts["kubeadm"] = "echo 'Without private namespaces, kubeadm would change the real machine.' >&2; exit 1"
+    for name, script in scripts.items():
+        (cluster.private / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (cluster.private / "bin" / name).chmod(0o755)
+    (cluster.private / "kubeadm").symlink_to(tools["kubeadm"])
+    greeting = "".join(f"echo {shlex.quote(line)}\n" for line in differences(cluster))
+    (cluster.private / "bashrc").write_text(f"[[ $TERM == dumb ]] && PS1= || PS1='root@$NODE:\\W# '\n{greeting}")
+
+
+def differences(cluster):
+    if cluster.has_namespaces:
+        return []
+    names = ["/etc/kubernetes", "/var/lib", "/opt", "127.0.0.1", cluster.first.address]
+    return ["This system allows no private namespaces, or lacks `ip`. The node therefore has other paths and addresses:",
+            *(f"    instead of {name:16} type {cluster.translate(name)}" for name in names)]
+
+
+# ---- kubeadm
+
+def kubeadm_configuration(cluster):
+    node = cluster.first
+    version = subprocess.check_output([cluster.private / "kubeadm", "version", "-o", "short"], text=True).strip()
+    first = {"kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": node.address},
+             "nodeRegistration": {"name": node.name, "criSocket": "unix:///none", "taints": []}}
+    common = {"kind": "ClusterConfiguration", "kubernetesVersion": re.match(r"v[\d.]+", version)[0], "encryptionAlgorithm": "ECDSA-P256"}
+    if len(cluster.nodes) > 1:
+        common["controlPlaneEndpoint"] = f"{COMMON_NAME}:6443"
+    if not cluster.has_namespaces:
+        addresses = [cluster.translate(address) for address in ("127.0.0.1", node.address)]
+        common |= {"certificatesDir": str(node.path("/etc/kubernetes/pki")), "controlPlaneEndpoint": f"{addresses[1]}:6443",
+                   "etcd": {"local": {"dataDir": str(node.path("/var/lib/etcd")), "serverCertSANs": addresses}},
+                   "apiServer": {"extraArgs": [{"name": "bind-address", "value": addresses[1]}]}}
+    return "\n---\n".join(json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4"} | part, indent=2) for part in (first, common))
+
+
+def phase(cluster, *words, variables=()):
+    node = cluster.first
+    node.must_run("env", *variables, cluster.private / "kubeadm", "init", "phase", *words, f"--config={node.path(CONFIGURATION)}")
+
+
+def install(cluster):
+    """The kubelets must run. Returns when all pods of the first node are ready."""
+    node, manifests = cluster.first, [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])]
+    node.path(CONFIGURATION).write_text(kubeadm_configuration(cluster))
+    phase(cluster, "certs", "all")
+    phase(cluster, "kubeconfig", "all", f"--kubeconfig-dir={node.path('/etc/kubernetes')}")
+    for count, words in enumerate(manifests, 1):
+        (phase if cluster.has_namespaces else write_translated_manifest)(cluster, *words)
+        if count in (1, 2, len(manifests)):  # etcd, then the API server, then its clients
+            wait_until_ready(node, count)
+        if count == 2:
+            admit_administrator(cluster)
+
+
+def admit_administrator(cluster):
+    """admin.conf has no rights until kubeadm grants them, which it does before it first stores something."""
+    node = cluster.first
+    if cluster.has_namespaces:
+        phase(cluster, "upload-config", "all" if len(cluster.nodes) > 1 else "kubeadm")
+    else:
+        shutil.copy(node.path("/etc/kubernetes/super-admin.conf"), node.path("/etc/kubernetes/admin.conf"))
+    shutil.copy(node.path("/etc/kubernetes/admin.conf"), cluster.private / "kubelet.new")
+    (cluster.private / "kubelet.new").replace(cluster.private / "kubelet.conf")
+    if cluster.has_namespaces and len(cluster.settings["components"]) > 1:
+        phase(cluster, "mark-control-plane")
+        phase(cluster, "bootstrap-token")
+
+
+def write_translated_manifest(cluster, *words):
+    """kubeadm writes manifests only to /etc/kubernetes, except in a dry run."""
+    trial = cluster.private / "dry-run"
+    trial.mkdir(exist_ok=True)
+    phase(cluster, *words, "--dry-run", variables=[f"KUBEADM_INIT_DRYRUN_DIR={trial}"])
+    for file in trial.glob("*.yaml"):
+        file.write_text(cluster.translate(file.read_text()))
+        file.replace(cluster.first.path(f"{MANIFESTS}/{file.name}"))
+
+
+def wait_until_ready(node, count):
+    def are_ready():
+        pods = node.pods().values()
+        for pod in pods:
+            if pod["starts"] > 5 and pod["problem"] and not pod["process"]:
+                raise Problem(f"On {node.name}, {pod['problem']}")
+        if not node.status():
+            raise Problem(f"The kubelet of {node.name} has ended.")
+        return sum(pod["ready"] for pod in pods) >= count
+
+    wait_for(are_ready, f"the control plane on {node.name} is ready")
