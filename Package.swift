@@ -161,7 +161,7 @@ let testing = [
     target("Tests/WholeServer/SystemCalls"),
     target("Tests/WholeServer/SimulatedKernel", "EventLoop Simulation SystemCalls", hot),
     program("Tests/WholeServer/whole-server", "GRPCProxy OptionReader SimulatedKernel", replacing: replaced),
-    program("Tests/Interop/lib/netserver", "EtcdAPI GRPC OptionReader"),
+    program("Tests/Net/netserver", "EtcdAPI GRPC OptionReader"),
     program("Tests/Simulation/own-student", "Files Raft"),
     program("Tests/Server/crashwriter", "StorageThreads"),
     program("Tests/Benchmarks/MessageBenchmarks", "AllocationCounter EtcdAPI RaftMessages"),

@@ -52,10 +52,10 @@ import urllib.request
 
 import grpc
 
-from lib.api import METHODS, pb
-from lib.go import RELEASE, go
-from lib.members import PATIENCE, STEADY as WITHOUT_ELECTIONS, Cluster, wait_for
-from lib.servers import CHECKOUT, Server
+from harness.api import METHODS, pb
+from harness.go import RELEASE, go
+from harness.members import PATIENCE, STEADY as WITHOUT_ELECTIONS, Cluster, wait_for
+from harness.servers import CHECKOUT, Server
 
 FULL = bool(os.environ.get("ETCD_BENCH"))
 #: The data of clusters must be on a real disk, too.

@@ -24,10 +24,10 @@ import grpc
 # It also puts the data of all servers on a real disk.
 from compare import range_request, receives_response
 from how_fast_page import OURS, THEIRS, with_table, write_page
-from lib import results
-from lib.go import go
-from lib.members import Cluster
-from lib.servers import CHECKOUT, PROGRAMS, Server, certificates, work_directory
+from harness import results
+from harness.go import go
+from harness.members import Cluster
+from harness.servers import CHECKOUT, PROGRAMS, Server, certificates, work_directory
 
 MODE, = sys.argv[1:] or ["page"]
 SMALL = MODE == "small"

@@ -26,9 +26,9 @@ import sys
 import tempfile
 
 import compare
-from lib.api import pb
+from harness.api import pb
 from compare import Bench, FULL, PRELOADED, PUTS, h2load, key16, measured, message_file, raw_file
-from lib.servers import PROGRAMS
+from harness.servers import PROGRAMS
 
 SIDES = ["off", "on"] + (["without"] if os.environ.get("ETCD_UNTRACED") else [])
 judged = []

@@ -7,5 +7,5 @@
 // The exports decide nothing. Order and messages come from `TraceModel`, words and durations from `Diagrams`, so these
 // tools show the same as our pictures. Redaction turns one history into another one, which every format can then write.
 //
-// SHOWN BY  trace_exports.py
+// SHOWN BY  test_trace_exports.py
 // READ NEXT  Redaction.swift

@@ -17,7 +17,7 @@
 //
 // RULES    Replay-T1  Keys, values and names stay text. The JSON contains no `<`, and the page never parses them as
 //              HTML.
-// SHOWN BY   replays.py
+// SHOWN BY   test_replays.py
 // READ NEXT  Facts.swift
 
 import Bytes

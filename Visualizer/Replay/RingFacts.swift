@@ -3,7 +3,7 @@
 // No event reports that a timer starts again, because that would double the cost of a heartbeat. It follows from the
 // events that Elections.swift emits at the same places.
 //
-// SHOWN BY   cluster_in_browser.py, which compares each timer with the timeout that ends it
+// SHOWN BY   test_cluster_in_browser.py, which compares each timer with the timeout that ends it
 // READ NEXT  Headlines.swift
 
 import Diagrams

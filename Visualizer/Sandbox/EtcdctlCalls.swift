@@ -4,7 +4,7 @@
 //
 //     txn value("x") = "1"; mod("y") < "9" then put y 2; del x else get x
 //
-// SHOWN BY   cluster_in_browser.py, which gives the same commands to etcdctl
+// SHOWN BY   test_cluster_in_browser.py, which gives the same commands to etcdctl
 // READ NEXT  AutomaticRequests.swift
 
 import Bytes

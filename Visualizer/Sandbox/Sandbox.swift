@@ -10,7 +10,7 @@
 // Messages and disks are about fifty times slower than in a data centre, as if the members were on different
 // continents. Otherwise a picture could not show a message and an election timeout at the same speed.
 //
-// SHOWN BY   SandboxTests, cluster_in_browser.py
+// SHOWN BY   SandboxTests, test_cluster_in_browser.py
 // READ NEXT  Setup.swift
 
 import Identifiers

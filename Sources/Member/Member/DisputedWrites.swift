@@ -11,7 +11,7 @@
 // linearizable read that has failed. Otherwise it proposes it. A compaction can still overtake it on its way.
 //
 // READ NEXT  ProposalBatches.swift
-// SHOWN BY   VersionTests, Tests/Interop/cases/mixed_verdicts.py
+// SHOWN BY   VersionTests, Tests/Cluster/mixed_verdicts.py
 
 import Alarms
 import Auth

@@ -18,7 +18,7 @@
 //          Member-J2  no lease expires while a renewal of it waits in the leader's inbox.
 // IN ETCD    entries are always applied by another goroutine than Raft's, and locks protect the store.
 // READ NEXT  ServingInputs.swift
-// SHOWN BY   JobTests; random runs of the simulator; Tests/Interop/cases/expensive_requests.py
+// SHOWN BY   JobTests; random runs of the simulator; Tests/Limits/test_expensive_requests.py
 
 import Bytes
 import Containers

@@ -21,7 +21,7 @@
 // COST     a renewal at the leader: a few lookups.
 // IN ETCD    server/etcdserver/v3_server.go: LeaseRenew, LeaseTimeToLive.
 // READ NEXT  LeaseStandIn.swift
-// SHOWN BY   LeaseTests, Tests/Interop/cases/scenarios/leases_and_locks.py
+// SHOWN BY   LeaseTests, Tests/Cluster/test_leases_and_locks.py
 
 import Bytes
 import Containers

@@ -20,7 +20,7 @@
 // At the leader, such a lease does not expire meanwhile (Member-J2). At a follower, a long job can cost it.
 //
 // READ NEXT  LeaseLists.swift
-// SHOWN BY   LeasesInJobsTests, Tests/Interop/cases/long_jobs.py
+// SHOWN BY   LeasesInJobsTests, Tests/Limits/test_long_jobs.py
 
 import Auth
 import Bytes

@@ -14,7 +14,7 @@
 // The result is small, but not proven to be the smallest: no single step and no pair of steps can be deleted from it.
 // The search counts runs instead of seconds, so a seed leads to the same disaster on every machine.
 //
-// SHOWN BY   disasters.py
+// SHOWN BY   test_disasters.py
 // READ NEXT  SafetyRule.swift
 
 package import Simulation

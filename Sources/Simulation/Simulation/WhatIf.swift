@@ -15,7 +15,7 @@
 // `crash A torn` still draw in order, as does Raft within one member: its third timeout since the start is the same in
 // both runs.
 //
-// SHOWN BY  skipped_events.py
+// SHOWN BY  test_skipped_events.py
 // READ NEXT  Shrinker.swift
 
 import Identifiers

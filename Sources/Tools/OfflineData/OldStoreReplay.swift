@@ -13,7 +13,7 @@
 // Where the files leave open what etcd's store contains, the replay reports a `Doubt`, and the migration refuses.
 //
 // READ NEXT  OldStoreImport.swift
-// SHOWN BY   Tests/Interop/cases/v2_migration.py
+// SHOWN BY   Tests/Compatibility/test_v2_migration.py
 
 internal import Backend
 internal import Bytes

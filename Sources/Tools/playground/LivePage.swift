@@ -15,7 +15,7 @@
 //
 // The server has a thread of its own, because the main thread waits for the keyboard.
 //
-// SHOWN BY  playground_page.py
+// SHOWN BY  test_playground_page.py
 // READ NEXT  Buttons.swift
 
 import Bytes

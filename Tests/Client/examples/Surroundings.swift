@@ -1,6 +1,6 @@
 // Surroundings.swift: the names that the examples of the documentation use without declaring them.
 //
-// Tests/Interop/cases/swift_package.py compiles this file together with those examples.
+// Tests/Client/test_swift_package.py compiles this file together with those examples.
 
 import Raft
 

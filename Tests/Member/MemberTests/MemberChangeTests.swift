@@ -46,7 +46,7 @@ struct MemberChangeTests {
     @Test("three members respond to each request as a real cluster does (member_changes.txt)")
     func sameResponses() throws {
         let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appendingPathComponent("../../Interop/cases/member_changes.txt")
+            .appendingPathComponent("../../Cluster/member_changes.txt")
         let (group, leader, follower) = try Self.connected()
         let other = try #require(group.shells.values.first { $0 !== leader && $0 !== follower })
         let shells = ["leader": leader, "follower": follower, "other": other]

@@ -1,7 +1,7 @@
 // InstalledEtcd.swift: where the programs of etcd are that tests compare ours with.
 //
 // Tests/run.sh installs them, and a test fails if its programs are missing. To compare with another version, change the
-// first of the two here, and the folder in Tests/Interop/lib/servers.py.
+// first of the two here, and the folder in Tests/harness/servers.py.
 
 internal import Foundation
 

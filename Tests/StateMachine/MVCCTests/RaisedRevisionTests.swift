@@ -1,4 +1,4 @@
-// RaisedRevisionTests.swift: a restored snapshot that continues at a higher revision. snapshot_tools.py compares
+// RaisedRevisionTests.swift: a restored snapshot that continues at a higher revision. test_snapshot_tools.py compares
 // the hashes with those of etcd.
 
 import Backend

@@ -11,7 +11,7 @@
 //                                                                                                 Inspection.swift
 //
 // Standard error has the faults of the run, and the logs of all members. Standard output has the violation, or else
-// how often each kind of event happened. Tests/Interop/cases/whole_server.py runs many seeds.
+// how often each kind of event happened. Tests/WholeServer/test_whole_server.py runs many seeds.
 //
 // READ NEXT  ../SimulatedKernel/Kernel.swift for the machinery, or SmallThresholds.swift for the run.
 

@@ -17,7 +17,7 @@
 // While the cluster runs, its leader can make similar checks (Member/DataChecks.swift).
 //
 // READ NEXT  ../Pages/PeerPages.swift
-// SHOWN BY  Tests/Interop/cases/scenarios/damaged_database.py
+// SHOWN BY  Tests/Cluster/test_damaged_database.py
 
 internal import Bytes
 internal import HTTP2Session

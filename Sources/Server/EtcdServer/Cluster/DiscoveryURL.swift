@@ -11,7 +11,7 @@
 // the same IDs as ours.
 //
 // READ NEXT  CheckingData.swift
-// SHOWN BY   Tests/Interop/cases/v2_cluster.py
+// SHOWN BY   Tests/Compatibility/test_v2_cluster.py
 
 internal import Bytes
 internal import EventLoop

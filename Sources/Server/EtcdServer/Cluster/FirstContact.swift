@@ -16,7 +16,7 @@
 // committed, and then apply them.
 //
 // READ NEXT  PeerVersions.swift
-// SHOWN BY  Tests/Interop/cases/scenarios/reconfiguration.py
+// SHOWN BY  Tests/Cluster/test_reconfiguration.py
 
 internal import Bytes
 internal import HTTP

@@ -12,7 +12,7 @@
 // (HTTP/ClientMemory.swift).
 //
 // READ NEXT  Credentials.swift
-// SHOWN BY  Tests/Interop/cases/long_requests.py
+// SHOWN BY  Tests/Limits/test_long_requests.py
 
 internal import Bytes
 import Containers

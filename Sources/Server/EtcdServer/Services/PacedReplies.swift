@@ -9,7 +9,7 @@
 // Until the memory is free, the call waits and holds nothing (HTTP/ClientMemory.swift).
 //
 // READ NEXT  LongReply.swift
-// SHOWN BY   Tests/Interop/cases/client_memory.py
+// SHOWN BY   Tests/Limits/test_client_memory.py
 
 internal import Bytes
 import Containers

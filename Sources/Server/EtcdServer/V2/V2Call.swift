@@ -9,7 +9,7 @@
 // Long forms and long responses are converted on another thread, as in the JSON gateway.
 //
 // READ NEXT  OwnCalls.swift
-// SHOWN BY   Tests/Interop/cases/v2_api.py
+// SHOWN BY   Tests/Compatibility/test_v2_api.py
 
 internal import Bytes
 internal import EtcdAPI

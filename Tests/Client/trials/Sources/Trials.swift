@@ -1,4 +1,4 @@
-// Trials.swift: uses both products through their public API. Tests/Interop/cases/swift_package.py runs it.
+// Trials.swift: uses both products through their public API. Tests/Client/test_swift_package.py runs it.
 //
 //     trials NAME ARGUMENT...      prints one line of results, or stops at the first thing that is wrong
 

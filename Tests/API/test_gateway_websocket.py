@@ -1,0 +1,319 @@
+"""test_gateway_websocket.py: the JSON gateway over a WebSocket, compared with that of etcd 3.5.16.
+
+    python3 test_gateway_websocket.py           all cases
+    python3 test_gateway_websocket.py --show    also prints what both servers send
+
+Both servers get the same frames in SAME, and must send the same ones. The other cases show where ours is deliberately
+different, and that a client that does not read cannot fill the server's memory.
+"""
+import base64
+import hashlib
+import json
+import os
+import re
+import socket
+import ssl
+import sys
+import time
+import urllib.request
+
+from harness import results
+from harness.idle import wait_idle
+from harness.servers import Server
+
+KEY = "dGhlIHNhbXBsZSBub25jZQ=="
+TEXT, BINARY, CLOSE, PING, PONG = 1, 2, 8, 9, 10
+UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Key": KEY, "Sec-WebSocket-Version": "13"}
+
+
+def frame(payload, kind=TEXT, is_last=True, has_mask=True):
+    payload = payload.encode() if isinstance(payload, str) else payload
+    size = len(payload)
+    length, more = (size, b"") if size < 126 else (126, size.to_bytes(2, "big")) if size < 65536 else (127, size.to_bytes(8, "big"))
+    mask = os.urandom(4) if has_mask else b""
+    if has_mask:
+        payload = bytes(byte ^ mask[place % 4] for place, byte in enumerate(payload))
+    return bytes([is_last << 7 | kind, has_mask << 7 | length]) + more + mask + payload
+
+
+class WebSocket:
+    """A client without a library, so that it can also break the rules."""
+
+    def __init__(self, server, path="/v3/watch", fields=None, tls=None):
+        self.socket = socket.create_connection(("127.0.0.1", server.client_port), 60)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket)
+        head = {"Host": "localhost", **UPGRADE, **(fields or {})}
+        self.socket.sendall((f"GET {path} HTTP/1.1\r\n" + "".join(f"{name}: {value}\r\n" for name, value in head.items() if value)
+                             + "\r\n").encode())
+        self.received = self.socket.makefile("rb")
+        lines = []
+        while (line := self.received.readline().strip()):
+            lines.append(line.decode())
+        self.status = lines[0].split()[1]
+        self.fields = {line.partition(": ")[0].lower(): line.partition(": ")[2] for line in lines[1:]}
+
+    def send(self, *messages):
+        for message in messages:
+            self.socket.sendall(message if isinstance(message, bytes) else frame(message))
+
+    def receive(self):
+        """The kind and the payload of the next frame. None at the end of the connection."""
+        start = self.received.read(2)
+        if len(start) < 2:
+            return None
+        size = start[1]
+        if size > 125:
+            size = int.from_bytes(self.received.read(2 if size == 126 else 8), "big")
+        return start[0] & 15, self.received.read(size)
+
+    def until_silent(self, seconds=0.1):
+        """All frames until nothing arrives for this time. The last one is None if the server has closed the connection."""
+        frames = []
+        self.socket.settimeout(seconds)
+        try:
+            while not frames or frames[-1]:
+                frames.append(self.receive())
+        except TimeoutError:
+            pass
+        except ConnectionResetError:
+            frames.append(None)
+        return frames
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.received.close()
+        self.socket.close()
+
+
+def call(server, path, **fields):
+    request = urllib.request.Request(f"http://127.0.0.1:{server.client_port}/v3/{path}", json.dumps(fields).encode())
+    with urllib.request.urlopen(request, timeout=60) as reply:
+        return json.load(reply)
+
+
+def b64(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def watch(key="a", **fields):
+    return json.dumps({"create_request": {"key": b64(key), **fields}})
+
+
+# ---- The same on both servers -----------------------------------------------------------------------------
+
+OLD = watch(start_revision="1")
+#: name: path, additional header fields, what the client sends
+SAME = {
+    "a watch": ("/v3/watch", {}, [OLD]),
+    "a path of 3.3": ("/v3beta/watch", {}, [OLD]),
+    "two requests in one message": ("/v3/watch", {}, [watch() + watch("b")]),
+    "requests one after the other": ("/v3/watch", {}, [watch(), watch("b"), '{"cancel_request":{"watch_id":"0"}}', '{"progress_request":{}}']),
+    "a message in three frames": ("/v3/watch", {}, [frame(watch()[:9], is_last=False), frame("", 0, is_last=False), frame(watch()[9:], 0)]),
+    "a binary message": ("/v3/watch", {}, [frame(watch(), BINARY)]),
+    "an empty message": ("/v3/watch", {}, ["", watch()]),
+    "a malformed message after a correct one": ("/v3/watch", {}, [watch(), '{"x":}', watch("b")]),
+    "a ping": ("/v3/watch", {}, [frame("hello", PING)]),
+    "a close frame": ("/v3/watch", {}, [watch(), frame(b"\x03\xe8bye", CLOSE)]),
+    "a close frame without a code": ("/v3/watch", {}, [frame("", CLOSE)]),
+    "a close frame with a wrong code": ("/v3/watch", {}, [frame(b"\0\1", CLOSE)]),
+    "no mask": ("/v3/watch", {}, [frame(OLD, has_mask=False)]),
+    "a reserved bit": ("/v3/watch", {}, [b"\xc1\x80\0\0\0\0"]),
+    "renewals": ("/v3/lease/keepalive", {}, ['{"ID":"5"}', '{"ID":"5"}{"ID":"6"}']),
+    "a range": ("/v3/kv/range", {}, ['{"key":"YQ=="}']),
+    "a rejected range": ("/v3/kv/range", {}, ['{"key":"YQ==","revision":"99"}']),
+    "a range with a protocol": ("/v3/kv/range", {"Sec-WebSocket-Protocol": "Bearer, x"}, ['{"key":"YQ=="}']),
+    "an unknown protocol": ("/v3/kv/range", {"Sec-WebSocket-Protocol": "chat"}, ['{"key":"YQ=="}']),
+    "another origin": ("/v3/kv/range", {"Origin": "http://a.example"}, ['{"key":"YQ=="}']),
+    "version 8": ("/v3/watch", {"Sec-WebSocket-Version": "8"}, []),
+    "no key": ("/v3/watch", {"Sec-WebSocket-Key": None}, []),
+    "a short key": ("/v3/watch", {"Sec-WebSocket-Key": "YQ=="}, []),
+}
+
+
+def readable(one):
+    if one is None:
+        return "end"
+    kind, payload = one
+    if kind == CLOSE:
+        return f"close {int.from_bytes(payload[:2], 'big')}"  # The servers explain errors in different words.
+    try:
+        text = json.dumps(json.loads(payload), sort_keys=True)
+    except ValueError:
+        text = payload.decode()
+    # In Debian's package of etcd, the gateway is older, and its errors lack a field.
+    text = re.sub(r'"error": "[^"]*", (?="message")', "", text)
+    return f"{kind} " + re.sub(r'"raft_term": "\d+"', '"raft_term": "T"', text)
+
+
+def transcript(server, path, fields, messages):
+    with WebSocket(server, path, fields) as client:
+        names = ("upgrade", "connection", "sec-websocket-accept", "sec-websocket-protocol", "sec-websocket-version")
+        lines = [client.status] + [f"{name}: {client.fields[name]}" for name in names if name in client.fields]
+        if client.status != "101":
+            return lines
+        for message in messages:
+            client.send(message)
+            wait_idle(0.05, server.pid)  # Otherwise, etcd may mix the responses to different requests.
+        wait_idle(0.3, server.pid)
+        frames = [readable(one) for one in client.until_silent()]
+    # etcd ends the connection after the last response. We say first that this is no error.
+    if frames[-2:] == ["close 1000", "end"] and not any(isinstance(message, bytes) for message in messages):
+        del frames[-2]
+    # Events of the past may come before or after a pong, and before or after the response for another watcher.
+    return lines + sorted(frames)
+
+
+def same(servers):
+    for name, what in SAME.items():
+        ours, theirs = (transcript(server, *what) for server in servers)
+        if "--show" in sys.argv:
+            print(f"---- {name}", *ours, sep="\n")
+        assert ours == theirs, f"{name}\n---- ours\n" + "\n".join(ours) + "\n---- etcd\n" + "\n".join(theirs)
+    return f"{len(SAME)} conversations"
+
+
+# ---- Only ours --------------------------------------------------------------------------------------------
+
+def malformed(servers):
+    """If the first message cannot be read, the client receives the reason. (etcd 3.5.16 waits for the rest.)"""
+    with WebSocket(servers[0]) as client:
+        client.send('{"x":}')
+        frames = client.until_silent(60)
+    assert "invalid character '}'" in json.loads(frames[0][1])["message"] and frames[-1] is None, frames
+    with WebSocket(servers[0]) as client:
+        client.send("{}" * 600)
+        assert b"too many values" in client.receive()[1]
+    with WebSocket(servers[0]) as client:
+        client.send(frame(b"x" * 70_000))
+        assert client.until_silent(60) == [(CLOSE, b"\x03\xf1the message exceeds 65536 bytes"), None]
+    return "3 messages"
+
+
+def unread(servers):
+    """A client that requests much, and reads nothing, does not fill the memory. It receives every event when it reads again."""
+    server = servers[0]
+
+    def memory():
+        with open(f"/proc/{server.pid}/status") as status:
+            return next(int(line.split()[1]) for line in status if line.startswith("RssAnon"))
+
+    def pending():
+        with urllib.request.urlopen(f"http://127.0.0.1:{server.client_port}/metrics", timeout=60) as page:
+            return next(int(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith("etcd_debugging_mvcc_pending"))
+
+    def write(key):
+        value = b64("x" * 50_000)
+        for _ in range(1500):
+            call(server, "kv/put", key=b64(key), value=value)
+
+    # The writes themselves need memory, too, because the newest entries of the log stay there.
+    start = memory()
+    write("small")
+    before = memory()
+    usual = before - start
+    with WebSocket(server) as client, WebSocket(server) as eager:
+        client.send(watch("big"))
+        assert client.receive()
+        write("big")
+        assert 0 < pending() < 1500, f"{pending()} events are pending"
+        # A response for each of these requests would need 200 MB.
+        request, sent = frame('{"progress_request":{}}') * 1000, 0
+        eager.send(watch("nothing"))
+        eager.socket.settimeout(1)
+        try:
+            while sent < 1500:
+                eager.socket.sendall(request)
+                sent += 1
+        except TimeoutError:
+            pass
+        assert sent < 1500, "the server has read all requests of a client that does not read the responses"
+        grown = (memory() - before - usual) // 1024
+        assert grown < 25, f"the memory has grown by {grown} MB"
+        versions = []
+        while len(versions) < 1500:
+            events = json.loads(client.receive()[1])["result"].get("events", [])
+            versions += [int(event["kv"]["version"]) for event in events]
+        assert versions == list(range(1, 1501)), "the watcher has missed events, or received some twice"
+        assert pending() == 0, f"{pending()} events are pending, but the client has read all of them"
+    return f"75 MB of events waited, and needed {grown} MB of memory; {sent} of 1500 thousand requests were read"
+
+
+def fair(servers):
+    """Many requests in one packet do not stop other clients. Their delay is judged with ETCD_BENCH=1."""
+    server, slowest = servers[0], 0
+    with WebSocket(server) as client:
+        client.socket.sendall(frame(watch("nothing")) * 20_000)
+        for _ in range(50):
+            start = time.monotonic()
+            call(server, "kv/range", key=b64("a"))
+            slowest = max(slowest, time.monotonic() - start)
+    assert slowest < 0.2 or not results.JUDGES_TIMES, f"a range took {slowest:.3f} s"
+    return f"with 20,000 requests in the queue, a range took at most {1000 * slowest:.0f} ms"
+
+
+def origins(_):
+    """A browser does not apply the CORS rules to WebSockets, so the server does."""
+    server = Server("ours", flags=["--cors=http://good.example"]).start()
+    found = [WebSocket(server, fields=fields).status for fields in ({"Origin": "http://evil.example"}, {"Origin": "http://good.example"}, {})]
+    server.stop()
+    assert found == ["403", "101", "101"], found
+    return "3 origins"
+
+
+def encrypted(_):
+    """The same over TLS, with a login. etcd does not accept the token: it expects it without the word Bearer."""
+    server = Server("ours", flags=["--auto-tls"])
+    plain = Server("ours")
+    tls = ssl.create_default_context()
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    tls.set_alpn_protocols(["http/1.1"])
+    server.command = lambda command=server.command: [word.replace("--listen-client-urls=http:", "--listen-client-urls=https:") for word in command()]
+    server.spawn()
+    deadline = time.monotonic() + 60
+    while True:
+        try:
+            with WebSocket(server, tls=tls) as client:
+                client.send(watch())
+                assert b'"created":true' in client.receive()[1]
+                break
+        except (ConnectionError, IndexError):
+            assert time.monotonic() < deadline, server.tail()
+            time.sleep(0.1)
+    server.stop()
+    plain.start()
+    for path, fields in (("user/add", {"name": "root", "password": "x"}), ("role/add", {"name": "root"}),
+                         ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+        call(plain, f"auth/{path}", **fields)
+    token = call(plain, "auth/authenticate", name="root", password="x")["token"]
+    reasons = []
+    for fields in ({"Sec-WebSocket-Protocol": f"Bearer, {token}"}, {"Sec-WebSocket-Protocol": "Bearer, wrong"}, {}):
+        with WebSocket(plain, fields=fields) as client:
+            client.send(watch())
+            reasons.append(json.loads(client.receive()[1])["result"].get("cancel_reason", "")[-18:])
+    # The server ends open streams, and does not wait for their clients.
+    with WebSocket(plain, fields={"Sec-WebSocket-Protocol": f"Bearer, {token}"}) as client:
+        client.send(watch())
+        client.receive()
+        plain.process.terminate()
+        assert wait_idle(4, plain.pid, until=lambda: plain.process.poll() is not None), "the server waits for the stream"
+        frames = client.until_silent(60)
+        assert frames[-2:] == [(CLOSE, b"\x03\xe8"), None], frames
+    assert reasons == ["", "invalid auth token", "user name is empty"], reasons
+    return "a token is accepted, a wrong one is not"
+
+
+def main():
+    assert base64.b64encode(hashlib.sha1(f"{KEY}258EAFA5-E914-47DA-95CA-C5AB0DC85B11".encode()).digest()) == b"s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
+    servers = [Server("ours").start(), Server("real").start()]
+    for server in servers:
+        call(server, "kv/put", key=b64("a"), value=b64("b"))
+    for case in (same, malformed, unread, fair, origins, encrypted):
+        results.run(case, servers)
+    results.finish()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,612 @@
+"""test_grpc_proxy.py: clients get the same through `etcd grpc-proxy`, and the members have less to do.
+
+    python3 test_grpc_proxy.py [NAME ...]    all scenarios, or only these functions
+
+Three members are behind most proxies. Their own metrics show how many watches, renewals and reads have reached them.
+The scenarios share the cluster, so the one that enables auth comes last. test_client_libraries.py uses two client libraries
+through a proxy.
+"""
+import json
+import os
+import queue
+import re
+import signal
+import ssl
+import subprocess
+import threading
+import traceback
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+
+from harness import results
+from harness.api import METHODS, pb
+from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
+from harness.results import Wrong
+from harness.servers import CERTIFICATES_SCRIPT, ETCDCTL, GRPC_OPTIONS, PROGRAMS, Proxy, Server, free_ports, work_directory
+
+SCENARIOS = []
+Code = grpc.StatusCode
+
+
+def scenario(function):
+    SCENARIOS.append(function)
+    return function
+
+
+class Client:
+    """One connection, with the token of a user."""
+
+    def __init__(self, server, token=None, options=()):
+        self.channel = grpc.insecure_channel(server.address, GRPC_OPTIONS + list(options))
+        self.metadata = [("token", token)] if token else []
+
+    def ask(self, call, **fields):
+        method = METHODS[call]
+        request = method.request(**fields).SerializeToString()
+        return method.response.FromString(self.channel.unary_unary(method.path)(request, timeout=PATIENCE, metadata=self.metadata))
+
+    def put(self, key, value=b"", **fields):
+        return self.ask("Put", key=key, value=value, **fields).header.revision
+
+    def values(self, key, **fields):
+        return [pair.value for pair in self.ask("Range", key=key, **fields).kvs]
+
+    def error(self, call, **fields):
+        try:
+            return f"no error: {self.ask(call, **fields)}"
+        except grpc.RpcError as error:
+            return error.details()
+
+
+class Stream:
+    """A call with many messages. It reads only in `next`."""
+
+    def __init__(self, client, call, metadata=()):
+        self.method, self.requests = METHODS[call], queue.Queue()
+        self.call = client.channel.stream_stream(self.method.path)(iter(self.requests.get, None), timeout=3 * PATIENCE,
+                                                                    metadata=client.metadata + list(metadata))
+
+    def send(self, **fields):
+        self.requests.put(self.method.request(**fields).SerializeToString())
+        return self
+
+    def next(self):
+        return self.method.response.FromString(next(self.call))
+
+    def close(self):
+        self.requests.put(None)
+        self.call.cancel()
+
+
+class Watch(Stream):
+    def __init__(self, client, key, metadata=(), **fields):
+        super().__init__(client, "Watch", metadata)
+        self.created = self.add(key, **fields).next()
+
+    def add(self, key, **fields):
+        return self.send(create_request=pb.WatchCreateRequest(key=key, **fields))
+
+    def until(self, revision):
+        """The revisions of all events up to this one."""
+        found = []
+        while not found or found[-1] < revision:
+            reply = self.next()
+            assert not reply.canceled, reply
+            found += [event.kv.mod_revision for event in reply.events]
+        return [one for one in found if one <= revision]
+
+
+def page(server, path, scheme="http", context=None):
+    try:
+        with urllib.request.urlopen(f"{scheme}://{server.address}{path}", timeout=PATIENCE, context=context) as response:
+            return response.status, response.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+def metric(server, name, path="/metrics"):
+    return sum(float(line.split()[-1]) for line in page(server, path)[1].splitlines() if re.match(rf"{name}[ {{]", line))
+
+
+def own(proxy, name):
+    return metric(proxy, "etcd_grpc_proxy_" + name, "/proxy/metrics")
+
+
+def watchers():
+    return sum(metric(member, "etcd_debugging_mvcc_watcher_total") for member in cluster.members)
+
+
+def start(*flags, members=None):
+    proxies.append(Proxy(members or cluster.members, flags))
+    return proxies[-1].start()
+
+
+def etcdctl(proxy, *words, text=""):
+    done = subprocess.run([ETCDCTL, f"--endpoints={proxy.address}", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words],
+                          input=text, capture_output=True, text=True, env={}, timeout=2 * PATIENCE)
+    return done.stdout + done.stderr
+
+
+# ---- Watches ------------------------------------------------------------------------------------------------
+
+@scenario
+def equal_watches():
+    """2,000 equal watchers are one at the members, and each receives each event"""
+    proxy = start()
+    client = Client(proxy)
+    streams = [Watch(Client(proxy), b"equal") for _ in range(4)]
+    for stream in streams:
+        for _ in range(499):
+            stream.add(b"equal")
+    for stream in streams:
+        assert [stream.next().watch_id for _ in range(499)] == list(range(1, 500))
+    different = Watch(client, b"equal", prev_kv=True)
+    wait_for(lambda: watchers() == 2, "one watch of each kind")
+    assert own(proxy, "watchers_coalescing_total") == 1999
+    revisions = [client.put(b"equal", b"1"), client.put(b"equal", b"2")]
+    for stream in streams:
+        received = {}
+        while sum(map(len, received.values())) < 1000:
+            reply = stream.next()
+            received.setdefault(reply.watch_id, []).extend((event.kv.mod_revision, event.HasField("prev_kv")) for event in reply.events)
+        assert received == {number: [(revision, False) for revision in revisions] for number in range(500)}
+        stream.close()
+    assert own(proxy, "events_coalescing_total") == 2 * 1999
+    events = different.next().events
+    assert (events[1] if len(events) > 1 else different.next().events[0]).prev_kv.value == b"1"
+    different.close()
+    wait_for(lambda: watchers() == 0, "the end of the watches")
+
+
+@scenario
+def watch_requests():
+    """IDs, cancellations, progress, fragments and compactions are answered as by a member"""
+    def conversation(server, key):
+        client = Client(server)
+        first = client.put(key + b"0")
+        watch = Watch(client, key, range_end=key + b"z", watch_id=1, fragment=True, prev_kv=True)
+        replies = [watch.created] + [watch.add(b"quiet", **fields).next() for fields in ({}, {}, {"watch_id": 1}, {"range_end": b"a"})]
+        replies.append(watch.send(cancel_request=pb.WatchCancelRequest(watch_id=2)).next())
+        for number in range(3):
+            client.put(key + b"%d" % number, b"x" * 900_000)
+            replies.append(watch.next())
+        last = client.ask("DeleteRange", key=key, range_end=key + b"z").header.revision
+        parts = [watch.next()]
+        while parts[-1].fragment:
+            parts.append(watch.next())
+        assert len(parts) > 1 and sum(len(part.events) for part in parts) == 3, len(parts)
+        client.ask("Compact", revision=last, physical=True)
+        for member in cluster.members:
+            member.ask("Range", pb.RangeRequest(key=b"all have applied it"), PATIENCE)
+        progress = watch.send(progress_request=pb.WatchProgressRequest()).next()
+        assert progress.header.revision == last
+        replies += [progress, watch.add(key, start_revision=first).next(), watch.next()]
+        assert replies[-1].compact_revision == last
+        watch.close()
+        return [(reply.watch_id, reply.created, reply.canceled, reply.cancel_reason, len(reply.events)) for reply in replies]
+    direct, proxied = conversation(cluster.members[0], b"direct"), conversation(start(), b"proxied")
+    assert direct == proxied, (direct, proxied)
+
+
+@scenario
+def slow_client():
+    """a client that reads nothing delays no other, is not buffered for, and misses nothing"""
+    proxy = start()
+    client = Client(proxy)
+    slow = Watch(Client(proxy, options=[("grpc.http2.bdp_probe", 0)]), b"slow")
+    fast = Watch(client, b"slow")
+    wait_for(lambda: own(proxy, "watchers_coalescing_total") == 1, "a shared watch")
+    revisions = []
+    for _ in range(24):
+        revisions.append(client.put(b"slow", b"x" * 500_000))
+        assert fast.until(revisions[-1]) == revisions[-1:]
+    assert own(proxy, "watchers_coalescing_total") == 0, "the slow watcher has not left the watch"
+    assert slow.until(revisions[-1]) == revisions
+    last = client.put(b"slow")
+    assert slow.until(last) == fast.until(last) == [last]
+
+
+@scenario
+def different_revisions():
+    """a watcher neither repeats nor misses events when it moves between watches at different revisions"""
+    proxy = start()
+    client = Client(proxy)
+    old = [client.put(b"lag") for _ in range(3)]
+    for member in cluster.members:
+        member.ask("Range", pb.RangeRequest(key=b"lag"), PATIENCE)
+    now = Watch(client, b"lag")
+    past, future = Watch(client, b"lag", start_revision=old[1]), Watch(client, b"lag", start_revision=old[-1] + 3)
+    assert past.until(old[-1]) == old[1:]
+    wait_for(lambda: watchers() == 1, "one watch")
+    new = [client.put(b"lag") for _ in range(4)]
+    assert (now.until(new[-1]), past.until(new[-1]), future.until(new[-1])) == (new, new, new[2:])
+
+
+# ---- Leases, the cache, and everything else -----------------------------------------------------------------
+
+@scenario
+def keep_alives():
+    """600 keep-alives cause few renewals, and a lease expires when its clients stop"""
+    proxy = start(members=[single])
+    client = Client(proxy)
+    leases = [client.ask("LeaseGrant", TTL=ttl).ID for ttl in (1000, 2000)]
+    streams = [Stream(Client(proxy), "LeaseKeepAlive") for _ in range(3)]
+    assert [stream.send(ID=5).next().TTL for stream in streams] == [0] * 3
+    before = metric(single, "etcd_debugging_lease_renewed_total")
+    proxy.process.send_signal(signal.SIGSTOP)
+    for stream in streams:
+        for lease in leases * 100:
+            stream.send(ID=lease)
+        stream.requests.put(None)
+    wait_for(lambda: all(stream.requests.empty() for stream in streams), "the requests to be sent")
+    proxy.process.send_signal(signal.SIGCONT)
+    for stream in streams:
+        replies = [pb.LeaseKeepAliveResponse.FromString(reply) for reply in stream.call]
+        assert sorted((reply.TTL, reply.ID) for reply in replies) == [(1000, leases[0])] * 100 + [(2000, leases[1])] * 100
+    renewals = metric(single, "etcd_debugging_lease_renewed_total") - before
+    assert 2 <= renewals <= 30, renewals
+    short = client.ask("LeaseGrant", TTL=2).ID
+    Stream(client, "LeaseKeepAlive").send(ID=short).next()
+    wait_for(lambda: client.ask("LeaseTimeToLive", ID=short).TTL == -1, "the lease to expire")
+    return f"{renewals:.0f} renewals"
+
+
+@scenario
+def cache():
+    """serializable reads come from the cache until a write changes their keys, or their time is over"""
+    member = cluster.members[0]
+    proxy = start("--cache-ttl=1h", members=[member])
+    client, direct = Client(proxy), Client(member)
+    def read():
+        return client.values(b"cache/", range_end=b"cache0", serializable=True)
+    client.put(b"cache/a", b"1")
+    before = metric(member, "etcd_mvcc_range_total")
+    assert [read() for _ in range(100)] == [[b"1"]] * 100
+    assert metric(member, "etcd_mvcc_range_total") - before == 1
+    assert [own(proxy, f"cache_{name}_total") for name in ("hits", "misses", "keys")] == [99, 1, 1]
+    direct.put(b"cache/a", b"2")
+    client.put(b"cache0")
+    assert read() == [b"1"] and client.values(b"cache/", range_end=b"cache0") == [b"2"]
+    lease = client.ask("LeaseGrant", TTL=1000).ID
+    nested = pb.RequestOp(request_txn=pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"cache/c", value=b"4"))]))
+    for call, fields, wanted in (("Put", dict(key=b"cache/b", value=b"3", lease=lease), [b"2", b"3"]), ("LeaseRevoke", dict(ID=lease), [b"2"]),
+                                 ("Txn", dict(success=[nested]), [b"2", b"4"]), ("DeleteRange", dict(key=b"cache", range_end=b"cache/b"), [b"4"])):
+        client.ask(call, **fields)
+        assert read() == wanted, call
+    for number in range(2100):
+        client.values(b"%d" % number, serializable=True)
+    assert own(proxy, "cache_keys_total") == 2048
+    client = Client(start(members=[member]))
+    assert read() == [b"4"]
+    direct.put(b"cache/c", b"5")
+    wait_for(lambda: read() == [b"5"], "the entry to expire")
+
+
+class Puppet:
+    """A member whose replies the test chooses: each call waits in `calls` until `reply` is called."""
+
+    def __init__(self):
+        self.calls, self.clients = queue.Queue(), ThreadPoolExecutor()
+        self.server = grpc.server(ThreadPoolExecutor(4))
+        handlers = dict.fromkeys(("Range", "Put"), grpc.unary_unary_rpc_method_handler(self.wait))
+        self.server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler("etcdserverpb.KV", handlers)])
+        self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
+        self.server.start()
+
+    def wait(self, request, context):
+        replies = queue.Queue()
+        self.calls.put((request, replies))
+        return replies.get(timeout=PATIENCE)
+
+    def take(self):
+        return self.calls.get(timeout=PATIENCE)
+
+    def reply(self, call, revision):
+        call[1].put(pb.RangeResponse(header=pb.ResponseHeader(revision=revision)).SerializeToString())
+
+    def ask(self, client, name, revision, **fields):
+        """Makes a call that must reach this member, and returns the revision that the client receives."""
+        result = self.clients.submit(client.ask, name, key=b"a", **fields)
+        self.reply(self.take(), revision)
+        return result.result().header.revision
+
+
+@scenario
+def late_replies():
+    """the cache keeps no reply that a write has overtaken, or that lacks a write; reads can be kept in order"""
+    member = Puppet()
+    client = Client(start("--cache-ttl=1h", members=[member]))
+    overtaken = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
+    read = member.take()
+    member.ask(client, "Put", 6)
+    member.reply(read, 5)
+    assert overtaken.result().header.revision == 5
+    assert [member.ask(client, "Range", revision, serializable=True) for revision in (4, 6)] == [4, 6]
+    assert client.ask("Range", key=b"a", serializable=True).header.revision == 6
+    client = Client(start("--cache-ttl=1h", "--experimental-serializable-ordering", members=[member]))
+    assert [member.ask(client, "Range", 7, serializable=True), member.ask(client, "Range", 9)] == [7, 9]
+    ordered = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
+    member.reply(member.take(), 8)
+    again = member.take()
+    member.reply(again, 9)
+    assert not pb.RangeRequest.FromString(again[0]).serializable and ordered.result().header.revision == 9
+    member.server.stop(0)
+
+
+@scenario
+def unread_lists():
+    """a client that reads none of its 60 long lists delays no other, and most of them wait for memory"""
+    proxy = start("--max-client-memory-bytes=200000000", members=cluster.members[:1])
+    client, slow = Client(proxy), Client(proxy, options=[("grpc.http2.bdp_probe", 0)])
+    for number in range(2):
+        client.put(b"list/%d" % number, b"x" * 500_000)
+    request = pb.RangeRequest(key=b"list/", range_end=b"list0").SerializeToString()
+    calls = [slow.channel.unary_stream(METHODS["Range"].path)(request, timeout=PATIENCE) for _ in range(60)]
+    wait_for(lambda: re.search(r'"waited"} [456]\d\b', page(proxy, "/proxy/metrics")[1]), "that the lists wait")
+    # A short call on the same connection does not wait.
+    assert slow.values(b"list/2") == [] and len(client.values(b"list/", range_end=b"list0")) == 2
+    with ThreadPoolExecutor(len(calls)) as pool:
+        assert list(pool.map(lambda call: [len(pb.RangeResponse.FromString(reply).kvs) for reply in call], calls)) == [[2]] * 60
+
+
+@scenario
+def many_streams():
+    """a client with more watchers and calls than a member allows on one connection blocks no other"""
+    member = Server("ours", flags=["--max-concurrent-streams=25"]).start()
+    proxy = start(members=[member])
+    greedy, client = Client(proxy), Client(proxy)
+
+    def descriptors():
+        return len(os.listdir(f"/proc/{member.pid}/fd"))
+    client.put(b"many/0")
+    before = descriptors()
+    health = [greedy.channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=PATIENCE) for _ in range(60)]
+    for call in health:
+        next(call)
+    watch = Watch(greedy, b"many/0")
+    for number in range(1, 60):
+        assert watch.add(b"many/%d" % number).next().created
+    for number in (0, 59):
+        revision = client.put(b"many/%d" % number)
+        assert watch.until(revision) == [revision]
+    assert descriptors() - before <= 5, f"{descriptors() - before} more connections for 120 streams"
+    watch.close()
+    for call in health:
+        call.cancel()
+    wait_for(lambda: descriptors() <= before, "the end of the additional connections")
+    member.stop()
+
+
+@scenario
+def namespace():
+    """a namespace has its own keys, watches, locks and elections"""
+    proxy = start("--namespace=app/")
+    client, direct = Client(proxy), Client(cluster.members[0])
+    lease = client.ask("LeaseGrant", TTL=1000).ID
+    watch = Watch(client, b"", range_end=b"\0", prev_kv=True, start_revision=direct.put(b"app", b"before"))
+    direct.put(b"app0", b"after", lease=lease)
+    client.put(b"a", b"1", lease=lease)
+    assert client.ask("Put", key=b"a", value=b"2", lease=lease, prev_kv=True).prev_kv.key == b"a" and direct.values(b"app/a") == [b"2"]
+    events = []
+    while len(events) < 2:
+        events += [(event.kv.key, event.prev_kv.key) for event in watch.next().events]
+    assert events == [(b"a", b""), (b"a", b"a")], events
+    assert etcdctl(proxy, "get", "", "--from-key") == "a\n2\n"
+    assert etcdctl(proxy, "txn", text='value("a") = "2"\n\nput b 3\nget a c\n\n\n') == "SUCCESS\n\nOK\n\na\n2\nb\n3\n"
+    assert client.ask("LeaseTimeToLive", ID=lease, keys=True).keys == [b"a"]
+    assert "key is not provided" in client.error("Range", range_end=b"z") and "key is not provided" in client.error("Put")
+    lock = client.ask("Lock", name=b"lock", lease=lease).key
+    assert lock.startswith(b"lock/") and direct.values(b"app/" + lock) == [b""]
+    client.ask("Unlock", key=lock)
+    leader = client.ask("Campaign", name=b"vote", lease=lease, value=b"me").leader
+    client.ask("Proclaim", leader=leader, value=b"still me")
+    assert client.ask("Leader", name=b"vote").kv.key == leader.key and direct.values(b"app/" + leader.key) == [b"still me"]
+    client.ask("Resign", leader=leader)
+    assert [pair.key for pair in client.ask("DeleteRange", key=b"\0", range_end=b"\0", prev_kv=True).prev_kvs] == [b"a", b"b"]
+    assert direct.values(b"app", range_end=b"app1") == [b"before", b"after"]
+
+
+@scenario
+def other_calls():
+    """snapshots, limits, malformed requests and the cancellation of a lock pass through"""
+    proxy = start("--max-send-bytes=1000000")
+    client, file = Client(proxy), os.path.join(work_directory(), "snapshot.db")
+    for _ in range(8):
+        client.put(b"large", b"x" * 900_000)
+    assert "Snapshot saved" in etcdctl(proxy, "snapshot", "save", file)
+    assert "larger than max" in client.error("Put", key=b"large", value=b"x" * 1_000_001)
+    assert "lease not found" in client.error("LeaseRevoke", ID=5)
+    for name in ("Put", "Watch", "LeaseKeepAlive"):
+        try:
+            raise AssertionError(list(client.channel.unary_stream(METHODS[name].path)(b"\x0a\xff", timeout=PATIENCE)))
+        except grpc.RpcError as error:
+            assert error.code() is Code.INTERNAL, error
+    first, second = (client.ask("LeaseGrant", TTL=1000).ID for _ in range(2))
+    client.ask("Lock", name=b"queue", lease=first)
+    waiting = client.channel.unary_unary(METHODS["Lock"].path).future(pb.LockRequest(name=b"queue", lease=second).SerializeToString())
+    wait_for(lambda: len(client.values(b"queue/", range_end=b"queue0")) == 2, "a second client in the queue")
+    waiting.cancel()
+    wait_for(lambda: len(client.values(b"queue/", range_end=b"queue0")) == 1, "it to leave")
+
+
+@scenario
+def resolver():
+    """the list of members has the proxies that are running"""
+    def listed(proxy):
+        return sorted(url for member in Client(proxy).ask("MemberList").members for url in member.clientURLs)
+    alone = start()
+    assert listed(alone) == [alone.address]
+    first, second = (start("--resolver-prefix=proxies", "--resolver-ttl=2", members=[single]) for _ in range(2))
+    wait_for(lambda: listed(first) == sorted([first.address, second.address]), "both proxies")
+    direct = Client(single)
+    entry, = wait_for(lambda: direct.ask("Range", key=f"proxies/{first.address}".encode()).kvs, "the key of a proxy")
+    assert json.loads(entry.value) == {"Op": 0, "Addr": first.address, "Metadata": '{"name":"%s"}' % os.uname().nodename}
+    second.kill()
+    direct.error("LeaseRevoke", ID=entry.lease)
+    wait_for(lambda: [pair.key for pair in direct.ask("Range", key=b"proxies/", range_end=b"proxies0").kvs] == [entry.key], "one registered proxy")
+
+
+@scenario
+def pages_and_flags():
+    """/health, /metrics, --metrics-addr, and mistakes in the flags"""
+    port, = free_ports(1)
+    proxy = start(f"--metrics-addr=http://127.0.0.1:{port}")
+    for server in (proxy, type("Pages", (), {"address": f"127.0.0.1:{port}"})):
+        wait_for(lambda: page(server, "/health") == page(server, "/proxy/health") == (200, '{"health":"true","reason":""}'), "health")
+        text = wait_for(lambda: "etcd_server_has_leader 1" in (text := page(server, "/metrics")[1]) and text, "the metrics of a member")
+        assert len(re.findall(r"^etcd_grpc_proxy_\w+ 0$", text, re.MULTILINE)) == 5
+    real = subprocess.run([PROGRAMS["real"], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
+    ours = subprocess.run([PROGRAMS["ours"], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
+    flags = set(re.findall(r"^ +(--[a-z-]+)", real, re.MULTILINE))
+    assert len(flags) > 30 and flags <= set(re.findall(r"--[a-z-]+", ours)), ours
+    for flag, message in (("--resolver-prefix=a", "invalid resolver-ttl 0"), ("--resolver-ttl=5", "invalid resolver-prefix"), ("--nothing", "unknown flag"),
+                          (f"--listen-addr={proxy.address}", "address already in use"), ("--endpoints=ftp://a:1", "scheme")):
+        done = subprocess.run([PROGRAMS["ours"], "grpc-proxy", "start", flag], capture_output=True, text=True, timeout=PATIENCE)
+        assert done.returncode == 1 and message in done.stderr, done
+
+
+@scenario
+def encryption():
+    """TLS with client certificates on both sides, and --auto-tls"""
+    os.chdir(work_directory())
+    subprocess.run(["bash", CERTIFICATES_SCRIPT, "."], check=True, capture_output=True)
+    subprocess.run("openssl req -new -key alice.key -subj /O=proxies | openssl x509 -req -CA ca.pem -CAkey ca.key -days 2 -out nameless.pem",
+                   shell=True, check=True, capture_output=True)
+    files = ["--cert-file=server.pem", "--key-file=server.key", "--trusted-ca-file=ca.pem"]
+    secure = Cluster(["ours"], files, credentials=grpc.ssl_channel_credentials(*(open(name, "rb").read() for name in ("ca.pem", "alice.key", "alice.pem"))),
+                     peer_scheme="http").start()
+    towards_members = ["--cacert=ca.pem", "--cert=nameless.pem", "--key=alice.key"]
+    proxy = start(*files, "--client-crl-file=revoked.crl", *towards_members, members=secure.members)
+    assert etcdctl(proxy, "--cacert=ca.pem", "--cert=alice.pem", "--key=alice.key", "put", "secret", "1") == "OK\n"
+    for name in ("alice", "stranger", "revoked", None):
+        context = ssl.create_default_context(cafile="ca.pem")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        if name:
+            context.load_cert_chain(f"{name}.pem", f"{name}.key")
+        try:
+            is_served = page(proxy, "/proxy/metrics", "https", context)[0] == 200
+        except OSError:
+            is_served = False
+        assert is_served == (name == "alice"), name
+    automatic = start("--auto-tls", "--data-dir=automatic", *towards_members, members=secure.members)
+    assert etcdctl(automatic, "--cacert=automatic/fixtures/proxy/cert.pem", "get", "secret") == "secret\n1\n"
+    distrustful = start("--cacert=other-ca.pem", *towards_members[1:], members=secure.members)
+    assert "certificate" in Client(distrustful).error("Range", key=b"secret")
+    secure.close()
+
+
+# ---- Failures and users -------------------------------------------------------------------------------------
+
+@scenario
+def killed_member():
+    """watches, keep-alives, reads and etcdctl continue when the leader is killed; without a majority, the proxy says so"""
+    # The shared cluster takes long to notice that its leader is gone.
+    cluster = Cluster(["ours"] * 3).start()
+    proxy = start(members=cluster.members)
+    client, keys = Client(proxy), [b"kill%d" % number for number in range(6)]
+    lease, first = retry(lambda: client.ask("LeaseGrant", TTL=1000).ID, "a grant"), retry(lambda: client.put(b"start"), "a write") + 1
+    for member in cluster.members:
+        member.wait_until_ready(PATIENCE)
+    renewals = Stream(client, "LeaseKeepAlive")
+    command = subprocess.Popen([ETCDCTL, f"--endpoints={proxy.address}", "watch", "--prefix", "kill", f"--rev={first}", "-w", "json"], env={},
+                               stdout=subprocess.PIPE, text=True)
+    stop = threading.Event()
+    def write():
+        while not stop.wait(0.002):
+            client.error("Put", key=b"kill9")
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        # Different ends make different watches, so that each member has some.
+        watches = [Watch(client, b"kill", range_end=b"kill:" + key, start_revision=first) for key in keys * 2]
+        leader = wait_for(lambda: metric(member := cluster.leader(), "etcd_debugging_mvcc_watcher_total") and member
+                          or watches.append(Watch(client, b"kill", range_end=b"kill;%d" % len(watches), start_revision=first)), "a watch at the leader")
+        wait_for(lambda: client.ask("Range", key=b"start").header.revision > first + 50, "events before the failure")
+        leader.kill()
+        assert all(client.values(b"start", serializable=True, limit=limit) == [b""] for limit in range(1, 7))
+        watches += [Watch(client, b"kill", range_end=b"kill:" + key, start_revision=first) for key in keys]
+        assert [renewals.send(ID=lease).next().TTL for _ in range(3)] == [1000] * 3
+        wait_for(lambda: etcdctl(proxy, "put", "kill8", "1") == "OK\n", "a write")
+    finally:
+        stop.set()
+        writer.join()
+    last = retry(lambda: client.put(b"kill7"), "a write")
+    history = Watch(Client(cluster.running[0]), b"kill", range_end=b"kill:", start_revision=first).until(last)
+    assert all(watch.until(last) == history for watch in watches)
+    printed = []
+    while last not in printed:
+        printed += [event["kv"]["mod_revision"] for event in json.loads(command.stdout.readline())["Events"]]
+    command.kill()
+    assert printed[:len(history)] == history
+    strict = Watch(client, b"kill", metadata=[("hasleader", "true")])
+    second = cluster.leader()
+    second.kill()
+    wait_for(lambda: page(proxy, "/health")[0] == 503, "the proxy to be unhealthy")
+    try:
+        raise AssertionError(strict.next())
+    except grpc.RpcError as error:
+        assert error.details() == "etcdserver: no leader", error
+    for member in (leader, second):
+        member.spawn()
+    last = retry(lambda: client.put(b"kill7"), "a write")
+    assert all(watch.until(last)[-1] == last for watch in watches)
+    cluster.close()
+    return f"{len(watches)} watchers, {len(history)} events each"
+
+
+@scenario
+def users():
+    """neither the cache nor a shared watch shows data to a client that may not read it"""
+    proxy = start("--cache-ttl=1h")
+    nobody, direct = Client(proxy), Client(cluster.leader())
+    direct.put(b"private", b"1")
+    earlier = Watch(nobody, b"private")
+    for name in ("root", "alice", "bob"):
+        direct.ask("UserAdd", name=name, password="pw")
+        direct.ask("RoleAdd", name=name)
+        direct.ask("UserGrantRole", user=name, role=name)
+    direct.ask("RoleGrantPermission", name="alice", perm=pb.Permission(key=b"private"))
+    nobody.values(b"private", serializable=True)
+    nobody.ask("AuthEnable")
+    root, alice, bob = (Client(proxy, nobody.ask("Authenticate", name=name, password="pw").token) for name in ("root", "alice", "bob"))
+    def settle():
+        for member in cluster.members:
+            retry(lambda: Client(member, root.metadata[0][1]).ask("Range", key=b"all have applied it"), "a read")
+    settle()
+    watches = [Watch(alice, b"private") for _ in range(2)]
+    assert alice.values(b"private", serializable=True) == alice.values(b"private", serializable=True) == [b"1"]
+    assert own(proxy, "cache_hits_total") == 1
+    for client, error in ((bob, "permission denied"), (nobody, "user name is empty"), (Client(proxy, "forged.1"), "invalid auth token")):
+        assert error in client.error("Range", key=b"private", serializable=True), error
+        assert Watch(client, b"private").created.canceled, error
+    assert own(proxy, "watchers_coalescing_total") == 1, "only alice's watchers share a watch"
+    root.ask("RoleRevokePermission", role="alice", key=b"private")
+    settle()
+    assert Watch(alice, b"private").created.canceled and "permission denied" in alice.error("Range", key=b"private", serializable=True)
+    assert etcdctl(proxy, "--user=root:pw", "get", "private") == "private\n1\n"
+    for watch in watches + [earlier]:
+        watch.close()
+
+
+def with_proxies(function):
+    """Runs a scenario, whose proxies must survive it."""
+    try:
+        figures = function()
+        assert all(proxy.process is None or proxy.process.poll() is None for proxy in proxies), "a proxy has ended"
+        return function.__doc__ + (f" ({figures})" if figures else "")
+    except Exception as error:
+        raise Wrong(f"{function.__doc__}\n{traceback.format_exc()}{proxies[-1].tail(5) if proxies else ''}") from error
+    finally:
+        while proxies:
+            proxies.pop().kill()
+
+
+cluster, proxies = Cluster(["ours"] * 3, ["--bcrypt-cost=4", *STEADY]).start(), []
+#: For leases that expire soon. In the cluster, they last longer than its election timeout.
+single = Server("ours").start()
+for function in results.chosen(SCENARIOS):
+    results.run(with_proxies, function, name=function.__name__)
+results.finish()

@@ -1,0 +1,207 @@
+"""test_v2_commands.py: with ETCDCTL_API=2, our etcdctl does the same as etcdctl 3.4.
+
+Both tools run the same command lines, each against an etcd 3.4 with `--enable-v2` of its own. Their output, errors and
+exit codes must be equal, except for ports, IDs and times. The responses have indexes, so a request with another effect
+makes later lines differ, too.
+"""
+import os
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import differences, results
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.servers import CERTIFICATES_SCRIPT, PROGRAMS, Server, free_ports, work_directory
+
+TOOLS = {"ours": os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdctl"), "old": os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")}
+#: `e` is the tool. `index` prints the index of a key, and `lines N COMMAND` interrupts a command when it has printed N lines.
+#: The warning with which our tool begins does not count.
+FUNCTIONS = r"""
+e() { "$TOOL" --timeout 60s --total-timeout 60s "$@"; }
+index() { e -o extended get "$1" | sed -n 's/Modified-Index: //p'; }
+lines() {
+    local count=$1 file=$(mktemp -p .); shift
+    set -m; "$TOOL" --timeout 60s --total-timeout 60s "$@" >"$file" 2>&1 & set +m
+    until [ "$(grep -vc '^Warning: etcd 3.. has removed ' "$file")" -ge "$count" ] || ! kill -0 $! 2>/dev/null; do sleep 0.02; done
+    kill -INT $!; wait $! 2>/dev/null; echo "status $?"; cat "$file"
+}
+"""
+KEYS = r"""
+e set /message Hello; e get /message; e get message --quorum; e get -q --sort /message
+e -o extended set /message Hi; e --output extended get /message; e -o json get /message; e -o=json set /message again
+e -o xml get /message
+e get /none
+e get; e set; e mk; e rm; e rmdir; e mkdir; e update; e updatedir; e setdir; e watch
+e set /empty </dev/null
+e set /empty ''; e get /empty; printf 'two\nlines' | e set /input; e get /input
+e set '/a b/ü?#%+' 'c&d=<e>+%41 "\'; e -o json get '/a b/ü?#%+'; e ls '/a b'
+e set /n -3; e set -- /n -4; e set /n -- -5; e set -ttl 0 /n -x; e get //x/../n/
+e set /message new --swap-with-value wrong
+e set /message new --swap-with-value again; e set --swap-with-index 1 /message newer
+e -o json set --swap-with-index "$(index /message)" /message newer
+e mk /made 1; e mk /made 2
+e mk --in-order /queue first; e -o json mk --in-order /queue second; e ls --sort /queue
+e update /made 3; e update /none 1
+e mkdir /d; e mkdir /d
+e get /d
+e setdir /d
+e -o extended setdir /d/e; e -o json mkdir /d/f; e setdir /empty; e set /d/e/k v; e set /d/_hidden v
+e updatedir /none
+e -o json updatedir --ttl 5000 /d/f; e -o json set --ttl 5000 /t 1; e -o json mk --ttl=5000 /u 1; e -o json update /u 2 --ttl 6000
+e ls --sort; e ls --sort -r -p /d; e ls --recursive --sort --quorum /; e ls -p /made; e -o json ls --sort -r /d/e; e -o extended ls /d/e
+e ls /none
+e rm /made; e rm /made
+e rm /d
+e rmdir /d
+e rm /
+e rm --dir /d/f; e -o extended rmdir /d/e/k; e rmdir /d/e; e -o json rm -r /d; e ls /d
+e rm --with-value wrong /message; e rm --with-index 1 /message; e rm --with-value newer /message
+e set /w/a 1; i=$(index /w/a); e set /w/a 2; e mkdir /w/d; e rm /w/a; e set /w/b 3; e watch --after-index $i /w/a; echo $i >index
+e watch -r --after-index $(($(cat index) + 1)) /w; e -o json watch --after-index $(cat index) /w/a --no-sync
+lines 6 watch -f -r --after-index $(cat index) /w
+lines 1 exec-watch --after-index $(cat index) -- /w/b -- sh -c 'echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX'
+e exec-watch /w
+e watch /later & until ! kill -0 $! 2>/dev/null; do e set /later now >/dev/null; done; wait $!
+e nothing
+e user nothing
+e --debug set /debug 'a b'; e --debug --no-sync rm --with-value 'a b' /debug
+e --endpoints $NOBODY get /n
+e --endpoints $NOBODY,$ETCDCTL_ENDPOINTS get /n; url=$ETCDCTL_ENDPOINTS; unset ETCDCTL_ENDPOINTS; e -C $url get /n; ETCDCTL_PEERS=$url e get /n
+e --endpoints $NOBODY cluster-health
+e role list; e user list; e role add painters; e role add painters
+e role grant --path '/colors/*' --rw painters; e role grant painters --path /r --read; e role grant --write --path=/w painters; e role get painters
+e role grant --path /r --read painters
+e role revoke --path /r --read painters; e role revoke --readwrite --path /none painters; e role get painters
+e role grant painters; e role grant --path r --read painters; e role grant --path /r painters; e role grant --path /r --read --write painters
+e role grant --path /r --read nobody; e role get nobody; e role remove nobody; e role get; e role list more
+e auth enable
+e user add root:pw; echo secret | e user add alice; e user add; e user get nobody; e user list more
+e user grant --roles painters alice; e user grant alice; e user grant --roles painters alice; e user get alice; e user list
+e auth enable; e user list; e -u root:pw role revoke --path '/*' --rw guest; e get /n
+e -u alice:secret set /colors/sky blue; ETCDCTL_USERNAME=alice:secret e get /n; echo secret | e --username alice get /colors/sky
+echo other | e -u root:pw user passwd alice; e -u alice:secret get /colors/sky; e -u alice:other get /colors/sky
+e -u root:pw user revoke --roles painters alice; e -u root:pw user get alice; e -u root:pw user remove alice; e -u root:pw role remove painters
+e auth disable; e auth enable now; e -u root:pw auth disable; e user list; e role list
+"""
+MEMBERS = r"""
+e member list; e cluster-health
+e member list all; e member add m4; e member remove; e member update 1; e member add m4 m4; e member add m4 http://m4
+e member remove 12; e member update 12 http://127.0.0.1:1
+e member remove m1-old 2>&1 | grep -v '^For more details'
+e member add m4 $NEW | tr ',"' '\n\n' | sort; e member list | sort
+e member add m5 $(e member list | sed -n 's/.*name=m1-old peerURLs=\([^ ]*\).*/\1/p')
+e cluster-health | sort; e cluster-health >/dev/null
+id=$(e member list | sed -n 's/.unstarted.*//p'); e member update $id $NEW,http://127.0.0.1:1; e member list | sort; e member remove $id
+"""
+
+
+def run(tool, line, url, **variables):
+    """Returns what a line prints, without the parts that differ between two runs."""
+    folder = os.path.join(work_directory(), tool)
+    os.makedirs(folder, exist_ok=True)
+    environment = {"PATH": os.environ["PATH"], "ETCDCTL_API": "2", "ETCDCTL_ENDPOINTS": url, "TOOL": TOOLS[tool], "NOBODY": NOBODY, **variables}
+    done = subprocess.run(["bash", "-c", FUNCTIONS + line], cwd=folder, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          timeout=2 * PATIENCE)
+    text = f"{done.stdout}--- errors\n{done.stderr}--- exit code {done.returncode}".replace(url, "URL")
+    text = differences.without_removals(text)
+    # The original hides a password with the program stty.
+    for pattern, word in ((r"stty: .*\n", ""), (r"\b[0-9a-f]{13,16}\b", "ID"), (r'"expiration":"[^"]*"', "TIME"), (r'"ttl":(49\d\d|5000)', "5000 s"),
+                          (r'"ttl":(59\d\d|6000)', "6000 s")):
+        text = re.sub(pattern, word, text)
+    return text
+
+
+def compare(lines, urls):
+    for line in lines.strip().splitlines():
+        ours, old = (run(tool, line, urls[tool]) for tool in TOOLS)
+        results.check(ours == old, line[:130], f"ours:\n{ours}\netcdctl 3.4:\n{old}")
+
+
+def in_any_order(text):
+    """Members are sorted by their IDs, and each new one has another ID."""
+    return "\n".join(sorted(text.splitlines()))
+
+
+def start(kinds, *flags):
+    cluster = Cluster(kinds, ["--enable-v2", "--bcrypt-cost=4", *flags]).start()
+    # Deciding the version of the cluster is the last change of the store that no client has made.
+    for member in cluster.members:
+        wait_for(lambda: '"etcdcluster":"3.4' in subprocess.run(["curl", "-s", f"{member.address}/version"], capture_output=True, text=True).stdout, "a version")
+    return cluster
+
+
+def url_of(member):
+    return f"http://{member.address}"
+
+
+def keys():
+    clusters = {tool: start(["old"], "--election-timeout=500", "--heartbeat-interval=50") for tool in TOOLS}
+    compare(KEYS, {tool: url_of(cluster.members[0]) for tool, cluster in clusters.items()})
+    return clusters["ours"].members[0]
+
+
+def members(cluster):
+    urls = dict.fromkeys(TOOLS, url_of(cluster.leader()))
+    lines = MEMBERS.strip().splitlines()
+    # The ID of a new member is a hash of its URL and the current second, and no ID can be used twice.
+    new = {tool: f"http://127.0.0.1:{free_ports(1)[0]}" for tool in TOOLS}
+    ours, old = ([in_any_order(run(tool, line, urls[tool], NEW=new[tool]).replace(new[tool], "NEW")) for line in lines] for tool in TOOLS)
+    for line, one, other in zip(lines, ours, old):
+        results.check(one == other, line[:130], f"ours:\n{one}\netcdctl 3.4:\n{other}")
+    first, second = cluster.followers()
+    first.kill()
+    compare("e cluster-health", urls)
+    text = run("ours", f"e --endpoints {url_of(first)},$ETCDCTL_ENDPOINTS --no-sync mk /once 1", urls["ours"])
+    results.check(text.startswith("1\n"), "a write goes to the next member if the first one refuses the connection", text)
+    cluster.close()
+
+
+def backup(member):
+    """A copy of a running member has its v2 keys, and the others only with --with-v3."""
+    url = url_of(member)
+    run("ours", "e set /saved old; ETCDCTL_API=3 $TOOL put saved new; ETCDCTL_API=3 $TOOL put /_v2/saved kept", url)
+    for flag, wanted in (("", "old\nkept\n---"), ("--with-v3", "old\nkept\nnew\n---")):
+        if flag:
+            member.stop()
+        copy = os.path.join(work_directory(), f"copy{flag}")
+        # Without a time limit, a tool that waited for the lock of the running member would never end.
+        made = run("ours", f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}", url)
+        server = Server("old", copy, ["--enable-v2", "--force-new-cluster", "--election-timeout=500", "--heartbeat-interval=50"]).start()
+        found = run("ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", f"http://{server.address}")
+        server.kill()
+        results.check(made.endswith("exit code 0") and found.startswith(wanted), f"backup {flag}", made + found)
+
+
+def encrypted():
+    folder = work_directory()
+    subprocess.run(["bash", CERTIFICATES_SCRIPT, folder], check=True, capture_output=True)
+    port, = free_ports(1)
+    url = f"https://127.0.0.1:{port}"
+    server = Server("old", flags=["--enable-v2", "--election-timeout=500", "--heartbeat-interval=50", f"--cert-file={folder}/server.pem",
+                                  f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"])
+    server.flags += [f"--listen-client-urls=http://{server.address},{url}", f"--advertise-client-urls={url}"]
+    server.start()
+    compare("e --ca-file ../ca.pem --cert-file ../alice.pem --key-file ../alice.key set /secret 1", dict.fromkeys(TOOLS, url))
+    text = run("ours", "e --ca-file ../other-ca.pem --cert-file ../alice.pem --key-file ../alice.key get /secret", url)
+    results.check(text.startswith("--- errors\nError:  ") and "certificate" in text, "a server whose CA is not trusted gets no request", text)
+    server.kill()
+
+
+def without_the_flag():
+    for kind in ("ours", "old"):
+        server = Server(kind, flags=["--election-timeout=500", "--heartbeat-interval=50"]).start()
+        for line, code in (("e get /a", 4), ("e --no-sync set /a b", 4), ("e member list", 1), ("e cluster-health", 4)):
+            text = run("ours", line, f"http://{server.address}")
+            results.check("--enable-v2" in text and text.endswith(f"exit code {code}"), f"{kind} without the old API: {line}", text)
+        server.kill()
+
+
+NOBODY = f"http://127.0.0.1:{free_ports(1)[0]}"
+with ThreadPoolExecutor() as pool:
+    # The first election of this cluster takes seconds.
+    three = pool.submit(start, ["old"] * 3, "--strict-reconfig-check=false", *STEADY)
+    backup(keys())
+    encrypted()
+    without_the_flag()
+    members(three.result())
+results.finish()

@@ -1,0 +1,158 @@
+"""test_long_jobs.py: what other clients can rely on while members are in jobs.
+
+    python3 test_long_jobs.py [CASE...]
+
+Three members run with auth and with tracing. The user alice has a lease, which she renews through each of them:
+
+    writes     root deletes thousands of keys with a lease, again and again. Each deletion is a job on every member
+    deleted    a user's expensive transactions wait for their jobs, while root deletes the user and writes a secret
+    endless    a transaction that would take minutes keeps the leader in a job, and then another one a follower
+
+The last jobs outlast the test, so a renewal that waits for it fails the test however fast the machine is. With the thread sanitizer
+(Tests/long.sh), these cases show that a job shares nothing with the event loop: not the leases, the users or the trace.
+"""
+import queue
+import tempfile
+import threading
+import time
+
+import grpc
+
+from expensive_requests import everything, fill
+from harness import results
+from harness.api import METHODS, pb
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.results import expect
+
+KEPT, ABANDONED, LARGE = 1, 2, 3
+KEYS = 20_000
+GET = [pb.RequestOp(request_range=pb.RangeRequest(key=b"data/secret", serializable=True))]
+
+
+class User:
+    """A user who has logged in, with a connection to each member."""
+
+    def __init__(self, cluster, name):
+        self.channels = {member: member.direct_channel() for member in cluster.members}
+        self.metadata = None
+        self.metadata = [("token", self.call(cluster.members[0], "Authenticate", name=name, password=name).token)]
+
+    def begin(self, member, call, /, **fields):
+        method = METHODS[call]
+        stub = self.channels[member].unary_unary(method.path, method.request.SerializeToString, method.response.FromString)
+        return stub.future(method.request(**fields), timeout=10 * PATIENCE, metadata=self.metadata)
+
+    def call(self, member, call, /, **fields):
+        return self.begin(member, call, **fields).result()
+
+    def renew(self, member, lease):
+        method, requests = METHODS["LeaseKeepAlive"], queue.Queue()
+        requests.put(method.request(ID=lease).SerializeToString())
+        try:
+            responses = self.channels[member].stream_stream(method.path)(iter(requests.get, None), timeout=PATIENCE, metadata=self.metadata)
+            expect(method.response.FromString(next(responses)).TTL > 0, f"lease {lease} has ended")
+        except grpc.RpcError as error:
+            raise results.Wrong(f"{member.name} has not renewed lease {lease}: {error.details()}") from None
+        finally:
+            requests.put(None)
+
+
+def add_user(ask, name, prefix):
+    ask("UserAdd", name=name, password=name)
+    ask("RoleAdd", name=name)
+    ask("RoleGrantPermission", name=name, perm=dict(permType=2, **everything(prefix)))
+    ask("UserGrantRole", user=name, role=name)
+
+
+def prepare(cluster):
+    leader = cluster.leader()
+    ask = lambda call, /, **fields: leader.ask(call, METHODS[call].request(**fields), timeout=PATIENCE)
+    fill(leader, b"data/", KEYS)
+    for name, prefix in ("root", b"data/"), ("bob", b"data/"), ("alice", b"alice/"):
+        add_user(ask, name, prefix)
+    ask("LeaseGrant", ID=KEPT, TTL=100_000)
+    ask("Put", key=b"alice/kept", lease=KEPT)
+    ask("AuthEnable")
+
+
+def comparisons(count):
+    """Each of them visits all keys, and is true."""
+    return [pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))] * count
+
+
+def writes(cluster, root, alice):
+    leader, is_done, renewals = cluster.leader(), threading.Event(), 0
+
+    def load():
+        for _ in range(10):
+            root.call(leader, "LeaseGrant", ID=LARGE, TTL=100_000)
+            puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"large/%d" % number, lease=LARGE)) for number in range(2000)]
+            root.call(leader, "Txn", success=puts)
+            root.call(leader, "LeaseRevoke", ID=LARGE)
+        is_done.set()
+
+    thread = threading.Thread(target=load, daemon=True)
+    thread.start()
+    while thread.is_alive():
+        for member in cluster.members:
+            alice.renew(member, KEPT)
+            renewals += 1
+    expect(is_done.is_set(), "the writes have failed")
+    return f"{renewals} renewals"
+
+
+def deleted(cluster, root, alice):
+    leader, bob = cluster.leader(), User(cluster, "bob")
+    reads = [bob.begin(leader, "Txn", compare=comparisons(4), success=GET) for _ in range(100)]
+    reads[0].result()
+    root.call(leader, "UserDelete", name="bob")
+    root.call(leader, "Put", key=b"data/secret", value=b"secret")
+    answered = [read.result() for read in reads if not read.exception()]
+    leaks = sum(bool(response.responses[0].response_range.kvs) for response in answered)
+    expect(leaks == 0, f"{leaks} transactions of the deleted user have read the secret")
+    return f"{len(answered)} of {len(reads)} transactions were answered"
+
+
+def begin_endless_job(root, member):
+    job = root.begin(member, "Txn", compare=comparisons(20_000), success=GET)
+    wait_for(lambda: member.status() is None, f"a job of {member.name}")
+    return job
+
+
+def endless(cluster, root, alice):
+    leader, (busy, idle) = cluster.leader(), cluster.followers()
+    alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
+    alice.call(leader, "Put", key=b"alice/abandoned", lease=ABANDONED)
+    jobs = [begin_endless_job(root, leader)]
+    alice.renew(leader, ABANDONED)
+
+    def has_expired():
+        for member in cluster.members:
+            alice.renew(member, KEPT)
+        time.sleep(0.2)
+        return not alice.call(idle, "Range", key=b"alice/abandoned", serializable=True).kvs
+
+    wait_for(has_expired, "the end of the abandoned lease")
+    jobs.append(begin_endless_job(root, busy))
+    for member in cluster.members:
+        alice.renew(member, KEPT)
+    for job in jobs:
+        expect(not job.done(), f"a job has ended, so the test shows nothing: {job}")
+
+
+def main():
+    with tempfile.TemporaryDirectory() as traces:
+        cluster = Cluster(["ours"] * 3, flags=STEADY + ["--max-txn-ops=20000", "--bcrypt-cost=4", f"--trace-dir={traces}"]).start()
+        try:
+            prepare(cluster)
+            root = User(cluster, "root")
+            for member in cluster.members:
+                member.metadata = root.metadata
+            results.run_all([writes, deleted, endless], cluster, root, User(cluster, "alice"))
+        finally:
+            cluster.close()
+    results.finish()
+
+
+if __name__ == "__main__":
+    main()

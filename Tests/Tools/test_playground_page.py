@@ -1,0 +1,184 @@
+"""test_playground_page.py: `playground --page` and `playground replay`, in Chromium and with requests that a browser would never send.
+
+    python3 test_playground_page.py            needs .build/release/playground
+    python3 test_playground_page.py buttons    only this check
+
+All checks share one cluster. How soon an event appears is printed, and judged only with ETCD_BENCH=1. Set ETCD_PICTURES
+to a folder to keep screenshots.
+"""
+import atexit
+import functools
+import http.client
+import json
+import os
+import re
+import socket
+import subprocess
+import time
+
+from harness import results
+from harness.browser import Browser
+from harness.results import expect
+from playground import PROGRAM, Desk, wait_for
+
+
+class Playground:
+    """A prompt with a page. It reads its commands from a pipe."""
+
+    def __init__(self):
+        self.desk = Desk("live")
+        self.process = subprocess.Popen([PROGRAM, "--page"], env=self.desk.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        atexit.register(self.close)
+        self.address = self.read_until("/?token=").split()[-1]
+        self.port, self.token = re.fullmatch(r"http://127\.0\.0\.1:(\d+)/\?token=([0-9a-f]{32})", self.address).groups()
+
+    def read_until(self, text):
+        while text not in (line := self.process.stdout.readline()):
+            expect(line and not line.startswith("Error"), f"the prompt should print `{text}`, not `{line}`")
+        return line
+
+    def type(self, command, reply):
+        print(command, file=self.process.stdin, flush=True)
+        return self.read_until(reply)
+
+    def request(self, target, body=None, **headers):
+        """Returns the status and the text of the response. TOKEN in the target stands for the token."""
+        connection = http.client.HTTPConnection("127.0.0.1", int(self.port), timeout=120)
+        connection.request("GET" if body is None else "POST", target.replace("TOKEN", self.token), body, headers)
+        with connection.getresponse() as response:
+            return response.status, response.read().decode()
+
+    def close(self):
+        self.process.stdin.close()
+        return self.process.wait()
+
+
+playground = functools.cache(Playground)
+
+
+@functools.cache
+def browser():
+    opened = Browser()
+    atexit.register(opened.close)
+    return opened
+
+
+def screenshot(name):
+    if folder := os.environ.get("ETCD_PICTURES"):
+        browser().screenshot(os.path.join(folder, name + ".png"))
+
+
+def strangers():
+    """Without the token, from another site, or with another command, nothing happens. Other addresses of the machine do not connect."""
+    live = playground()
+    expect(live.request("/data?token=TOKEN")[0] == live.request("/?token=TOKEN", Host=f"localhost:{live.port}")[0] == 200, "the right address")
+    for path, body in (("/", None), ("/data", None), ("/command", "kill n1")):
+        for query in ("", "?token=", "?token=" + "0" * 32, "?token=" + live.token[:-1], "?token=TOKEN0"):
+            status, text = live.request(path + query, body)
+            expect(status == 403 and live.token not in text, f"{path}{query} has the status {status}")
+        for headers in ({"Host": f"example.com:{live.port}"}, {"Host": f"127.0.0.1.example.com:{live.port}"}, {"Origin": "http://example.com"},
+                        {"Origin": "null"}, {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"}):
+            expect(live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepts {headers}")
+    for body in ("put a b", "stop n1", "remove n1", f"replay {live.desk.directory}/x.html", "draw election", "", b"\xff\0", "help"):
+        expect(live.request("/command?token=TOKEN", body)[0] == 400, f"the page accepts `{body}`")
+    for body in ("kill", "kill n9", "kill n1 n2", "slow-disk n1 -1", "slow-disk n1 " + "9" * 30):
+        expect(live.request("/command?token=TOKEN", body)[0] == 409, f"`{body}` should fail")
+    expect(live.request("/command?token=TOKEN", "kill n1" + " " * 300)[0] == 413, "a long body should be rejected")
+    expect(live.request("/command?token=TOKEN&kill%20n1")[0] == 403 and live.request("/command?token=TOKEN")[0] == 404, "GET runs no command")
+    # A server that listens on all addresses would accept this one too.
+    with socket.socket() as other:
+        expect(other.connect_ex(("127.0.0.2", int(live.port))) != 0, "the page should listen on 127.0.0.1 only")
+    expect(len(live.desk.processes()) == 3, "all members should still run")
+    expect("takes no command" in live.desk.run("status --page", status=1), "--page needs a prompt")
+
+
+def press(button, member, reply):
+    browser().choose("#target", member)
+    browser().click(f"#{button}")
+    browser().wait_for("!document.getElementById('reply').textContent.endsWith('…')")
+    expect(reply in browser().text("#reply"), f"the button `{button}` replies: {browser().text('#reply')}")
+
+
+def buttons():
+    """A button kills the process of a member, and another one starts it. `status` lists the faults that the other buttons begin."""
+    live = playground()
+    browser().open(live.address)
+    press("kill", "n2", "n2 was killed.")
+    expect(not live.desk.processes("n2") and len(live.desk.processes()) == 2, "only the process of n2 should have ended")
+    browser().wait_for("document.querySelector('.stage').textContent.includes('down')")
+    screenshot("killed")
+    # Without a majority, `start` must not keep the next button waiting.
+    for button, member, reply in (("kill", "n1", "killed"), ("kill", "n3", "killed"), *(("start", f"n{n}", "Started") for n in (1, 2, 3))):
+        press(button, member, reply)
+    wait_for(lambda: "leader " in live.desk.run("status") and "down" not in live.desk.run("status"), "the members to serve again")
+    browser().choose("#peer", "n3")
+    for button, command in (("pause", "pause n1"), ("slow-disk", "slow-disk n1 200"), ("isolate", "isolate n1"), ("cut", "cut n1 n3")):
+        reply, wanted = live.desk.run(command).strip(), faults()
+        press("heal", "n1", "All faults have ended.")
+        expect(wanted and not faults(), f"`heal` should end {wanted}")
+        press(button, "n1", reply)
+        expect(faults() == wanted, f"the button `{button}` causes {faults()}, and the command {wanted}")
+        live.desk.run("heal")
+
+
+def ring():
+    """The page opens with the ring, which shows the members and their leader."""
+    browser().load(playground().address, "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.is-leader'))")
+    screenshot("ring")
+
+
+def faults():
+    return re.findall(r"^n\d: .*", playground().desk.run("status"), re.M)
+
+
+def delay(key):
+    """Writes a key at the prompt, and returns the seconds until the page shows it."""
+    playground().type(f"put {key} blue", "ok")
+    begin = time.monotonic()
+    browser().wait_for(f"document.querySelector('.keys').textContent.includes({json.dumps(key)})")
+    return time.monotonic() - begin
+
+
+def speed():
+    """A write appears without a reload, also under load. Earlier keys and the leader stay when their events are no longer the newest."""
+    live = playground()
+    browser().open(live.address)
+    idle = max(delay(f"idle{number}") for number in range(3))
+    live.type("load", "per second")
+    traces = next(os.path.join(folder, "trace") for folder, names, _ in os.walk(live.desk.directory) if "trace" in names)
+    wait_for(lambda: sum(entry.stat().st_size for entry in os.scandir(traces)) > 8_000_000, "long traces")
+    busy = max(delay(f"busy{number}") for number in range(5))
+    screenshot("load")
+    text, count = browser().text(".stage"), json.loads(live.request("/data?token=TOKEN")[1])[0]["futures"][0]["count"]
+    expect("idle0" in text and "leader" in text and count < 4000, f"the page has {count} events, and shows: {text[:600]}")
+    live.type("load stop", "longest time")
+    expect(max(idle, busy) < 1 or not os.environ.get("ETCD_BENCH"), f"a write appears after {idle:.2f} s, under load after {busy:.2f} s")
+    return f"a write appears after at most {idle:.2f} s, under load {busy:.2f} s"
+
+
+def file():
+    """`replay` writes a page that opens from the disk and ends with the last write."""
+    live = playground()
+    path = os.path.join(live.desk.directory, ".run.html")
+    live.type("put aLastKey blue", "ok")
+    wait_for(lambda: "aLastKey" in live.request("/data?token=TOKEN")[1], "the write in the traces")
+    expect("must end in .html" in live.desk.run("replay n1", status=1), "the name of the file should be checked")
+    live.desk.run(f"replay {path}")
+    browser().open("file://" + path)
+    browser().click("#last")
+    browser().wait_for("document.querySelector('.keys').textContent.includes('aLastKey')")
+    expect(browser().evaluate("document.getElementById('live').hidden"), "a file should have no buttons for faults")
+
+
+def end():
+    """The end of the prompt also ends the page and the members that a button has started."""
+    live = playground()
+    for command in ("kill n1", "start n1"):
+        expect(live.request("/command?token=TOKEN", command)[0] == 200, f"`{command}` should work")
+    expect(live.close() == 0, "the prompt should end normally")
+    wait_for(live.desk.is_clean, "the end of all members")
+
+
+if __name__ == "__main__":
+    results.run_all([strangers, ring, buttons, speed, file, end])
+    results.finish()

@@ -1,0 +1,125 @@
+"""test_cluster_pictures.py: the pictures of real clusters, drawn from the traces of their members.
+
+    python3 test_cluster_pictures.py          needs .build/release/etcd and .build/release/visualizer (or ETCD_OURS, ETCD_VISUALIZER)
+    python3 test_cluster_pictures.py mixed    only this cluster
+
+1. OURS. Three of our members elect a leader and serve requests. The leader is paused until another member is elected. Every picture
+   must show all members, without a remark about missing events. The public TLA+ specification must have a line for everything
+   except pre-votes.
+2. MIXED. Two of our members and an etcd, which records nothing. It wins an election. The pictures must show it as the leader, and
+   say that its side is inferred from the messages that our members sent and received. One of ours is removed, and the timeline
+   must say so. The export for the specification adds what etcd did, or says that the messages do not explain it.
+
+Set ETCD_PICTURES to a folder to keep the traces and the pictures.
+"""
+import os
+import subprocess
+
+from harness import results
+from harness.api import pb
+from harness.members import Cluster, retry, wait_for
+from harness.results import expect
+from harness.servers import work_directory
+from harness.visualizer import VISUALIZER
+
+FOLDER = os.environ.get("ETCD_PICTURES") or work_directory()
+PICTURES = ["election", "replication", "timeline", "write", "read", "mvcc"]
+
+
+def visualizer(*words):
+    return subprocess.run([VISUALIZER, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
+def draw(name, trace):
+    """Draws every picture, and returns their texts."""
+    texts = {}
+    for picture in PICTURES:
+        result = visualizer(picture, "--from", trace, "--width", "160")
+        expect(result.returncode == 0, f"{name}: there is no picture `{picture}`: {result.stderr}")
+        texts[picture] = result.stdout
+        drawn = visualizer(picture, "--from", trace, "--format", "svg", "-o", os.path.join(FOLDER, f"{name}-{picture}.svg"))
+        expect(drawn.returncode == 0, f"{name}: `{picture}` cannot be rendered: {drawn.stderr}")
+    return texts
+
+
+def start(name, kinds):
+    trace = os.path.join(FOLDER, name)
+    cluster = Cluster(kinds)
+    for member in cluster.members:
+        if member.kind == "ours":
+            member.flags.append(f"--trace-dir={trace}")
+    return cluster.start(), trace
+
+
+def use(cluster, member):
+    for number in range(3):
+        retry(lambda: member.ask("Put", pb.PutRequest(key=b"x", value=b"%d" % number)), "a put")
+    retry(lambda: member.ask("Range", pb.RangeRequest(key=b"x")), "a read")
+
+
+def stop(cluster):
+    """Our members write the rest of their traces when they stop. The last one cannot move the leadership, and needs a few seconds."""
+    for member in cluster.members:
+        if member.kind == "ours":
+            member.stop()
+    cluster.close()
+
+
+def ours():
+    cluster, trace = start("ours", ["ours"] * 3)
+    first = cluster.leader()
+    use(cluster, first)
+    first.pause()
+    second = cluster.leader()
+    use(cluster, second)
+    first.resume()
+    wait_for(lambda: first.ask("Status").leader == second.ask("Status").header.member_id, "the old leader to follow")
+    use(cluster, first)
+    stop(cluster)
+    texts = draw("ours", trace)
+    for picture, text in texts.items():
+        expect("incomplete" not in text and "inferred" not in text, f"`{picture}` has a remark:\n{text[-1000:]}")
+    for member in cluster.members:
+        for picture in ("election", "replication", "timeline"):
+            expect(member.name in texts[picture], f"`{picture}` does not show {member.name}")
+    expect(f"{second.name} becomes leader" in texts["timeline"], f"the timeline does not show the election of {second.name}")
+    limited = "trap '' XFSZ; ulimit -f 1; exec \"$0\" timeline --from \"$1\" >\"$2\""
+    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(FOLDER, "cut-off.txt")])
+    expect(full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}")
+    result = visualizer("export", "--from", trace, "--format", "tla")
+    # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
+    remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
+    expect(result.returncode == 0 or "pre-vote" in result.stderr and not remarks,
+           f"the specification has no line for a part of this history: {result.stderr}")
+    return f"{len(texts)} pictures, {result.stdout.count(chr(10))} lines for the specification"
+
+
+def mixed():
+    cluster, trace = start("mixed", ["ours", "ours", "real"])
+    real = cluster.members[-1]
+    if cluster.leader() is real:
+        cluster.move_leader(cluster.members[0])
+    use(cluster, cluster.members[0])
+    cluster.move_leader(real)
+    use(cluster, cluster.members[0])
+    removed = cluster.members[1]
+    use(cluster, removed)
+    cluster.remove(removed)
+    stop(cluster)
+    texts = draw("mixed", trace)
+    for picture in ("election", "replication", "timeline"):
+        expect(f"{real.name} recorded no trace" in texts[picture], f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}")
+    expect(f"{real.name} becomes leader" in texts["timeline"], "the timeline does not show that etcd wins the election")
+    reason = f"{removed.name} stops: removed from the cluster"
+    expect(reason in texts["timeline"], f"the timeline does not say: {reason}")
+    expect(f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd")
+    result = visualizer("export", "--from", trace, "--format", "tla")
+    # As above, a member that starts late can learn the term from a rejected pre-vote.
+    is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr
+    expect(result.returncode == 0 or is_explained, f"the export failed: {result.stderr}")
+    return f"{len(texts)} pictures with {real.name} as the leader"
+
+
+if __name__ == "__main__":
+    results.run_all([ours, mixed])
+    results.finish()

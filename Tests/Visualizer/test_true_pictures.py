@@ -1,0 +1,426 @@
+"""test_true_pictures.py: the pictures of real playgrounds are true, and name their reasons.
+
+    python3 test_true_pictures.py                                     all checks, with one random run of each size
+    ETCD_RUNS=200 ETCD_SEED=1 python3 test_true_pictures.py random_runs
+
+A picture is compared with what the test has typed, what the client was told, and the logs of the members (lib/playground_truth.py). On a
+busy machine, elections happen that no command has caused, and commands fail. The checks therefore judge only what a
+picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to keep the pictures of the random runs.
+"""
+import collections
+import contextlib
+import datetime
+import functools
+import glob
+import os
+import pathlib
+import queue
+import random
+import re
+import subprocess
+import threading
+import time
+import urllib.request
+
+from harness import results
+from harness.playground_truth import CLOCK_ERROR, Truth
+from harness.replay_facts import Facts, poor_sentences
+from harness.results import expect
+from harness.visualizer import visualizer
+from playground import PATIENCE, PROGRAM, Desk, wait_for
+
+RUNS, SEED = int(os.environ.get("ETCD_RUNS", "2")), int(os.environ.get("ETCD_SEED", "1"))
+
+
+class Prompt:
+    """A playground with a live page. It reads its commands from a pipe."""
+
+    def __init__(self, name, members=3):
+        self.desk, self.lines, self.typed = Desk(name), queue.Queue(), []
+        self.process = subprocess.Popen([PROGRAM, "--page", "--tag", "run", "--members", str(members)], env=self.desk.environment,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        threading.Thread(target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True).start()
+        self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
+        self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
+        self.greeting = self.type("")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        with contextlib.suppress(OSError):
+            self.process.stdin.close()
+        self.process.wait()
+        self.desk.run("clean --tag run")
+
+    def type(self, command):
+        """Returns what the command prints. The prompt repeats each line before it runs it, so a comment marks the end."""
+        typed = time.time()
+        print(f"{command}\n# done", file=self.process.stdin, flush=True)
+        self.typed.append(command)
+        output = ""
+        while (line := self.lines.get(timeout=10 * PATIENCE)) != "> # done\n":
+            expect(line is not None, f"the playground has ended at `{command}`: {output}")
+            output += line * (line != f"> {command}\n")
+        if command:
+            self.truth.learn(command, output, typed, time.time())
+        return output
+
+    def until(self, command, pattern):
+        """Repeats a command until its output matches."""
+        outputs = [""]
+        try:
+            return wait_for(lambda: outputs.append(self.type(command)) or re.search(pattern, outputs[-1], re.S), f"`{pattern}` after `{command}`", 3 * PATIENCE)
+        except results.Wrong as error:
+            raise results.Wrong(f"{error}:\n{outputs[-1]}") from error
+
+    def live(self):
+        address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?")
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address, timeout=10 * PATIENCE) as response:
+            return Facts(response.read().decode())
+
+    def etcdctl(self, *words, **options):
+        """The command line for the first member."""
+        endpoint = re.search(r"--endpoints=[^,\s]+", self.greeting)[0]
+        return subprocess.Popen(["etcdctl", endpoint, f"--command-timeout={PATIENCE}s", *words], env=self.desk.environment, text=True,
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
+
+    def history(self):
+        return "; ".join(command for command in self.typed if command and not command.startswith(("draw", "replay")))
+
+    def begin(self):
+        """The time of the first event, from which a replay counts. Each file begins with the start of its member."""
+        times = []
+        for path in glob.glob(f"{self.directory}/trace/*.ndjson"):
+            with open(path, encoding="utf-8") as file:
+                times += re.findall(r'"wall":"([^"]+)', file.readline())
+        return datetime.datetime.fromisoformat(min(times)[:26] + "+00:00").timestamp()
+
+
+def flat(text):
+    return " ".join(text.split())
+
+
+# ---- One check for each mistake that people have found
+
+def fault_before_effect():
+    """A pause is drawn above the timeout that it causes, and is named as its cause."""
+    with Prompt("pause") as prompt:
+        prompt.type("load")
+        # On a busy machine, the last election can have another reason than the pause. Such a round does not count.
+        rounds = 0
+        for _ in range(20):
+            old = prompt.until("pause leader", r"^(n\d) does nothing")[1]
+            prompt.until("status", rf"\n(?!{old})n\d +leader")
+            time.sleep(1)
+            prompt.type("heal")
+            picture = prompt.until("draw election", r".*Votes for.*")[0]
+            if re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture)):
+                expect(0 < picture.find("process paused") < picture.rfind("election timeout in"), f"the pause should come first:\n{picture}")
+                if (rounds := rounds + 1) == 3:
+                    return
+        expect(False, f"the pause should be named as the cause:\n{picture}")
+
+
+def late_restart():
+    """A leader that is started again after the election is drawn as down during it."""
+    with Prompt("restart") as prompt:
+        prompt.type("load")
+        old = prompt.until("status", r"\n(n\d) +leader")[1]
+        prompt.type(f"kill {old}")
+        term = prompt.until("status", rf"\n(?!{old})n\d +leader +(\d+)")[1]
+        prompt.type("start")
+        picture = prompt.until("draw election", r".*Votes for.*")[0]
+        # On a busy machine, another election can follow, and the picture then shows that one.
+        expect("restarts:" not in picture or picture.find(f"leader · term {term}") < picture.find("restarts:"),
+               f"the restart should come last:\n{picture}")
+
+
+def old_entries():
+    """When the live page has forgotten old events, it does not claim that a log lacks their entries."""
+    with Prompt("entries") as prompt:
+        prompt.type("load")
+        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 100, "100 writes", 3 * PATIENCE)
+        prompt.type("pause leader")
+        prompt.until("put color blue", "ok, revision")
+        prompt.type("heal")
+        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 400, "400 writes", 3 * PATIENCE)
+        prompt.type("load stop")
+        judge_replay(prompt.live(), prompt)
+
+
+def write_after_heal():
+    """A write is found although some members have applied it much later, or never."""
+    with Prompt("heal", members=5) as prompt:
+        prompt.type("load")
+        leader = prompt.until("status", r"\n(n\d) +leader")[1]
+        minority = [leader, next(name for name in prompt.names if name != leader)]
+        for name in minority:
+            for other in set(prompt.names) - set(minority):
+                prompt.type(f"cut {name} {other}")
+        prompt.until("put color green", "ok, revision")
+        written = lambda: sum(map(os.path.getsize, glob.glob(f"{prompt.directory}/trace/*.ndjson")))
+        size = written()
+        wait_for(lambda: written() > size + 12e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.type("heal")
+        prompt.type("load stop")
+        prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
+        picture = prompt.type("draw write color")
+        expect("put color" in picture, f"the write should be drawn:\n{picture}")
+
+
+def hanging_disk():
+    """The table shows that a member lags, and the election names its hanging disk, although that disk was slow before."""
+    with Prompt("disk") as prompt:
+        prompt.type("load")
+        # On a busy machine, the leader can lose an election before it notices its disk.
+        for _ in range(10):
+            old = prompt.until("slow-disk leader 20", r"of (n\d) takes")[1]
+            prompt.until(f"hang-disk {old}", "heal")
+            prompt.until("status", rf"\n{old} [^\n]* lagging ")
+            prompt.until("status", rf"\n(?!{old})n\d +leader")
+            picture = prompt.until("draw election", r".*Votes for.*")[0]
+            if f"{old} gives up the leadership because the disk of {old} was made to hang" in flat(picture):
+                return
+            prompt.type("heal")
+        expect(False, f"the disk should be named:\n{picture}")
+
+
+def transactions():
+    """A transaction is found by each of its keys, and shows its comparison with the outcome."""
+    with Prompt("txn", members=1) as prompt:
+        revision = prompt.until("put /a 1", r"revision (\d+)")[1]
+        for text, key, lines in [
+            ('mod("/a") = "280"\n\nput /b 1\n\nget /a\n\n', "/a", [f"if mod_revision(/a) = 280: no, it is {revision}", "else: 1 operation"]),
+            ('value("/a") != "2"\ncreate("/c") = "0"\n\nput /d 1\n\n\n', "/d",
+             ['if value(/a) != "2": yes, it is "1"', "if create_revision(/c) = 0: yes, the key does not exist", "then: 1 operation"]),
+            ('version("/a") > "0"\nversion("/e") > "0"\n\nput /f 1\n\n\n', "/e", ["if version(/e) > 0: no, the key does not exist", "else: nothing"]),
+        ]:
+            prompt.etcdctl("txn").communicate(text)
+            prompt.until(f"draw write {key}", ".*".join(map(re.escape, lines)))
+            for picture in ("write", "timeline"):
+                drawn = flat(visualizer(picture, "--keys", key, *prompt.traces).stdout)
+                expect(all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}")
+
+
+def watchers():
+    """With --keys, the pictures and the replay show the watchers of these keys and no others. Long keys stay distinct."""
+    prefixes = ["/registry/pods/", "/registry/services/", *(f"/other/{number}/" for number in range(9))]
+    with Prompt("watchers", members=1) as prompt:
+        for prefix in prefixes:
+            prompt.type(f"watch {prefix}*")
+        drawn = lambda *words: visualizer(*words, "--width", "200", *prompt.traces).stdout
+        wait_for(lambda: drawn("timeline", "--all").count("creates watcher") == len(prefixes), "all watchers")
+        prompt.type("data kubernetes")
+        wait_for(lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"), "the last watch event")
+        timeline = drawn("timeline", "--keys", "/registry/pods")
+        (watcher, keys), = re.findall(r"creates watcher (\S+) of (\S+)", timeline)
+        expect(keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, f"other watchers:\n{timeline}")
+        table = drawn("mvcc", "--keys", "/registry/pods")
+        expect(len(re.findall(r"watch \S+ --prefix", table)) == 1 and "event PUT" in table, f"one watcher of the pods:\n{table}")
+        facts = Facts(visualizer("replay", "--keys", "/registry/pods", *prompt.traces).stdout)
+        shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
+        expect(len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}")
+        events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
+        expect(events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), f"the causes of watch events: {events}")
+        expect(not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10]))
+
+        table = drawn("mvcc")
+        names = re.findall(r"(?m)^(\S+) .*\[1\]", table)
+        stored = re.findall(r"(?m)^(\S+) = ", prompt.type("get /*"))
+        expect(table.count("/registry/") == 1 + table.count("watch /registry/") and len(names) == len(stored), f"the prefix should be written once:\n{table}")
+        for name in names:
+            fitting = [key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)]
+            expect(len(fitting) == 1, f"`{name}` fits {fitting}")
+
+
+def running_member():
+    """A member whose last events are not written yet is not called killed."""
+    lines = visualizer("demo", "election", "--format", "ndjson").stdout.splitlines()
+    late = [line for line in lines if '"member":"2"' in line][-12:]
+    path = pathlib.Path(Desk("late").directory + ".ndjson")
+    path.write_text("".join(f"{line}\n" for line in lines if line not in late))
+    picture = flat(visualizer("election", "--from", str(path)).stdout)
+    expect("The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:])
+
+
+def sentences():
+    """All sentences of all demos explain something."""
+    count = 0
+    for line in visualizer("demo", "--list").stdout.splitlines():
+        page = visualizer("demo", line.split()[0], "--format", "html").stdout
+        poor = poor_sentences(steps := Facts(page)["steps"])
+        expect(not poor, f"{line.split()[0]} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10]))
+        expect("show%20no%20cause" not in page and "show no cause" not in page, "without a cause, the page should say nothing")
+        count += len(steps)
+    return f"{count} sentences"
+
+
+# ---- Random commands
+
+#: How each fault is named: as an event, and as the reason for another one.
+EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is cut off", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
+REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
+           ("cut", r"(n\d)(?: n\d)* (?:was|were) cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]
+#: How many claims of each kind were compared with the truth.
+JUDGED = collections.Counter()
+
+
+def claim(kind, holds, what):
+    JUDGED[kind] += 1
+    expect(holds, what)
+
+
+def judge_faults(picture, truth):
+    """A picture without times may name only faults that were done at some time."""
+    marks = [("pause", r"(n\d) \(paused\)"), ("crash", r"(n\d) \(down\)"), *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]
+    for kind, pattern in REASONS + marks:
+        for member in set(re.findall(pattern, flat(picture))):
+            claim("faults", truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}")
+
+
+def judge_leader(name, term, truth, leaders):
+    # A leader that is killed or paused at once may not have logged its election.
+    claim("leaders", (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}")
+
+
+def judge_election(picture, truth):
+    judge_faults(picture, truth)
+    for name, term in re.findall(r"(n\d) (?:leads|led) term (\d+)", flat(picture)):
+        judge_leader(name, int(term), truth, truth.leaders())
+    for candidate, term, replies in re.findall(r"Votes for (n\d) in term (\d+): ([^:]*)", flat(picture)):
+        for voter in re.findall(r"(n\d) yes", replies):
+            claim("votes", (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}")
+    for clause, note in [("was paused", "process"), ("has crashed", "crash"), ("was cut off", "cut off")]:
+        if re.search(rf"starts an election because [^:]*: n\d {clause}", flat(picture)):
+            drawing = picture.split("starts an election")[0]
+            claim("orders", drawing.find(note) < drawing.rfind("timeout"), f"`{note}` should be above the timeout that it causes:\n{picture}")
+
+
+def judge_write(key, prompt):
+    truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
+    reply = prompt.type(f"draw write {key} {path}")
+    if "The picture is" not in reply:
+        # The last events of a killed member are lost.
+        is_told = key in [key for key, _ in truth.revisions.values()]
+        return expect(not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}")
+    picture = pathlib.Path(path).read_text()
+    judge_faults(picture, truth)
+    if found := re.search(r"Applying it gives revision (\d+)", picture):
+        claim("revisions", truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}")
+    if found := re.search(r"durable on (n\d(?: \+ n\d)*)", picture):
+        holders = found[1].split(" + ")
+        expect(2 * len(holders) > len(truth.names), f"{holders} are no majority")
+        for name in holders:
+            claim("entries", any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}")
+    return None
+
+
+def judge_times(steps, truth):
+    """Each fault is shown when it was typed, and is a reason only while it lasts."""
+    shown = []
+    for step in steps:
+        member, when, what = step["member"], step["wall"], f"`{step['words']}` because `{step['reason']}`"
+        for kind, words in EVENTS.items():
+            if step["words"].startswith(f"{member} {words}"):
+                shown.append((member, kind, when))
+                claim("faults", truth.began(member, kind, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}")
+        if step["reason"] and not step["opening"].startswith("It took long"):
+            silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
+            for kind, culprit in named_faults(step["reason"]):
+                since = when - (float(silence[2]) if silence and kind == "crash" else 0)
+                claim("reasons", truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}")
+                expect(not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members")
+    last = {step["member"]: step["wall"] for step in steps}
+    for fault in truth.faults:
+        if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
+            times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
+            claim("faults", any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}")
+
+
+@functools.cache
+def named_faults(reason):
+    return [(kind, member) for kind, pattern in REASONS for member in re.findall(pattern, reason)]
+
+
+def judge_replay(facts, prompt):
+    truth, steps = prompt.truth, facts["steps"]
+    begin, leaders, stored = prompt.begin(), truth.leaders(), {name: truth.stored(name)[0] for name in truth.names}
+    for step in steps:
+        step["wall"] = begin + step["time"] / 1e6
+    judge_times(steps, truth)
+    for row in facts["roles"]:
+        name, role, when = row["member"], row["role"], steps[row["from"]]["wall"]
+        if role == "leader":
+            judge_leader(name, row["term"], truth, leaders)
+        elif kind := {"down": "crash", "paused": "pause"}.get(role):
+            claim("faults", truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}")
+    has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
+    for row in facts["logs"]:
+        expect(not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}")
+        claim("logs", row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`")
+    for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
+        # Each member creates the entries of the first term itself, and may apply them before it has stored them.
+        claim("entries", entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}")
+    for row in facts["revisions"]:
+        key, value = truth.revisions.get(row["revision"], (row["key"], None))
+        claim("revisions", key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}")
+    expect(not (poor := poor_sentences(steps)), "\n".join(poor[:10]))
+
+
+def judge_pictures(prompt, name):
+    truth = prompt.truth
+    judge_election(prompt.type("draw election"), truth)
+    judge_write(max(truth.keys), prompt)
+    for kind in ("read", "replication", "timeline", "mvcc"):
+        judge_faults(prompt.type(f"draw {kind}"), truth)
+    judge_replay(prompt.live(), prompt)
+    if folder := os.environ.get("ETCD_PICTURES"):
+        pathlib.Path(folder, f"{name}.txt").write_text(prompt.history())
+        for kind in ("election", f"write {max(truth.keys)}", "read", "replication", "mvcc"):
+            prompt.type(f"draw {kind} {folder}/{name}-{kind.split()[0]}.png")
+
+
+def random_fault(choose, names):
+    one, other = choose.sample(names, 2)
+    member = choose.choice(["leader", "leader", one])
+    return choose.choice([f"kill {member}", f"pause {member}", f"isolate {member}", f"cut {one} {other}", f"partition {one} {other}",
+                          f"slow-disk {member} 200", f"hang-disk {member}"])
+
+
+def random_run(seed):
+    """A few faults under load. The pictures are drawn while the faults last, or after they have ended."""
+    choose = random.Random(seed)
+    with Prompt(f"random-{seed}", members=3 + seed % 2 * 2) as prompt:
+        try:
+            prompt.type(f"put key1 {choose.randrange(1000)}")
+            prompt.type("load")
+            for _ in range(choose.choice([1, 2, 2, 3])):
+                prompt.type(random_fault(choose, prompt.names))
+                time.sleep(choose.uniform(0, 3))
+            prompt.type(choose.choice([f"put key2 {choose.randrange(1000)}", "del key1"]))
+            if is_early := choose.random() < 0.5:
+                judge_pictures(prompt, seed)
+            prompt.type("heal")
+            prompt.type("start")
+            expect("LOST" not in prompt.type("load stop"), "confirmed writes were lost")
+            if not is_early:
+                judge_pictures(prompt, seed)
+            prompt.type(f"replay {prompt.desk.directory}.html")
+            judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
+        except results.Wrong as error:
+            raise results.Wrong(f"after {prompt.history()}:\n{error}") from error
+    return prompt.history()
+
+
+def random_runs():
+    """Random faults under load, with three and five members; then every picture, the live page and the replay."""
+    JUDGED.clear()
+    for seed in range(SEED, SEED + RUNS):
+        results.run(random_run, seed, name=f"seed {seed}")
+    return "compared " + ", ".join(f"{count} {kind}" for kind, count in sorted(JUDGED.items()))
+
+
+if __name__ == "__main__":
+    results.run_all([sentences, running_member, transactions, watchers, fault_before_effect, late_restart, old_entries, write_after_heal, hanging_disk, random_runs])
+    results.finish()

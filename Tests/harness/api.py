@@ -1,0 +1,92 @@
+"""api.py: the messages of etcd's API in Python, independent of our Swift code.
+
+protoc reads our .proto files, and Google's library encodes and decodes the messages. If our encoding had an error, using
+it on both sides would hide the error. Calls send and return bytes, which a test can decode.
+
+    from harness.api import pb, METHODS
+    request = pb.RangeRequest(key=b"a", limit=3)
+    reply = pb.RangeResponse.FromString(channel.unary_unary(METHODS["Range"].path)(request.SerializeToString()))
+"""
+import os
+import subprocess
+
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+
+from harness.servers import CHECKOUT
+
+_folders = [os.path.join(CHECKOUT, "Sources/Wire", part, "Protos") for part in ("EtcdAPI", "RaftMessages", "Protobuf")]
+_files = sorted(name for folder in _folders[:2] for name in os.listdir(folder) if name.endswith(".proto"))
+_set = descriptor_pb2.FileDescriptorSet.FromString(subprocess.run(
+    ["protoc", "--include_imports", "--descriptor_set_out=/dev/stdout"] + ["-I" + folder for folder in _folders] + _files,
+    cwd=_folders[0], stdout=subprocess.PIPE, check=True).stdout)
+_pool = descriptor_pool.DescriptorPool()
+for _file in _set.file:
+    _pool.Add(_file)
+
+
+class Messages:
+    """`pb.RangeRequest` is the class of that message, whatever package it is in."""
+
+    def __getattr__(self, name):
+        for package in ("etcdserverpb", "mvccpb", "authpb", "membershippb", "v3lockpb", "v3electionpb", "raftpb"):
+            try:
+                found = message_factory.GetMessageClass(_pool.FindMessageTypeByName(f"{package}.{name}"))
+            except KeyError:
+                continue
+            setattr(self, name, found)
+            return found
+        raise AttributeError(name)
+
+
+pb = Messages()
+
+
+class Method:
+    """An RPC method: its path and its message types."""
+
+    def __init__(self, service, descriptor):
+        self.name = descriptor.name
+        self.path = f"/{service.full_name}/{descriptor.name}"
+        self.request = message_factory.GetMessageClass(descriptor.input_type)
+        self.response = message_factory.GetMessageClass(descriptor.output_type)
+        self.streams = (descriptor.client_streaming, descriptor.server_streaming)
+
+
+METHODS = {}
+for _name in ("etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease", "etcdserverpb.Cluster", "etcdserverpb.Maintenance",
+              "etcdserverpb.Auth", "v3lockpb.Lock", "v3electionpb.Election"):
+    _service = _pool.FindServiceByName(_name)
+    for _method in _service.methods:
+        METHODS[_method.name] = Method(_service, _method)
+ENUMS = _pool.FindEnumTypeByName
+
+
+def prefix_end(key):
+    """The first key after all keys with this prefix. If there can be no such key, 00, which means no end."""
+    key = bytearray(key)
+    while key and key[-1] == 0xFF:
+        key.pop()
+    if not key:
+        return b"\0"
+    key[-1] += 1
+    return bytes(key)
+
+
+def shorten(message):
+    """Replaces long values in a message by their beginning and their length."""
+    for field, value in message.ListFields():
+        if field.message_type:
+            for part in value if field.is_repeated else [value]:
+                shorten(part)
+        elif field.type == field.TYPE_BYTES and not field.is_repeated and len(value) > 80:
+            setattr(message, field.name, value[:16] + b"... %d bytes" % len(value))
+
+
+def show(message, width=2000):
+    """Formats a message on one line, with long values shortened."""
+    from google.protobuf import text_format
+    short = type(message)()
+    short.CopyFrom(message)
+    shorten(short)
+    text = text_format.MessageToString(short, as_one_line=True)
+    return text if len(text) <= width else f"{text[:width]}... ({len(text)} characters)"

@@ -1,0 +1,108 @@
+"""events.py: a watcher that survives crashes, and the rules for the events that it receives.
+
+The tests that stop servers under load (test_kill_under_load.py and test_cluster.py) record the reply of each write, and watch all
+keys. At the end, the events of all revisions must match the replies:
+
+    K1  The watcher has received each revision once, in order and without gaps.
+    K2  The events at each revision are exactly what was acknowledged at that revision. (No acknowledged write is lost.)
+    K3  No write happened twice, whether it was acknowledged or not.
+    K4  Other watchers have received the same events, or exactly their part of them.
+
+Each write has its own value, so that K3 can be checked.
+"""
+import threading
+import time
+
+import grpc
+
+from harness.api import METHODS, pb
+from harness.results import Wrong
+
+
+class Watcher(threading.Thread):
+    """Receives all events of a range, and reconnects after an error. `slip` adds a planted error to the revision at which it
+    continues."""
+
+    def __init__(self, server, key, end, prev=False, slip=0):
+        super().__init__(daemon=True)
+        self.server, self.key, self.end, self.prev, self.slip = server, key, end, prev, slip
+        self.events = []  # (revision, key, value or None, previous value or None)
+        self.seen = 0
+        self.resumed = 0
+        self.stopping = False
+        self.error = None
+
+    def run(self):
+        while not self.stopping:
+            channel = self.server.channel()
+            request = pb.WatchRequest(create_request=pb.WatchCreateRequest(
+                key=self.key, range_end=self.end, prev_kv=self.prev, start_revision=max(1, self.seen + 1 + (self.slip if self.seen else 0))))
+            call = channel.stream_stream(METHODS["Watch"].path)(self.requests(request), wait_for_ready=True)
+            self.call = call
+            try:
+                for raw in call:
+                    response = pb.WatchResponse.FromString(raw)
+                    if response.canceled:
+                        self.error = f"the watcher of {self.key} was cancelled: {response.cancel_reason} {response.compact_revision}"
+                        return
+                    for event in response.events:
+                        previous = event.prev_kv.value if event.HasField("prev_kv") else None
+                        self.events.append((event.kv.mod_revision, event.kv.key, None if event.type else event.kv.value, previous))
+                    if response.events:
+                        self.seen = response.events[-1].kv.mod_revision
+            except grpc.RpcError:
+                pass
+            self.resumed += 1
+            channel.close()
+            time.sleep(0.01)
+
+    def requests(self, request):
+        yield request.SerializeToString()
+        while not self.stopping:
+            time.sleep(0.05)
+
+
+def changes_by_revision(events, first, last):
+    """K1: checks that all revisions from `first` to `last` are there. Returns the changes of each revision."""
+    in_order = [event[0] for event in events]
+    if in_order != sorted(in_order):
+        raise Wrong("K1: an event arrived after one with a higher revision")
+    if len({(revision, key) for revision, key, _, _ in events}) != len(events):
+        raise Wrong("K1: an event arrived twice")
+    missing = sorted(set(range(first, last + 1)) - set(in_order))
+    if missing:
+        raise Wrong(f"K1: no events were received for these revisions from {first} to {last}: {missing[:10]}")
+    changes = {}
+    for revision, key, value, _ in events:
+        changes.setdefault(revision, {})[key] = value
+    return changes
+
+
+def check_acknowledged(at, acknowledged):
+    """K2: compares the changes at each revision with the acknowledged ones, which are pairs of a revision and its changes."""
+    for revision, changes in acknowledged:
+        if at.get(revision) != changes:
+            raise Wrong(f"K2: revision {revision} was acknowledged as {brief(changes)}, but its events are {brief(at.get(revision))}")
+
+
+def check_single_writes(at):
+    """K3: each value was written at a single revision."""
+    revisions = {}
+    for revision, changes in at.items():
+        for value in set(changes.values()) - {None}:
+            if revisions.setdefault(value, revision) != revision:
+                raise Wrong(f"K3: {value[:20]} was written twice, at the revisions {revisions[value]} and {revision}")
+
+
+def brief(changes):
+    return changes and {key: value and value[:20] for key, value in changes.items()}
+
+
+def compare(who, expected, seen, previous=False):
+    """K4: compares the expected events of a watcher with those it received."""
+    for index in range(max(len(expected), len(seen))):
+        one, other = (part[index] if index < len(part) else None for part in (expected, seen))
+        if one is None or other is None or one[:3] != other[:3]:
+            raise Wrong(f"K4: {who}: event {index} should be {str(one)[:100]}, but is {str(other)[:100]}")
+        if previous and other[3] is not None and one[3] != other[3]:
+            raise Wrong(f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, but the event contains {str(other[3])[:40]}")

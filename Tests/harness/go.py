@@ -1,0 +1,20 @@
+"""go.py: compiles Go programs with the compiler and the libraries of Debian 13, among them etcd's own client."""
+import fcntl
+import os
+import subprocess
+
+from harness.servers import DEBIAN
+
+RELEASE = os.path.join(DEBIAN, "trixie")
+#: Builds share the cache only if their flags are equal. Less debug information and garbage collection make the compiler faster,
+#: and do not change the code that it produces.
+QUICKLY = {"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false", "GOGC": "400"}
+
+
+def go(*arguments, folder=None):
+    """Runs the command `go`. Callers take turns, so that the second one finds gRPC in the cache instead of compiling it, too."""
+    environment = {**os.environ, "GOROOT": f"{RELEASE}/usr/lib/go-1.24", "GOPATH": f"{RELEASE}/usr/share/gocode",
+                   "GOCACHE": f"{RELEASE}/go-cache", "GO111MODULE": "off", "GOPROXY": "off", "CGO_ENABLED": "0", **QUICKLY}
+    with open(f"{RELEASE}/go.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        subprocess.run([f"{RELEASE}/usr/lib/go-1.24/bin/go", *arguments], cwd=folder, env=environment, check=True)

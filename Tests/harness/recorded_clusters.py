@@ -1,0 +1,95 @@
+"""recorded_clusters.py: real clusters that record an eventful run, for the tests of replays (test_replays.py).
+
+Under load, the leader is cut off, so that its last entries conflict. It returns when the others have compacted their logs,
+and needs a snapshot. Then a member is added, and another one is killed.
+"""
+import glob
+import json
+import queue
+import threading
+import urllib.request
+
+import grpc
+
+from harness.api import METHODS, pb
+from harness.members import Cluster, retry, wait_for
+
+#: Keys and values that would run code or end an element if a page parsed them.
+HOSTILE = {b"</script><script>hacked=1</script>": b"<img src=x onerror=hacked=2>", b"<!--<script>\"'&amp;": b"<svg onload=hacked=3>"}
+FLAGS = ["--enable-fault-injection", "--snapshot-count=40", "--snapshot-catchup-entries=10", "--strict-reconfig-check=false"]
+
+
+def faults(member, method, body=None):
+    request = urllib.request.Request(f"http://{member.address}/debug/faults", body and json.dumps(body).encode(), method=method)
+    urllib.request.urlopen(request, timeout=60).close()
+
+
+def put(member, key, value, **fields):
+    return retry(lambda: member.ask("Put", pb.PutRequest(key=key, value=value, **fields)), "a put")
+
+
+def load(member, count):
+    """Four clients write eight keys, and read them."""
+    def client(number):
+        for turn in range(count // 4):
+            put(member, b"load/%d" % ((number + 4 * turn) % 8), b"%d" % turn)
+            if turn % 10 == 0:
+                retry(lambda: member.ask("Range", pb.RangeRequest(key=b"load/0")), "a read")
+    clients = [threading.Thread(target=client, args=(number,)) for number in range(4)]
+    for thread in clients:
+        thread.start()
+    for thread in clients:
+        thread.join()
+
+
+def read(folder):
+    return "".join(open(path).read() for path in sorted(glob.glob(f"{folder}/**/*.ndjson", recursive=True)))
+
+
+def watch_and_lease(member):
+    """Lease abc has the key `color`, and a watcher receives both of its values."""
+    requests = queue.Queue()
+    requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"color")).SerializeToString())
+    responses = member.channel().stream_stream(METHODS["Watch"].path)(iter(requests.get, None), timeout=300)
+    next(responses)
+    retry(lambda: member.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=0xABC)).TTL > 0
+          or member.ask("LeaseGrant", pb.LeaseGrantRequest(ID=0xABC, TTL=3600)), "a lease")
+    for value in (b"blue", b"green"):
+        put(member, b"color", value, lease=0xABC)
+        next(responses)
+    requests.put(None)
+    responses.cancel()
+
+
+def partition(cluster, folder):
+    old = cluster.leader()
+    faults(old, "POST", {"fault": "cut"})
+    try:
+        old.ask("Put", pb.PutRequest(key=b"lost", value=b"1"), timeout=0.2)
+    except grpc.RpcError:
+        pass
+    new = cluster.leader(among=[member for member in cluster.members if member is not old])
+    load(new, 120)
+    faults(old, "DELETE")
+    wait_for(lambda: '"snapshot-restored"' in read(folder), "a snapshot for the old leader")
+
+
+def record(size, folder, events=0):
+    """Leaves the traces of a cluster of `size` members in the folder. They have at least `events` events."""
+    cluster = Cluster(["ours"] * size, flags=FLAGS + [f"--trace-dir={folder}"])
+    try:
+        leader = cluster.start().leader()
+        watch_and_lease(leader)
+        for key, value in HOSTILE.items():
+            put(leader, key, value)
+        load(leader, 20)
+        partition(cluster, folder)
+        cluster.promote(cluster.add("ours", learner=True))
+        while read(folder).count("\n") < events:
+            load(cluster.leader(), 400)
+        cluster.followers()[0].kill()
+        put(cluster.leader(), b"end", b"1")
+        wait_for(lambda: read(folder).count('"key":"end"') > 1, "the last write in the traces")
+    finally:
+        cluster.close()
+    return folder

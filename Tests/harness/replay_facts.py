@@ -1,0 +1,50 @@
+"""replay_facts.py: reads the tables of a replay without a browser, and finds sentences that explain nothing."""
+import json
+import pathlib
+import re
+
+from harness.servers import CHECKOUT
+
+#: The names of the kinds of events, such as read-index-known.
+KINDS = re.findall(r"(?m)^#+ `?([a-z]+(?:-[a-z]+)+)", pathlib.Path(CHECKOUT, "Sources/Base/Trace/Generated/Events.md").read_text())
+NO_DIGITS = str.maketrans("", "", "0123456789")
+
+
+class Facts:
+    """The first chapter of a replay, from its page or from the JSON of a live page. A row has the name of its member."""
+
+    def __init__(self, text):
+        parts = json.loads(text) if text.startswith("[") else map(json.loads, re.findall(r'(?m)^<script type="application/json">(.*)</script>$', text))
+        contents, self.chapter, *_ = parts
+        self.members = contents["futures"][0]["members"]
+
+    def __getitem__(self, name):
+        table, texts = self.chapter["tables"][name], self.chapter["texts"]
+        rows = [dict(zip(table["columns"], row)) for row in table["rows"]]
+        return [{**row, **{column: texts[row[column]] for column in table["textColumns"]}, "member": self.members[row.get("member", 0)]} for row in rows]
+
+
+def poor_sentences(steps):
+    """What a teacher would not say, each with the reason."""
+    found, seen = [], set()
+    for step in steps:
+        words, reason, cause = step["words"], step["reason"], steps[step["cause"]] if step["cause"] >= 0 else None
+        if step["cause"] >= step["from"]:
+            found.append(f"`{words}` has a cause that comes later: `{reason}`")
+        # Most sentences differ only in their numbers.
+        if (form := (words + reason).translate(NO_DIGITS)) in seen:
+            continue
+        seen.add(form)
+        is_message = step["kind"] and cause and cause["kind"] == step["kind"]
+        mistakes = {
+            "names a kind of event": any(kind in f"{words} {reason}" for kind in KINDS),
+            "repeats the event": reason == words != "" or is_message and " sends to " in cause["words"],
+            "is a label, not a clause": re.search(r"->|·|disk: |^n\d (crash|process|election timeout|no contact)\b", reason),
+            "has no verb": " -> " not in words and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", words),
+            "blames a message for a campaign": "candidate" in words and re.search("heartbeat|leads term|has sent", reason),
+            "has the sign of an error": step["sign"] in "!✕" and step["ink"] == "success",
+            "is a watch event without its write": " sends watcher " in words and cause and not re.search("writes|deletes", reason),
+            "is a timeout without a silence": " election timeout in " in words and cause and not re.search(r"heard nothing .* for \d", reason),
+        }
+        found += [f"`{words}` because `{reason}` {mistake}" for mistake, is_made in mistakes.items() if is_made]
+    return found

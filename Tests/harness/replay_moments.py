@@ -1,0 +1,126 @@
+"""replay_moments.py: compares the views of a replay with the text pictures of the same moment, for test_replays.py.
+
+The page says which events came before its moment. A trace with only these events ends at that moment, and the last frame
+of its text pictures must show what the page shows.
+"""
+import json
+import re
+import subprocess
+
+from harness.results import expect
+from harness.visualizer import VISUALIZER
+
+IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
+SIGNS = {"[": "committed", "(": "open", "x": "conflicting"}
+
+
+def visualizer(*words):
+    result = subprocess.run([VISUALIZER, *map(str, words)], capture_output=True, text=True)
+    expect(result.returncode == 0, f"visualizer {words}: {result.stderr}")
+    return result.stdout
+
+
+def same(shown, expected, what):
+    expect(shown == expected, f"{what}: the page has {str(shown)[:400]}, but expected is {str(expected)[:400]}")
+
+
+def plain(words):
+    return " ".join(words.split())
+
+
+def timeline(text):
+    """The sentences of a timeline, without the counts of folded events."""
+    head = re.search(r"^ +ms  (.*)$", text, re.M)
+    lines = [line[8 + len(head[1]):] for line in text[head.end():].splitlines() if re.match(r" *[\d.]*\d  ", line)]
+    return [plain(re.sub(r" \(\+ \d.*", "", line[re.search(r"\w", line).start():])) for line in lines]
+
+
+def sentences(browser, text):
+    """Steps through the whole replay."""
+    shown = browser.evaluate("""(() => {
+        const said = [], step = document.getElementById("step");
+        viewer.go(0);
+        for (let before = -1; viewer.step !== before; step.click()) {
+            before = viewer.step;
+            said.push(document.querySelector(".what").textContent);
+        }
+        return said;
+    })()""")
+    expected = timeline(text)
+    for number, (one, other) in enumerate(zip(map(plain, shown), expected)):
+        same(one, other, f"sentence {number}")
+    same(len(shown), len(expected), "the number of sentences")
+
+
+class Trace:
+    """The lines of a history, by the member, the boot and the number of their events."""
+
+    def __init__(self, lines, path):
+        self.path, self.lines, names = path, {}, {}
+        for line in lines.splitlines():
+            member, epoch, sequence = IDENTITY.search(line).groups()
+            if '"event":"member-started"' in line:
+                names[member] = json.loads(line)["name"]
+            self.lines[names.get(member), int(epoch), int(sequence)] = line
+
+    def compare(self, browser, step):
+        """Compares the members, the logs and the keys at a step of the first chapter. Returns how many entries both forms show."""
+        events = browser.evaluate(f"""viewer.go({step}), viewer.stage.chapter.steps.slice(0, {step + 1})
+            .map((step) => [viewer.stage.future.members[step.member], step.epoch, step.sequence])""")
+        with open(self.path, "w") as file:
+            file.writelines(self.lines[tuple(event)] + "\n" for event in events)
+        # With a window, the picture shows the newest entries, and not the last repair.
+        frames = visualizer("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
+        keys(browser, self.path, f"step {step}")
+        return logs(browser, re.split(r"^[A-Z]  .*\n", frames, flags=re.M)[-1], f"step {step}")
+
+
+def logs(browser, frame, where):
+    head, *rows = frame.split("\n\n")[0].splitlines()
+    columns = {int(found[0]): found.start() - 1 for found in re.finditer(r"\d+", head)}
+    shown = browser.evaluate("""[...document.querySelectorAll(".logs tr")].slice(1).map((row, place) => ({
+        head: [...document.querySelectorAll(".head")[place].children].slice(1, 4).map((text) => text.textContent),
+        indexes: [...document.querySelectorAll(".logs [scope=col]")].map((cell) => Number(cell.textContent)),
+        boxes: Object.fromEntries([...row.querySelectorAll(".box")].map((box) => [box.dataset.index, [box.firstChild.textContent, box.classList[1]]])),
+        numbers: [...row.querySelectorAll(".commit, .durable, .applied")].map((cell) => cell.textContent) }))""")
+    compared = 0
+    for member in shown:
+        name, role, term = member["head"]
+        row = next((row for row in rows if row[3:12].strip() == name), None)
+        # Of a member without events, the text picture infers a state from the messages that were sent to it.
+        if not term or term == "term 0":
+            continue
+        same(f"{role} t{term[5:]}", row[13:29].lstrip("* ").strip(), f"{where}: the role of {name}")
+        same(member["numbers"], row[head.index("commit"):].split()[:3], f"{where}: the indexes of {name}")
+        for index in set(columns) & set(member["indexes"]):
+            cell = re.match(r"([\[(x+])(\d+)", row[columns[index]:])
+            box = member["boxes"].get(str(index))
+            # The text does not say whether an entry that is new in its frame is committed.
+            status = cell and SIGNS.get(cell[1], "committed" if index <= int(member["numbers"][0]) else "open")
+            same(box, cell and [cell[2], status], f"{where}: entry {index} of {name}")
+            compared += 1
+    return compared
+
+
+def keys(browser, path, where):
+    """Compares the version and the revision of the key that changed last."""
+    row = browser.texts(".keys .key:nth-child(2) td")
+    if not row:
+        return
+    member, revision = re.match(r"(\S+) at revision (\d+)", browser.text(".keys .heading .note")).groups()
+    text = visualizer("mvcc", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
+    same(row[2], re.findall(r"\[(\d+)\]", text)[-1], f"{where}: the version of {row[0]}")
+    newest = browser.texts(".keys .key:nth-child(2) .revisions button")[-1]
+    same(newest, re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}")
+    expect(int(revision) >= int(newest), f"{where}: the store is at revision {revision}, but has {newest}")
+
+
+def request(browser, *source):
+    """Compares the request that the page shows with the picture `write` or `read`. `source` is the command line up to the picture."""
+    command, number, member = re.match(r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")).groups()
+    picture = "read" if command.startswith("get") else "write"
+    text = visualizer(*source, picture, "--request", number, "--members", member, "--width", 200)
+    table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
+    expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
+    cells = browser.texts(".request .part td:not(.scale)")
+    same(list(zip(cells[::2], cells[1::2])), expected, f"the durations of request {number}")
