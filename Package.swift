@@ -1,10 +1,11 @@
 // swift-tools-version: 6.3
 //
-// Package.swift: two libraries for other packages, and the modules of this one.
+// Package.swift: all modules, from the lowest layer to the highest.
 //
-// A row has the folder of a module, what it depends on, and what its tests need in addition. It leaves out modules that
-// come with the named ones. Tutorials/source/modules.md lists all that a module may import, and Tests/Architecture enforces it.
-// Everything comes from the toolchain and from Debian's C libraries; no Swift package is fetched.
+// This is the table of who may import what. A module imports only its dependencies, which come before it in this file;
+// Tests/Architecture checks both. Tutorials/source/modules.md says what each module is for.
+//
+// Everything comes from the toolchain and from Debian's C libraries. No Swift package is fetched.
 
 import PackageDescription
 
@@ -13,227 +14,256 @@ let products: [Product] = [
     .library(name: "Raft", targets: ["Raft"]),
 ]
 
-// MARK: Compiler settings
-
-/// Tests/Fuzzing/fuzz.sh and Tests/run.sh set these variables.
-let fuzzing = Context.environment["ETCD_FUZZING"].map { ["-sanitize=\($0)"] } ?? []
-let isSanitized = Context.environment["ETCD_TEST_SANITIZE"].map { !$0.isEmpty } ?? false
-
-let strict: [SwiftSetting] =
-    [.swiftLanguageMode(.v6), .strictMemorySafety(), .treatAllWarnings(as: .error)]
-    + names("ExistentialAny InternalImportsByDefault MemberImportVisibility").map { .enableUpcomingFeature($0) }
-    + [.enableExperimentalFeature("Lifetimes")] + (fuzzing.isEmpty ? [] : [.unsafeFlags(fuzzing)])
 /// For code that every request passes through, where the check for exclusive access costs a tenth of the time.
 let hot: [SwiftSetting] = [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 /// For code that works for milliseconds at a time. It compiles in a fifth of the time.
-let unhurried: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
-/// Files that are neither code nor resources, and the targets that have them.
-let excluded: KeyValuePairs = [
-    "Protos": "EtcdAPI Protobuf RaftMessages Trace", "Generated/Events.md": "Trace", "list-types": "Kubernetes",
-    "Scripts": "RaftTests", "Scenarios": "SimulationTests",
-    "Golden": "DiagramsTests EtcdAPITests MVCCTests MembershipTests OfflineDataTests PeersTests RaftMessagesTests",
-    "Golden": "StorageThreadsTests WriteAheadLogTests",
+// MARK: The pure layers: no clock, randomness, thread or I/O
+
+let base: [Target] = [
+    .target(name: "CChecksum", path: "Sources/Base/CChecksum"),
+    .target(name: "Bytes", dependencies: ["CChecksum"], path: "Sources/Base/Bytes"),
+    .target(name: "Work", path: "Sources/Base/Work"),
+    .target(name: "Containers", dependencies: ["Bytes", "Work"], path: "Sources/Base/Containers"),
+    .target(name: "Identifiers", path: "Sources/Base/Identifiers"),
+    .target(name: "JSON", dependencies: ["Bytes"], path: "Sources/Base/JSON"),
+    .target(name: "GoText", dependencies: ["Bytes", "JSON"], path: "Sources/Base/GoText"),
+    .target(name: "RandomGenerator", dependencies: ["Bytes"], path: "Sources/Base/RandomGenerator"),
+    .target(name: "Disk", dependencies: ["Bytes"], path: "Sources/Base/Disk"),
+    .target(name: "Trace", dependencies: ["Bytes", "Identifiers", "JSON"], path: "Sources/Base/Trace", exclude: ["Protos", "Generated/Events.md"], swiftSettings: hot),
 ]
 
-// MARK: The modules, from the lowest layer to the highest
-
-let pure = [
-    c("Sources/Base/CChecksum"),
-    module("Base/Bytes", "CChecksum", tests: ""),
-    module("Base/Work"),
-    module("Base/Containers", "Bytes Work", tests: ""),
-    module("Base/Identifiers", tests: ""),
-    module("Base/JSON", "Bytes", tests: ""),
-    module("Base/GoText", "JSON", tests: ""),
-    module("Base/RandomGenerator", "Bytes", tests: ""),
-    module("Base/Disk", "Bytes"),
-    module("Base/Trace", "Identifiers JSON", tests: ""),
-    module("Wire/Protobuf", tests: "RaftMessages"),
-    module("Wire/RaftMessages", "Protobuf", tests: ""),
-    module("Wire/EtcdAPI", "JSON Protobuf", tests: "RawClient"),
-    module("Wire/V2API", "EtcdAPI GoText Trace"),
-    target("Sources/Wire/Kubernetes", "EtcdAPI GoText Trace", embedding: "Types.txt"),
-    module("Consensus/Raft", "RaftMessages RandomGenerator Trace", tests: ""),
-    module("Storage/BoltFile", tests: "Simulation"),
-    module("Storage/Backend", "BoltFile JSON RaftMessages", tests: "RawClient"),
-    module("Storage/WriteAheadLog", "Disk RaftMessages", tests: "Files Simulation"),
-    module("Storage/MemberStorage", "Backend Raft WriteAheadLog"),
-    module("StateMachine/MVCC", "Backend EtcdAPI Trace", tests: "RawClient"),
-    module("StateMachine/Watch", "MVCC", tests: ""),
-    module("StateMachine/Membership", "Backend EtcdAPI", tests: "TLS"),
-    module("StateMachine/Alarms", "Backend EtcdAPI Trace"),
-    module("StateMachine/Auth", "Backend EtcdAPI Trace", tests: ""),
-    module("StateMachine/Leases", "Backend EtcdAPI Trace"),
-    module("StateMachine/StateMachine", "Alarms Auth Leases MVCC Membership", tests: ""),
-    module("Member/Member", "Raft StateMachine Watch", tests: "MemoryShell"),
-    module("Simulation/Simulation", "Member MemberStorage", tests: ""),
-    module("Simulation/Course", "Simulation"),
-    module("Simulation/MemoryShell", "Member"),
-    module("Simulation/Disasters", "MemoryShell Simulation"),
+let wire: [Target] = [
+    .target(name: "Protobuf", dependencies: ["Bytes", "Identifiers"], path: "Sources/Wire/Protobuf", exclude: ["Protos"]),
+    .target(name: "RaftMessages", dependencies: ["Bytes", "Identifiers", "Protobuf"], path: "Sources/Wire/RaftMessages", exclude: ["Protos"]),
+    .target(name: "EtcdAPI", dependencies: ["Bytes", "Identifiers", "JSON", "Protobuf"], path: "Sources/Wire/EtcdAPI", exclude: ["Protos"]),
+    .target(name: "Kubernetes", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"], path: "Sources/Wire/Kubernetes", exclude: ["list-types"], resources: [.embedInCode("Types.txt")]),
 ]
 
-let shell = [
-    c("Sources/System/CFiles"),
-    library("COpenSSL", "libssl-dev"), library("CZlib", "zlib1g-dev"), library("CYAML", "libyaml-dev"),
-    library("CCrypt", "libcrypt-dev"), library("CUV", "libuv1-dev"), library("CResolver", "libc6-dev"),
-    library("CNGHTTP2", "libnghttp2-dev"), library("CCiphers", "libssl-dev"),
-    module("System/Files", "CFiles Disk", tests: "Simulation"),
-    module("System/Faults", "Files"),
-    module("System/TLS", "COpenSSL", tests: ""),
-    module("System/Zlib", "CZlib", tests: ""),
-    module("System/YAML", "CYAML", tests: ""),
-    module("System/Crypt", "CCrypt", tests: ""),
-    module("System/Ciphers", "CCiphers"),
-    module("System/EventLoop", "CResolver CUV", tests: "Files"),
-    module("System/HTTP2Session", "CNGHTTP2", tests: ""),
-    module("System/TraceFiles", "Files Trace", tests: "Simulation"),
-    module("Net/HTTP", "EventLoop HTTP2Session TLS", tests: "RawClient"),
-    module("Net/GRPC", "HTTP Protobuf Zlib", tests: "RawClient"),
-    module("Net/Peers", "Faults HTTP RaftMessages Trace", tests: "RawClient Zlib"),
-    module("Net/OpenTelemetry", "Files GRPC Trace"),
-    module("Client/EtcdCaller", "EtcdAPI GRPC", tests: "RawClient"),
-    module("Client/EtcdClient", "EtcdCaller Files"),
-    module("Server/StorageThreads", "Faults MemberStorage", tests: "RawClient Simulation"),
-    module("Server/ServerSettings", "Crypt EventLoop Files GoText Membership YAML"),
-    module(
-        "Server/EtcdServer", "EtcdCaller Member OpenTelemetry Peers ServerSettings StorageThreads TraceFiles V2API",
-        tests: "RawClient"),
-    module("Tools/GRPCProxy", "CommandTree EtcdServer"),
-    module("Tools/OptionReader", tests: ""),
-    module("Tools/CommandTree", "Files GoText", tests: ""),
-    module("Tools/ToolConnection", "CommandTree EtcdCaller"),
-    module("Tools/V2Commands", "EtcdCaller OfflineData"),
-    module("Tools/OfflineData", "CommandTree Kubernetes Member MemberStorage TLS V2API", tests: ""),
-    program("Sources/Tools/etcd", "GRPCProxy"),
-    program("Sources/Tools/etcdctl", "ToolConnection V2Commands", unhurried),
-    program("Sources/Tools/etcdutl", "Ciphers OfflineData ToolConnection YAML"),
-    program("Sources/Tools/examiner", "Course Files OptionReader"),
-    program(
-        "Sources/Tools/playground",
-        "CommandTree EtcdCaller Graphviz KubernetesStory OptionReader Prompts Replay TraceFiles etcd etcdctl"),
-    program("Sources/Tools/MessageGenerator", "Files Protobuf", unhurried),
+let consensus: [Target] = [
+    .target(name: "Raft", dependencies: ["Bytes", "Containers", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Trace"], path: "Sources/Consensus/Raft"),
 ]
 
-/// The files of a replay become arrays of bytes, so a program stays a single file.
-let page = """
-    Page.html Page.css Start.js Chapter.js Viewer.js Stage.js Elements.js Axis.js MembersView.js LogsView.js
-    KeysView.js RequestView.js SentenceView.js Controls.js Search.js Address.js Live.js Overview.js Film.js
-    Flights.js Ring.js RingLayout.js RingMember.js Ring.css
-    """
-
-let visualizer = [
-    library("CGraphviz", "libgraphviz-dev", in: "Visualizer", pkgConfig: "libgvc"),
-    target("Visualizer/ReplayPage", "", unhurried, embedding: page),
-    target("Visualizer/Catalogue", "Containers Identifiers", embedding: "Messages.txt"),
-    module("Visualizer/Graphviz", "CGraphviz", tests: ""),
-    module("Visualizer/TraceModel", "Files Trace", tests: "Simulation TLAExport"),
-    module("Visualizer/Diagrams", "TraceModel", tests: "Graphviz Simulation"),
-    module("Visualizer/Exports", "Diagrams"),
-    module("Visualizer/TLAExport", "TraceModel"),
-    module("Visualizer/Replay", "Diagrams ReplayPage"),
-    module("Visualizer/Prompts", "Diagrams"),
-    module("Visualizer/Sandbox", "Disasters Prompts Replay", tests: ""),
-    module("Visualizer/Evidence", "Catalogue EtcdCaller OfflineData TraceModel"),
-    module("Visualizer/Diagnosis", "Diagrams Evidence"),
-    target(
-        "Visualizer/KubernetesStory", "Diagrams EtcdCaller Kubernetes OfflineData ReplayPage", unhurried,
-        embedding: "Steps.html Steps.css Steps.js Switch.html"),
-    program(
-        "Visualizer/visualizer", "Diagnosis Disasters Exports Graphviz KubernetesStory OptionReader Replay TLAExport"),
+let storage: [Target] = [
+    .target(name: "BoltFile", dependencies: ["Bytes", "Containers", "Work"], path: "Sources/Storage/BoltFile"),
+    .target(name: "Backend", dependencies: ["BoltFile", "Bytes", "Containers", "Identifiers", "JSON", "RaftMessages", "Work"], path: "Sources/Storage/Backend"),
+    .target(name: "WriteAheadLog", dependencies: ["Bytes", "Disk", "Identifiers", "Protobuf", "RaftMessages", "Work"], path: "Sources/Storage/WriteAheadLog"),
+    .target(name: "MemberStorage", dependencies: ["Backend", "BoltFile", "Bytes", "Disk", "Identifiers", "Protobuf", "Raft", "RaftMessages", "WriteAheadLog"], path: "Sources/Storage/MemberStorage"),
 ]
+
+let stateMachine: [Target] = [
+    .target(name: "MVCC", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"], path: "Sources/StateMachine/MVCC"),
+    .target(name: "Watch", dependencies: ["Backend", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Trace", "Work"], path: "Sources/StateMachine/Watch"),
+    .target(name: "Membership", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"], path: "Sources/StateMachine/Membership"),
+    .target(name: "Alarms", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"], path: "Sources/StateMachine/Alarms"),
+    .target(name: "Auth", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"], path: "Sources/StateMachine/Auth"),
+    .target(name: "Leases", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace"], path: "Sources/StateMachine/Leases"),
+    .target(name: "StateMachine", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership", "Protobuf", "RaftMessages", "Trace", "Work"], path: "Sources/StateMachine/StateMachine"),
+]
+
+let member: [Target] = [
+    .target(name: "Member", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "Watch", "Work"], path: "Sources/Member/Member"),
+]
+
+let simulation: [Target] = [
+    .target(name: "Simulation", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch", "Work", "WriteAheadLog"], path: "Sources/Simulation/Simulation"),
+    .target(name: "Course", dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"], path: "Sources/Simulation/Course"),
+    .target(name: "MemoryShell", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "Identifiers", "Member", "Membership", "Raft", "RaftMessages", "Trace"], path: "Sources/Simulation/MemoryShell"),
+    .target(name: "Disasters", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Member", "Membership", "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch"], path: "Sources/Simulation/Disasters"),
+]
+
+// MARK: The shell around them
+
+let system: [Target] = [
+    .target(name: "CFiles", path: "Sources/System/CFiles"),
+    .systemLibrary(name: "COpenSSL", path: "Sources/System/COpenSSL", providers: [.apt(["libssl-dev"])]),
+    .systemLibrary(name: "CZlib", path: "Sources/System/CZlib", providers: [.apt(["zlib1g-dev"])]),
+    .systemLibrary(name: "CYAML", path: "Sources/System/CYAML", providers: [.apt(["libyaml-dev"])]),
+    .systemLibrary(name: "CCrypt", path: "Sources/System/CCrypt", providers: [.apt(["libcrypt-dev"])]),
+    .systemLibrary(name: "CUV", path: "Sources/System/CUV", providers: [.apt(["libuv1-dev"])]),
+    .systemLibrary(name: "CResolver", path: "Sources/System/CResolver", providers: [.apt(["libc6-dev"])]),
+    .systemLibrary(name: "CNGHTTP2", path: "Sources/System/CNGHTTP2", providers: [.apt(["libnghttp2-dev"])]),
+    .systemLibrary(name: "CCiphers", path: "Sources/System/CCiphers", providers: [.apt(["libssl-dev"])]),
+    .target(name: "Files", dependencies: ["Bytes", "CFiles", "Disk"], path: "Sources/System/Files", swiftSettings: hot),
+    .target(name: "Faults", dependencies: ["Files", "Identifiers"], path: "Sources/System/Faults", swiftSettings: hot),
+    .target(name: "TLS", dependencies: ["Bytes", "COpenSSL"], path: "Sources/System/TLS", swiftSettings: hot),
+    .target(name: "Zlib", dependencies: ["Bytes", "CZlib"], path: "Sources/System/Zlib", swiftSettings: hot),
+    .target(name: "YAML", dependencies: ["Bytes", "CYAML"], path: "Sources/System/YAML", swiftSettings: hot),
+    .target(name: "Crypt", dependencies: ["Bytes", "CCrypt"], path: "Sources/System/Crypt", swiftSettings: hot),
+    .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers", swiftSettings: hot),
+    .target(name: "EventLoop", dependencies: ["Bytes", "CResolver", "CUV", "Containers"], path: "Sources/System/EventLoop", swiftSettings: hot),
+    .target(name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session", swiftSettings: hot),
+    .target(name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Trace"], path: "Sources/System/TraceFiles", swiftSettings: hot),
+]
+
+let net: [Target] = [
+    .target(name: "HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"], path: "Sources/Net/HTTP", swiftSettings: hot),
+    .target(name: "GRPC", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "Protobuf", "TLS", "Zlib"], path: "Sources/Net/GRPC", swiftSettings: hot),
+    .target(name: "Peers", dependencies: ["Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "RaftMessages", "TLS", "Trace", "Work"], path: "Sources/Net/Peers", swiftSettings: hot),
+    .target(name: "OpenTelemetry", dependencies: ["Bytes", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "Trace"], path: "Sources/Net/OpenTelemetry", swiftSettings: hot),
+]
+
+let client: [Target] = [
+    .target(name: "EtcdCaller", dependencies: ["Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "TLS"], path: "Sources/Client/EtcdCaller"),
+    .target(name: "EtcdClient", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "Protobuf", "TLS"], path: "Sources/Client/EtcdClient"),
+]
+
+let server: [Target] = [
+    .target(name: "StorageThreads", dependencies: ["BoltFile", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"], path: "Sources/Server/StorageThreads"),
+    .target(name: "ServerSettings", dependencies: ["Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "YAML"], path: "Sources/Server/ServerSettings", swiftSettings: unoptimized),
+    .target(name: "EtcdServer", dependencies: ["Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Faults", "Files", "GRPC", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles", "V2API", "Watch", "Work", "Zlib"], path: "Sources/Server/EtcdServer", swiftSettings: hot),
+]
+
+let commands: [Target] = [
+    .target(name: "OptionReader", path: "Sources/Tools/OptionReader"),
+    .target(name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Tools/CommandTree", swiftSettings: unoptimized),
+    .target(name: "ToolConnection", dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"], path: "Sources/Tools/ToolConnection", swiftSettings: unoptimized),
+    .target(name: "OfflineData", dependencies: ["Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers", "JSON", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "TLS", "V2API", "Work", "WriteAheadLog"], path: "Sources/Tools/OfflineData", swiftSettings: unoptimized),
+]
+
+let compatibility: [Target] = [
+    .target(name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"], path: "Sources/Wire/V2API"),
+    .target(name: "GRPCProxy", dependencies: ["Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work"], path: "Sources/Tools/GRPCProxy"),
+    .target(name: "V2Commands", dependencies: ["Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session", "JSON", "Membership", "OfflineData", "TLS"], path: "Sources/Tools/V2Commands", swiftSettings: unoptimized),
+]
+
+let tools: [Target] = [
+    .executableTarget(name: "etcd", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "GoText", "HTTP", "ServerSettings", "TLS"], path: "Sources/Tools/etcd"),
+    .executableTarget(name: "etcdctl", dependencies: ["Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "Kubernetes", "Membership", "OfflineData", "Protobuf", "TLS", "ToolConnection", "V2Commands"], path: "Sources/Tools/etcdctl", swiftSettings: unoptimized),
+    .executableTarget(name: "etcdutl", dependencies: ["Bytes", "Ciphers", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "YAML"], path: "Sources/Tools/etcdutl"),
+    .executableTarget(name: "examiner", dependencies: ["Bytes", "Course", "Disk", "Files", "OptionReader"], path: "Sources/Tools/examiner"),
+    .executableTarget(name: "playground", dependencies: ["Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Kubernetes", "KubernetesStory", "OptionReader", "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl"], path: "Sources/Tools/playground"),
+    .executableTarget(name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"], path: "Sources/Tools/MessageGenerator", swiftSettings: unoptimized),
+]
+
+let visualizer: [Target] = [
+    .systemLibrary(name: "CGraphviz", path: "Visualizer/CGraphviz", pkgConfig: "libgvc", providers: [.apt(["libgraphviz-dev"])]),
+    .target(name: "ReplayPage", path: "Visualizer/ReplayPage", resources: [.embedInCode("Page.html"), .embedInCode("Page.css"), .embedInCode("Start.js"), .embedInCode("Chapter.js"), .embedInCode("Viewer.js"), .embedInCode("Stage.js"), .embedInCode("Elements.js"), .embedInCode("Axis.js"), .embedInCode("MembersView.js"), .embedInCode("LogsView.js"), .embedInCode("KeysView.js"), .embedInCode("RequestView.js"), .embedInCode("SentenceView.js"), .embedInCode("Controls.js"), .embedInCode("Search.js"), .embedInCode("Address.js"), .embedInCode("Live.js"), .embedInCode("Overview.js"), .embedInCode("Film.js"), .embedInCode("Flights.js"), .embedInCode("Ring.js"), .embedInCode("RingLayout.js"), .embedInCode("RingMember.js"), .embedInCode("Ring.css")], swiftSettings: unoptimized),
+    .target(name: "Catalogue", dependencies: ["Bytes"], path: "Visualizer/Catalogue", resources: [.embedInCode("Messages.txt")]),
+    .target(name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Graphviz"),
+    .target(name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"], path: "Visualizer/TraceModel"),
+    .target(name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Diagrams"),
+    .target(name: "Exports", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/Exports"),
+    .target(name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/TLAExport"),
+    .target(name: "Replay", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "ReplayPage", "Trace", "TraceModel"], path: "Visualizer/Replay"),
+    .target(name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Prompts"),
+    .target(name: "Sandbox", dependencies: ["Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft", "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch"], path: "Visualizer/Sandbox"),
+    .target(name: "Evidence", dependencies: ["Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf", "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib"], path: "Visualizer/Evidence"),
+    .target(name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"], path: "Visualizer/Diagnosis", swiftSettings: unoptimized),
+    .target(name: "KubernetesStory", dependencies: ["Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf", "ReplayPage", "Trace"], path: "Visualizer/KubernetesStory", resources: [.embedInCode("Steps.html"), .embedInCode("Steps.css"), .embedInCode("Steps.js"), .embedInCode("Switch.html")], swiftSettings: unoptimized),
+    .executableTarget(name: "visualizer", dependencies: ["Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Exports", "Files", "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS", "Trace", "TraceModel"], path: "Visualizer/visualizer"),
+]
+
+// MARK: Tests
 
 /// The functions that the simulated kernel replaces.
-let replaced = """
-    malloc calloc realloc free aligned_alloc posix_memalign malloc_usable_size swift_allocObject swift_stdlib_random
-    RAND_bytes uv_queue_work uv_signal_start etcd_threshold
-    """
-
-/// Tests that belong to no module, and programs for tests.
-let testing = [
-    test("Tests/Architecture", named: "ArchitectureTests"),
-    test("Tests/Tools/MessageGeneratorTests"),
-    test("Tests/Visualizer/visualizerTests", "Diagrams Simulation"),
-    test("Tests/Benchmarks/LogBenchmarks", "StorageThreads"),
-    test("Tests/Benchmarks/StoreBenchmarks", "MVCC"),
-    target("Tests/Net/RawClient", "EventLoop"),
-    target("Tests/Benchmarks/AllocationCounter"),
-    target("Tests/WholeServer/SystemCalls"),
-    target("Tests/WholeServer/SimulatedKernel", "EventLoop Simulation SystemCalls", hot),
-    program("Tests/WholeServer/whole-server", "GRPCProxy OptionReader SimulatedKernel", replacing: replaced),
-    program("Tests/Net/netserver", "EtcdAPI GRPC OptionReader"),
-    program("Tests/Simulation/own-student", "Files Raft"),
-    program("Tests/Server/crashwriter", "StorageThreads"),
-    program("Tests/Benchmarks/MessageBenchmarks", "AllocationCounter EtcdAPI RaftMessages"),
-    program("Tests/Benchmarks/loader", "EtcdAPI GRPC RandomGenerator"),
-    [
-        .executableTarget(
-            name: "fuzz",
-            dependencies: list("Crypt GRPC Peers Simulation YAML" + (fuzzing.isEmpty ? "" : " CLibFuzzer")),
-            path: "Tests/Fuzzing", exclude: names("CLibFuzzer fuzz.sh replay.sh floors.txt"),
-            swiftSettings: strict + (fuzzing.isEmpty ? [] : [.define("LIBFUZZER")]),
-            linkerSettings: [inRelease(fuzzing.isEmpty ? ["-static-stdlib"] : fuzzing + ["-use-ld=lld"])])
-    ],
-    fuzzing.isEmpty ? [] : [.systemLibrary(name: "CLibFuzzer", path: "Tests/Fuzzing/CLibFuzzer")],
+let simulatedFunctions = [
+    "malloc", "calloc", "realloc", "free", "aligned_alloc", "posix_memalign", "malloc_usable_size", "swift_allocObject",
+    "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
 ]
 
-let package = Package(name: "etcd", products: products, targets: (pure + shell + visualizer + testing).flatMap { $0 })
+let testPrograms: [Target] = [
+    .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient"),
+    .target(name: "AllocationCounter", path: "Tests/Benchmarks/AllocationCounter"),
+    .target(name: "SystemCalls", path: "Tests/WholeServer/SystemCalls"),
+    .target(name: "SimulatedKernel", dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"], path: "Tests/WholeServer/SimulatedKernel", swiftSettings: hot),
+    .executableTarget(name: "whole-server", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "GRPCProxy", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Leases", "MVCC", "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace", "Work", "WriteAheadLog"], path: "Tests/WholeServer/whole-server", linkerSettings: [.unsafeFlags(simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })]),
+    .executableTarget(name: "netserver", dependencies: ["Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf", "TLS"], path: "Tests/Net/netserver"),
+    .executableTarget(name: "own-student", dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"], path: "Tests/Simulation/own-student"),
+    .executableTarget(name: "crashwriter", dependencies: ["BoltFile", "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads", "WriteAheadLog"], path: "Tests/Server/crashwriter"),
+    .executableTarget(name: "MessageBenchmarks", dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"], path: "Tests/Benchmarks/MessageBenchmarks"),
+    .executableTarget(name: "loader", dependencies: ["Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "RandomGenerator"], path: "Tests/Benchmarks/loader"),
+    .executableTarget(name: "fuzz", dependencies: ["BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "WriteAheadLog", "YAML", "Zlib"], path: "Tests/Fuzzing", exclude: ["CLibFuzzer", "fuzz.sh", "replay.sh", "floors.txt"]),
+]
 
-// MARK: What a row means
+let tests: [Target] = [
+    .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Base/BytesTests"),
+    .testTarget(name: "ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"], path: "Tests/Base/ContainersTests"),
+    .testTarget(name: "IdentifiersTests", dependencies: ["Identifiers"], path: "Tests/Base/IdentifiersTests"),
+    .testTarget(name: "JSONTests", dependencies: ["Bytes", "JSON"], path: "Tests/Base/JSONTests"),
+    .testTarget(name: "GoTextTests", dependencies: ["Bytes", "GoText"], path: "Tests/Base/GoTextTests"),
+    .testTarget(name: "RandomGeneratorTests", dependencies: ["RandomGenerator"], path: "Tests/Base/RandomGeneratorTests"),
+    .testTarget(name: "TraceTests", dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "Trace"], path: "Tests/Base/TraceTests"),
+    .testTarget(name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages"], path: "Tests/Wire/ProtobufTests"),
+    .testTarget(name: "RaftMessagesTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator"], path: "Tests/Wire/RaftMessagesTests", exclude: ["Golden"]),
+    .testTarget(name: "EtcdAPITests", dependencies: ["Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "RawClient"], path: "Tests/Wire/EtcdAPITests", exclude: ["Golden"]),
+    .testTarget(name: "RaftTests", dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "Trace"], path: "Tests/Consensus/RaftTests", exclude: ["Scripts"]),
+    .testTarget(name: "BoltFileTests", dependencies: ["BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "Work"], path: "Tests/Storage/BoltFileTests"),
+    .testTarget(name: "BackendTests", dependencies: ["Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "RawClient", "Work"], path: "Tests/Storage/BackendTests"),
+    .testTarget(name: "WriteAheadLogTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "WriteAheadLog"], path: "Tests/Storage/WriteAheadLogTests", exclude: ["Golden"]),
+    .testTarget(name: "MVCCTests", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator", "RawClient", "Trace", "Work"], path: "Tests/StateMachine/MVCCTests", exclude: ["Golden"]),
+    .testTarget(name: "WatchTests", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "RandomGenerator", "Trace", "Watch", "Work"], path: "Tests/StateMachine/WatchTests"),
+    .testTarget(name: "MembershipTests", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages", "TLS"], path: "Tests/StateMachine/MembershipTests", exclude: ["Golden"]),
+    .testTarget(name: "AuthTests", dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"], path: "Tests/StateMachine/AuthTests"),
+    .testTarget(name: "StateMachineTests", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership", "Protobuf", "RaftMessages", "StateMachine", "Trace", "Work"], path: "Tests/StateMachine/StateMachineTests"),
+    .testTarget(name: "MemberTests", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership", "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch", "Work"], path: "Tests/Member/MemberTests"),
+    .testTarget(name: "SimulationTests", dependencies: ["Bytes", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace"], path: "Tests/Simulation/SimulationTests", exclude: ["Scenarios"]),
+    .testTarget(name: "FilesTests", dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation"], path: "Tests/System/FilesTests"),
+    .testTarget(name: "TLSTests", dependencies: ["Bytes", "TLS"], path: "Tests/System/TLSTests"),
+    .testTarget(name: "ZlibTests", dependencies: ["Bytes", "Zlib"], path: "Tests/System/ZlibTests"),
+    .testTarget(name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/System/YAMLTests"),
+    .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/System/CryptTests"),
+    .testTarget(name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files"], path: "Tests/System/EventLoopTests"),
+    .testTarget(name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"], path: "Tests/System/HTTP2SessionTests"),
+    .testTarget(name: "TraceFilesTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "Trace", "TraceFiles"], path: "Tests/System/TraceFilesTests"),
+    .testTarget(name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"], path: "Tests/Net/HTTPTests"),
+    .testTarget(name: "GRPCTests", dependencies: ["Bytes", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "RawClient", "Zlib"], path: "Tests/Net/GRPCTests"),
+    .testTarget(name: "PeersTests", dependencies: ["Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "RawClient", "TLS", "Trace", "Zlib"], path: "Tests/Net/PeersTests", exclude: ["Golden"]),
+    .testTarget(name: "EtcdCallerTests", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient", "TLS"], path: "Tests/Client/EtcdCallerTests"),
+    .testTarget(name: "StorageThreadsTests", dependencies: ["Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "WriteAheadLog"], path: "Tests/Server/StorageThreadsTests", exclude: ["Golden"]),
+    .testTarget(name: "EtcdServerTests", dependencies: ["BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings"], path: "Tests/Server/EtcdServerTests"),
+    .testTarget(name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Tools/OptionReaderTests"),
+    .testTarget(name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Tools/CommandTreeTests"),
+    .testTarget(name: "OfflineDataTests", dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"], path: "Tests/Tools/OfflineDataTests", exclude: ["Golden"]),
+    .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
+    .testTarget(name: "TraceModelTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "TLAExport", "Trace", "TraceModel"], path: "Tests/Visualizer/TraceModelTests"),
+    .testTarget(name: "DiagramsTests", dependencies: ["Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace", "TraceModel"], path: "Tests/Visualizer/DiagramsTests", exclude: ["Golden"]),
+    .testTarget(name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox"], path: "Tests/Visualizer/SandboxTests"),
+    .testTarget(name: "ArchitectureTests", path: "Tests/Architecture"),
+    .testTarget(name: "MessageGeneratorTests", path: "Tests/Tools/MessageGeneratorTests"),
+    .testTarget(name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests"),
+    .testTarget(name: "LogBenchmarks", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads", "WriteAheadLog"], path: "Tests/Benchmarks/LogBenchmarks"),
+    .testTarget(name: "StoreBenchmarks", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Work"], path: "Tests/Benchmarks/StoreBenchmarks"),
+]
 
-/// A module, and its tests in `Tests/<layer>/<name>Tests`. Above `Base`, all modules have four dependencies in common.
-func module(_ place: String, _ uses: String = "", tests: String? = nil) -> [Target] {
-    let (layer, name) = (String(place.prefix { $0 != "/" }), name(place))
-    let shared = "Bytes Containers Identifiers Work "
-    let isHot = names("System Net").contains(layer) || names("EtcdServer Trace").contains(name)
-    let isUnhurried = names("CommandTree Diagnosis OfflineData ServerSettings ToolConnection V2Commands").contains(name)
-    let code = target(
-        layer == "Visualizer" ? place : "Sources/\(place)", layer == "Base" ? uses : shared + uses,
-        isHot ? hot : isUnhurried ? unhurried : [])
-    guard let tests else { return code }
+let layers = [
+    base, wire, consensus, storage, stateMachine, member, simulation,
+    system, net, client, server, commands, compatibility, tools, visualizer, testPrograms, tests,
+]
+let package = Package(name: "etcd", products: products, targets: layers.flatMap { $0 })
+
+// MARK: Settings for all targets
+
+let strict: [SwiftSetting] = [
+    .swiftLanguageMode(.v6), .strictMemorySafety(), .treatAllWarnings(as: .error),
+    .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
+    .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
+]
+/// Tests/Fuzzing/fuzz.sh and Tests/run.sh set these variables.
+let fuzzing = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
+let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
+/// A program that is linked statically runs on any Linux, and starts in a third of the time. The files in `Static`
+/// name the static version of each C library. A sanitizer needs shared libraries.
+let linking =
+    isSanitized
+    ? ["-Xlinker", "--export-dynamic"] : ["-static-stdlib", "-L\(Context.packageDirectory)/Sources/System/Static"]
+
+let cTargets = ["CChecksum", "CFiles", "AllocationCounter", "SystemCalls"]
+for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
+    var settings = strict + (target.swiftSettings ?? [])
     // The tests of Diagrams examine every pixel of 600 images.
-    let speed = name == "Diagrams" ? [] : unhurried
-    return code + test("Tests/\(place)Tests", "\(shared) RandomGenerator \(name) \(tests)", speed)
+    if target.type == .test, target.name != "DiagramsTests" { settings += unoptimized }
+    if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }
+    target.swiftSettings = settings
+    if target.type == .executable {
+        target.linkerSettings = (target.linkerSettings ?? []) + [.unsafeFlags(linking, .when(configuration: .release))]
+    }
 }
 
-/// A release build is linked statically, so it runs on any Linux and starts in a third of the time. The files in
-/// `Static` name the static version of each C library. A sanitizer needs shared libraries.
-func program(_ path: String, _ uses: String, _ settings: [SwiftSetting] = [], replacing: String = "") -> [Target] {
-    let linking = ["-static-stdlib", "-L\(Context.packageDirectory)/Sources/System/Static"]
-    let wraps = names(replacing).flatMap { ["-Xlinker", "--wrap=\($0)"] }
-    let program = Target.executableTarget(
-        name: name(path), dependencies: list("Bytes Containers Identifiers Work \(uses)"), path: path,
-        swiftSettings: strict + settings,
-        linkerSettings: [inRelease(isSanitized ? ["-Xlinker", "--export-dynamic"] : linking)])
-    if !wraps.isEmpty { program.linkerSettings?.append(.unsafeFlags(wraps)) }
-    return [program]
+if let fuzzing, let fuzz = package.targets.first(where: { $0.name == "fuzz" }) {
+    package.targets.append(.systemLibrary(name: "CLibFuzzer", path: "Tests/Fuzzing/CLibFuzzer"))
+    fuzz.dependencies.append("CLibFuzzer")
+    fuzz.swiftSettings?.append(.define("LIBFUZZER"))
+    fuzz.linkerSettings = [.unsafeFlags([fuzzing, "-use-ld=lld"])]
 }
-
-func target(_ path: String, _ uses: String = "", _ settings: [SwiftSetting] = [], embedding: String = "") -> [Target] {
-    [
-        .target(
-            name: name(path), dependencies: list(uses), path: path, exclude: exclusions(path),
-            resources: names(embedding).map { .embedInCode($0) }, swiftSettings: strict + settings)
-    ]
-}
-
-func test(_ path: String, _ uses: String = "", _ settings: [SwiftSetting] = [], named: String? = nil) -> [Target] {
-    [
-        .testTarget(
-            name: named ?? name(path), dependencies: list(uses), path: path, exclude: exclusions(path),
-            swiftSettings: strict + settings)
-    ]
-}
-
-func library(_ name: String, _ debian: String, in folder: String = "Sources/System", pkgConfig: String? = nil)
-    -> [Target]
-{
-    [.systemLibrary(name: name, path: "\(folder)/\(name)", pkgConfig: pkgConfig, providers: [.apt([debian])])]
-}
-
-func c(_ path: String) -> [Target] { [.target(name: name(path), path: path)] }
-func name(_ path: String) -> String { String(path.split(separator: "/").last!) }
-func names(_ text: String) -> [String] { text.split(whereSeparator: \.isWhitespace).map(String.init) }
-func list(_ text: String) -> [Target.Dependency] { Set(names(text)).sorted().map { .byName(name: $0) } }
-func exclusions(_ path: String) -> [String] { excluded.filter { names($1).contains(name(path)) }.map(\.key) }
-func inRelease(_ flags: [String]) -> LinkerSetting { .unsafeFlags(flags, .when(configuration: .release)) }
