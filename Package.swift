@@ -116,16 +116,16 @@ let server: [Target] = [
 ]
 
 let commands: [Target] = [
-    .target(name: "OptionReader", path: "Sources/Tools/OptionReader"),
-    .target(name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Tools/CommandTree", swiftSettings: unoptimized),
-    .target(name: "ToolConnection", dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"], path: "Sources/Tools/ToolConnection", swiftSettings: unoptimized),
-    .target(name: "OfflineData", dependencies: ["Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers", "JSON", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "TLS", "V2API", "Work", "WriteAheadLog"], path: "Sources/Tools/OfflineData", swiftSettings: unoptimized),
+    .target(name: "OptionReader", path: "Sources/Commands/OptionReader"),
+    .target(name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Commands/CommandTree", swiftSettings: unoptimized),
+    .target(name: "ToolConnection", dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"], path: "Sources/Commands/ToolConnection", swiftSettings: unoptimized),
+    .target(name: "OfflineData", dependencies: ["Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers", "JSON", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "TLS", "V2API", "Work", "WriteAheadLog"], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
 let compatibility: [Target] = [
-    .target(name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"], path: "Sources/Wire/V2API"),
-    .target(name: "GRPCProxy", dependencies: ["Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work"], path: "Sources/Tools/GRPCProxy"),
-    .target(name: "V2Commands", dependencies: ["Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session", "JSON", "Membership", "OfflineData", "TLS"], path: "Sources/Tools/V2Commands", swiftSettings: unoptimized),
+    .target(name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"], path: "Sources/Compatibility/V2API"),
+    .target(name: "GRPCProxy", dependencies: ["Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work"], path: "Sources/Compatibility/GRPCProxy"),
+    .target(name: "V2Commands", dependencies: ["Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session", "JSON", "Membership", "OfflineData", "TLS"], path: "Sources/Compatibility/V2Commands", swiftSettings: unoptimized),
 ]
 
 let tools: [Target] = [
@@ -138,21 +138,21 @@ let tools: [Target] = [
 ]
 
 let visualizer: [Target] = [
-    .systemLibrary(name: "CGraphviz", path: "Visualizer/CGraphviz", pkgConfig: "libgvc", providers: [.apt(["libgraphviz-dev"])]),
-    .target(name: "ReplayPage", path: "Visualizer/ReplayPage", resources: [.embedInCode("Page.html"), .embedInCode("Page.css"), .embedInCode("Start.js"), .embedInCode("Chapter.js"), .embedInCode("Viewer.js"), .embedInCode("Stage.js"), .embedInCode("Elements.js"), .embedInCode("Axis.js"), .embedInCode("MembersView.js"), .embedInCode("LogsView.js"), .embedInCode("KeysView.js"), .embedInCode("RequestView.js"), .embedInCode("SentenceView.js"), .embedInCode("Controls.js"), .embedInCode("Search.js"), .embedInCode("Address.js"), .embedInCode("Live.js"), .embedInCode("Overview.js"), .embedInCode("Film.js"), .embedInCode("Flights.js"), .embedInCode("Ring.js"), .embedInCode("RingLayout.js"), .embedInCode("RingMember.js"), .embedInCode("Ring.css")], swiftSettings: unoptimized),
-    .target(name: "Catalogue", dependencies: ["Bytes"], path: "Visualizer/Catalogue", resources: [.embedInCode("Messages.txt")]),
-    .target(name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Graphviz"),
-    .target(name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"], path: "Visualizer/TraceModel"),
-    .target(name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Diagrams"),
-    .target(name: "Exports", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/Exports"),
-    .target(name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/TLAExport"),
-    .target(name: "Replay", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "ReplayPage", "Trace", "TraceModel"], path: "Visualizer/Replay"),
-    .target(name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Prompts"),
-    .target(name: "Sandbox", dependencies: ["Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft", "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch"], path: "Visualizer/Sandbox"),
-    .target(name: "Evidence", dependencies: ["Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf", "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib"], path: "Visualizer/Evidence"),
-    .target(name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"], path: "Visualizer/Diagnosis", swiftSettings: unoptimized),
-    .target(name: "KubernetesStory", dependencies: ["Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf", "ReplayPage", "Trace"], path: "Visualizer/KubernetesStory", resources: [.embedInCode("Steps.html"), .embedInCode("Steps.css"), .embedInCode("Steps.js"), .embedInCode("Switch.html")], swiftSettings: unoptimized),
-    .executableTarget(name: "visualizer", dependencies: ["Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Exports", "Files", "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS", "Trace", "TraceModel"], path: "Visualizer/visualizer"),
+    .systemLibrary(name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc", providers: [.apt(["libgraphviz-dev"])]),
+    .target(name: "ReplayPage", path: "Visualizer/Page/ReplayPage", resources: [.embedInCode("Page.html"), .embedInCode("Page.css"), .embedInCode("Start.js"), .embedInCode("Chapter.js"), .embedInCode("Viewer.js"), .embedInCode("Stage.js"), .embedInCode("Elements.js"), .embedInCode("Axis.js"), .embedInCode("MembersView.js"), .embedInCode("LogsView.js"), .embedInCode("KeysView.js"), .embedInCode("RequestView.js"), .embedInCode("SentenceView.js"), .embedInCode("Controls.js"), .embedInCode("Search.js"), .embedInCode("Address.js"), .embedInCode("Live.js"), .embedInCode("Overview.js"), .embedInCode("Film.js"), .embedInCode("Flights.js"), .embedInCode("Ring.js"), .embedInCode("RingLayout.js"), .embedInCode("RingMember.js"), .embedInCode("Ring.css")], swiftSettings: unoptimized),
+    .target(name: "Catalogue", dependencies: ["Bytes"], path: "Visualizer/Incidents/Catalogue", resources: [.embedInCode("Messages.txt")]),
+    .target(name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz"),
+    .target(name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"], path: "Visualizer/History/TraceModel"),
+    .target(name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Drawing/Diagrams"),
+    .target(name: "Exports", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/History/Exports"),
+    .target(name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/History/TLAExport"),
+    .target(name: "Replay", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "ReplayPage", "Trace", "TraceModel"], path: "Visualizer/Page/Replay"),
+    .target(name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Page/Prompts"),
+    .target(name: "Sandbox", dependencies: ["Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft", "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch"], path: "Visualizer/Page/Sandbox"),
+    .target(name: "Evidence", dependencies: ["Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf", "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib"], path: "Visualizer/Incidents/Evidence"),
+    .target(name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"], path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
+    .target(name: "KubernetesStory", dependencies: ["Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf", "ReplayPage", "Trace"], path: "Visualizer/Kubernetes/KubernetesStory", resources: [.embedInCode("Steps.html"), .embedInCode("Steps.css"), .embedInCode("Steps.js"), .embedInCode("Switch.html")], swiftSettings: unoptimized),
+    .executableTarget(name: "visualizer", dependencies: ["Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Exports", "Files", "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS", "Trace", "TraceModel"], path: "Visualizer/Tools/visualizer"),
 ]
 
 // MARK: Tests
@@ -213,9 +213,9 @@ let tests: [Target] = [
     .testTarget(name: "EtcdCallerTests", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient", "TLS"], path: "Tests/Client/EtcdCallerTests"),
     .testTarget(name: "StorageThreadsTests", dependencies: ["Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "WriteAheadLog"], path: "Tests/Server/StorageThreadsTests", exclude: ["Golden"]),
     .testTarget(name: "EtcdServerTests", dependencies: ["BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings"], path: "Tests/Server/EtcdServerTests"),
-    .testTarget(name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Tools/OptionReaderTests"),
-    .testTarget(name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Tools/CommandTreeTests"),
-    .testTarget(name: "OfflineDataTests", dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"], path: "Tests/Tools/OfflineDataTests", exclude: ["Golden"]),
+    .testTarget(name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Commands/OptionReaderTests"),
+    .testTarget(name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
+    .testTarget(name: "OfflineDataTests", dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"], path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
     .testTarget(name: "TraceModelTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "TLAExport", "Trace", "TraceModel"], path: "Tests/Visualizer/TraceModelTests"),
     .testTarget(name: "DiagramsTests", dependencies: ["Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace", "TraceModel"], path: "Tests/Visualizer/DiagramsTests", exclude: ["Golden"]),

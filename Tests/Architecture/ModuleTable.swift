@@ -33,7 +33,7 @@ struct ModuleTable {
     ]
     /// Prefixes of the paths where `unsafe` is allowed.
     static let unsafePlaces = [
-        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Graphviz/", "Tests/Fuzzing/",
+        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/", "Tests/Fuzzing/",
         "Tests/WholeServer/SimulatedKernel/",
     ]
 

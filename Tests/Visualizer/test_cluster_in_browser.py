@@ -4,7 +4,7 @@
     python3 test_cluster_in_browser.py stories   only this test
 
 The page is built from the sources, without optimization. ETCD_PAGE names another one, such as the result of
-`Visualizer/Browser/build`. The copy in the repository may be older than the sources, so it only has to work by itself.
+`Visualizer/Page/Browser/build`. The copy in the repository may be older than the sources, so it only has to work by itself.
 With ETCD_PICTURES, a folder, each step of each story is saved there in three sizes.
 """
 import http.server
@@ -71,7 +71,7 @@ def outputs(film):
 def build():
     """The sources compile for the browser."""
     if "ETCD_PAGE" not in os.environ:
-        built = subprocess.run([f"{CHECKOUT}/Visualizer/Browser/build", "--quick"], capture_output=True, text=True)
+        built = subprocess.run([f"{CHECKOUT}/Visualizer/Page/Browser/build", "--quick"], capture_output=True, text=True)
         expect(built.returncode == 0, "\n".join(line for line in built.stderr.splitlines() if "error: " in line or "build: " in line))
 
 

@@ -602,7 +602,7 @@ def catalogue():
     page = visualizer("explain", "--list").stdout
     expect(page == pathlib.Path(CHECKOUT, "Tutorials/reference/error-messages.md").read_text(),
            "run `visualizer explain --list > Tutorials/reference/error-messages.md`")
-    entries = pathlib.Path(CHECKOUT, "Visualizer/Catalogue/Messages.txt").read_text()
+    entries = pathlib.Path(CHECKOUT, "Visualizer/Incidents/Catalogue/Messages.txt").read_text()
     origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
     expect(origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry")
     cases = [(title, phrase) for title, phrases in re.findall(r"^### (.*)\n\n```text\n([^`]*)```", page, re.M) for phrase in phrases.splitlines()]

@@ -444,7 +444,7 @@ def published():
         words = ["demo", name, "--format", "html", *words]
         path = f"Visualizer/Pictures/{name}.html"
         expect(open(f"{CHECKOUT}/{path}").read() == visualizer(*words), f"{path} is old; run `visualizer {' '.join(words)} -o {path}`")
-    for name in os.listdir(folder := f"{CHECKOUT}/Visualizer/ReplayPage"):
+    for name in os.listdir(folder := f"{CHECKOUT}/Visualizer/Page/ReplayPage"):
         source = open(f"{folder}/{name}").read()
         expect(source.count("\n") <= 300 and "innerHTML" not in source, f"{name} is too long, or parses text as HTML")
 

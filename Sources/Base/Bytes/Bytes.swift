@@ -14,7 +14,7 @@
 // and compute checksums and hashes (Checksum, Fingerprint).
 //
 // This is also the place for unsafe code. Only this module, Containers and the wrappers of C libraries, in
-// Sources/System and Visualizer/Graphviz, may use pointers. All other modules use the types above, which check every
+// Sources/System and Visualizer/Drawing/Graphviz, may use pointers. All other modules use the types above, which check every
 // access in release builds too.
 //
 // NOTATION. The head comments of all modules use the same labels. RULES lists what must always hold. Each rule has a

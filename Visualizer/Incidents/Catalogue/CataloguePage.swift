@@ -12,7 +12,7 @@ extension Catalogue {
         The commands here only look. Before a step that can lose data, let [`explain`](15-what-happened.md) see all members, and make a
         backup. [Running a cluster](operations.md) describes those steps.
 
-        `visualizer explain --list` writes this page from the [catalogue](../Visualizer/Catalogue/Catalogue.swift).
+        `visualizer explain --list` writes this page from the [catalogue](../Visualizer/Incidents/Catalogue/Catalogue.swift).
         """
 
     /// Markdown.

@@ -4,7 +4,7 @@
 //     "put x 1" -------> Client.swift ---------^                 +--> Film.swift --> the page in the browser
 //                           '--> what etcdctl would print -------'
 //
-// Stories, the sandbox and challenges of Visualizer/Browser all use this class. It has no clock of its own, so a setup
+// Stories, the sandbox and challenges of Visualizer/Page/Browser all use this class. It has no clock of its own, so a setup
 // and a list of lines with their times always lead to the same run. That list is the address of the page.
 //
 // Messages and disks are about fifty times slower than in a data centre, as if the members were on different
