@@ -31,46 +31,115 @@ let base: [Target] = [
     .target(name: "GoText", dependencies: ["Bytes", "JSON"], path: "Sources/Base/GoText"),
     .target(name: "RandomGenerator", dependencies: ["Bytes"], path: "Sources/Base/RandomGenerator"),
     .target(name: "Disk", dependencies: ["Bytes"], path: "Sources/Base/Disk"),
-    .target(name: "Trace", dependencies: ["Bytes", "Identifiers", "JSON"], path: "Sources/Base/Trace", exclude: ["Protos", "Generated/Events.md"], swiftSettings: hot),
+    .target(
+        name: "Trace", dependencies: ["Bytes", "Identifiers", "JSON"], path: "Sources/Base/Trace",
+        exclude: ["Protos", "Generated/Events.md"], swiftSettings: hot),
 ]
 
 let wire: [Target] = [
-    .target(name: "Protobuf", dependencies: ["Bytes", "Identifiers"], path: "Sources/Wire/Protobuf", exclude: ["Protos"]),
-    .target(name: "RaftMessages", dependencies: ["Bytes", "Identifiers", "Protobuf"], path: "Sources/Wire/RaftMessages", exclude: ["Protos"]),
-    .target(name: "EtcdAPI", dependencies: ["Bytes", "Identifiers", "JSON", "Protobuf"], path: "Sources/Wire/EtcdAPI", exclude: ["Protos"]),
-    .target(name: "Kubernetes", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"], path: "Sources/Wire/Kubernetes", exclude: ["list-types"], resources: [.embedInCode("Types.txt")]),
+    .target(
+        name: "Protobuf", dependencies: ["Bytes", "Identifiers"], path: "Sources/Wire/Protobuf", exclude: ["Protos"]),
+    .target(
+        name: "RaftMessages", dependencies: ["Bytes", "Identifiers", "Protobuf"], path: "Sources/Wire/RaftMessages",
+        exclude: ["Protos"]),
+    .target(
+        name: "EtcdAPI", dependencies: ["Bytes", "Identifiers", "JSON", "Protobuf"], path: "Sources/Wire/EtcdAPI",
+        exclude: ["Protos"]),
+    .target(
+        name: "Kubernetes", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"],
+        path: "Sources/Wire/Kubernetes", exclude: ["list-types"], resources: [.embedInCode("Types.txt")]),
 ]
 
 let consensus: [Target] = [
-    .target(name: "Raft", dependencies: ["Bytes", "Containers", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Trace"], path: "Sources/Consensus/Raft"),
+    .target(
+        name: "Raft",
+        dependencies: ["Bytes", "Containers", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Trace"],
+        path: "Sources/Consensus/Raft")
 ]
 
 let storage: [Target] = [
     .target(name: "BoltFile", dependencies: ["Bytes", "Containers", "Work"], path: "Sources/Storage/BoltFile"),
-    .target(name: "Backend", dependencies: ["BoltFile", "Bytes", "Containers", "Identifiers", "JSON", "RaftMessages", "Work"], path: "Sources/Storage/Backend"),
-    .target(name: "WriteAheadLog", dependencies: ["Bytes", "Disk", "Identifiers", "Protobuf", "RaftMessages", "Work"], path: "Sources/Storage/WriteAheadLog"),
-    .target(name: "MemberStorage", dependencies: ["Backend", "BoltFile", "Bytes", "Disk", "Identifiers", "Protobuf", "Raft", "RaftMessages", "WriteAheadLog"], path: "Sources/Storage/MemberStorage"),
+    .target(
+        name: "Backend",
+        dependencies: ["BoltFile", "Bytes", "Containers", "Identifiers", "JSON", "RaftMessages", "Work"],
+        path: "Sources/Storage/Backend"),
+    .target(
+        name: "WriteAheadLog", dependencies: ["Bytes", "Disk", "Identifiers", "Protobuf", "RaftMessages", "Work"],
+        path: "Sources/Storage/WriteAheadLog"),
+    .target(
+        name: "MemberStorage",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "Identifiers", "Protobuf", "Raft", "RaftMessages", "WriteAheadLog",
+        ], path: "Sources/Storage/MemberStorage"),
 ]
 
 let stateMachine: [Target] = [
-    .target(name: "MVCC", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"], path: "Sources/StateMachine/MVCC"),
-    .target(name: "Watch", dependencies: ["Backend", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Trace", "Work"], path: "Sources/StateMachine/Watch"),
-    .target(name: "Membership", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"], path: "Sources/StateMachine/Membership"),
-    .target(name: "Alarms", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"], path: "Sources/StateMachine/Alarms"),
-    .target(name: "Auth", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"], path: "Sources/StateMachine/Auth"),
-    .target(name: "Leases", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace"], path: "Sources/StateMachine/Leases"),
-    .target(name: "StateMachine", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership", "Protobuf", "RaftMessages", "Trace", "Work"], path: "Sources/StateMachine/StateMachine"),
+    .target(
+        name: "MVCC",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work",
+        ], path: "Sources/StateMachine/MVCC"),
+    .target(
+        name: "Watch",
+        dependencies: [
+            "Backend", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Trace", "Work",
+        ], path: "Sources/StateMachine/Watch"),
+    .target(
+        name: "Membership",
+        dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"],
+        path: "Sources/StateMachine/Membership"),
+    .target(
+        name: "Alarms", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
+        path: "Sources/StateMachine/Alarms"),
+    .target(
+        name: "Auth",
+        dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace", "Work"],
+        path: "Sources/StateMachine/Auth"),
+    .target(
+        name: "Leases",
+        dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
+        path: "Sources/StateMachine/Leases"),
+    .target(
+        name: "StateMachine",
+        dependencies: [
+            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
+            "Membership", "Protobuf", "RaftMessages", "Trace", "Work",
+        ], path: "Sources/StateMachine/StateMachine"),
 ]
 
 let member: [Target] = [
-    .target(name: "Member", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "Watch", "Work"], path: "Sources/Member/Member"),
+    .target(
+        name: "Member",
+        dependencies: [
+            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
+            "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "Watch", "Work",
+        ], path: "Sources/Member/Member")
 ]
 
 let simulation: [Target] = [
-    .target(name: "Simulation", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch", "Work", "WriteAheadLog"], path: "Sources/Simulation/Simulation"),
-    .target(name: "Course", dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"], path: "Sources/Simulation/Course"),
-    .target(name: "MemoryShell", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "Identifiers", "Member", "Membership", "Raft", "RaftMessages", "Trace"], path: "Sources/Simulation/MemoryShell"),
-    .target(name: "Disasters", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Member", "Membership", "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch"], path: "Sources/Simulation/Disasters"),
+    .target(
+        name: "Simulation",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member",
+            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine",
+            "Trace", "Watch", "Work", "WriteAheadLog",
+        ], path: "Sources/Simulation/Simulation"),
+    .target(
+        name: "Course",
+        dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"],
+        path: "Sources/Simulation/Course"),
+    .target(
+        name: "MemoryShell",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Containers", "Identifiers", "Member", "Membership", "Raft", "RaftMessages",
+            "Trace",
+        ], path: "Sources/Simulation/MemoryShell"),
+    .target(
+        name: "Disasters",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Member", "Membership", "MemoryShell",
+            "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
+        ], path: "Sources/Simulation/Disasters"),
 ]
 
 // MARK: The shell around them
@@ -85,74 +154,218 @@ let system: [Target] = [
     .systemLibrary(name: "CResolver", path: "Sources/System/CResolver", providers: [.apt(["libc6-dev"])]),
     .systemLibrary(name: "CNGHTTP2", path: "Sources/System/CNGHTTP2", providers: [.apt(["libnghttp2-dev"])]),
     .systemLibrary(name: "CCiphers", path: "Sources/System/CCiphers", providers: [.apt(["libssl-dev"])]),
-    .target(name: "Files", dependencies: ["Bytes", "CFiles", "Disk"], path: "Sources/System/Files", swiftSettings: hot),
+    .target(
+        name: "Files", dependencies: ["Bytes", "CFiles", "Disk"], path: "Sources/System/Files", swiftSettings: hot),
     .target(name: "Faults", dependencies: ["Files", "Identifiers"], path: "Sources/System/Faults", swiftSettings: hot),
     .target(name: "TLS", dependencies: ["Bytes", "COpenSSL"], path: "Sources/System/TLS", swiftSettings: hot),
     .target(name: "Zlib", dependencies: ["Bytes", "CZlib"], path: "Sources/System/Zlib", swiftSettings: hot),
     .target(name: "YAML", dependencies: ["Bytes", "CYAML"], path: "Sources/System/YAML", swiftSettings: hot),
     .target(name: "Crypt", dependencies: ["Bytes", "CCrypt"], path: "Sources/System/Crypt", swiftSettings: hot),
     .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers", swiftSettings: hot),
-    .target(name: "EventLoop", dependencies: ["Bytes", "CResolver", "CUV", "Containers"], path: "Sources/System/EventLoop", swiftSettings: hot),
-    .target(name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session", swiftSettings: hot),
-    .target(name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Trace"], path: "Sources/System/TraceFiles", swiftSettings: hot),
+    .target(
+        name: "EventLoop", dependencies: ["Bytes", "CResolver", "CUV", "Containers"], path: "Sources/System/EventLoop",
+        swiftSettings: hot),
+    .target(
+        name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session",
+        swiftSettings: hot),
+    .target(
+        name: "TraceFiles", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Trace"],
+        path: "Sources/System/TraceFiles", swiftSettings: hot),
 ]
 
 let net: [Target] = [
-    .target(name: "HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"], path: "Sources/Net/HTTP", swiftSettings: hot),
-    .target(name: "GRPC", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "Protobuf", "TLS", "Zlib"], path: "Sources/Net/GRPC", swiftSettings: hot),
-    .target(name: "Peers", dependencies: ["Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "RaftMessages", "TLS", "Trace", "Work"], path: "Sources/Net/Peers", swiftSettings: hot),
-    .target(name: "OpenTelemetry", dependencies: ["Bytes", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "Trace"], path: "Sources/Net/OpenTelemetry", swiftSettings: hot),
+    .target(
+        name: "HTTP", dependencies: ["Bytes", "Containers", "EventLoop", "HTTP2Session", "TLS", "Work"],
+        path: "Sources/Net/HTTP", swiftSettings: hot),
+    .target(
+        name: "GRPC", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "Protobuf", "TLS", "Zlib"],
+        path: "Sources/Net/GRPC", swiftSettings: hot),
+    .target(
+        name: "Peers",
+        dependencies: [
+            "Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "RaftMessages", "TLS",
+            "Trace", "Work",
+        ], path: "Sources/Net/Peers", swiftSettings: hot),
+    .target(
+        name: "OpenTelemetry",
+        dependencies: ["Bytes", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "Trace"],
+        path: "Sources/Net/OpenTelemetry", swiftSettings: hot),
 ]
 
 let client: [Target] = [
-    .target(name: "EtcdCaller", dependencies: ["Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "TLS"], path: "Sources/Client/EtcdCaller"),
-    .target(name: "EtcdClient", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "Protobuf", "TLS"], path: "Sources/Client/EtcdClient"),
+    .target(
+        name: "EtcdCaller",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "Protobuf", "TLS",
+        ], path: "Sources/Client/EtcdCaller"),
+    .target(
+        name: "EtcdClient",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "Protobuf", "TLS",
+        ], path: "Sources/Client/EtcdClient"),
 ]
 
 let server: [Target] = [
-    .target(name: "StorageThreads", dependencies: ["BoltFile", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"], path: "Sources/Server/StorageThreads"),
-    .target(name: "ServerSettings", dependencies: ["Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "YAML"], path: "Sources/Server/ServerSettings", swiftSettings: unoptimized),
-    .target(name: "EtcdServer", dependencies: ["Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Faults", "Files", "GRPC", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC", "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "Protobuf", "Raft", "RaftMessages", "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles", "V2API", "Watch", "Work", "Zlib"], path: "Sources/Server/EtcdServer", swiftSettings: hot),
+    .target(
+        name: "StorageThreads",
+        dependencies: ["BoltFile", "Faults", "Files", "Identifiers", "MemberStorage", "RaftMessages"],
+        path: "Sources/Server/StorageThreads"),
+    .target(
+        name: "ServerSettings",
+        dependencies: ["Bytes", "Crypt", "Disk", "EventLoop", "Files", "GoText", "JSON", "Membership", "YAML"],
+        path: "Sources/Server/ServerSettings", swiftSettings: unoptimized),
+    .target(
+        name: "EtcdServer",
+        dependencies: [
+            "Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller",
+            "EventLoop", "Faults", "Files", "GRPC", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC",
+            "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "Protobuf", "Raft", "RaftMessages",
+            "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles", "V2API", "Watch", "Work", "Zlib",
+        ], path: "Sources/Server/EtcdServer", swiftSettings: hot),
 ]
 
 let commands: [Target] = [
     .target(name: "OptionReader", path: "Sources/Commands/OptionReader"),
-    .target(name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Commands/CommandTree", swiftSettings: unoptimized),
-    .target(name: "ToolConnection", dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"], path: "Sources/Commands/ToolConnection", swiftSettings: unoptimized),
-    .target(name: "OfflineData", dependencies: ["Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers", "JSON", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "TLS", "V2API", "Work", "WriteAheadLog"], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
+    .target(
+        name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Commands/CommandTree",
+        swiftSettings: unoptimized),
+    .target(
+        name: "ToolConnection",
+        dependencies: ["CommandTree", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "HTTP", "Protobuf", "TLS"],
+        path: "Sources/Commands/ToolConnection", swiftSettings: unoptimized),
+    .target(
+        name: "OfflineData",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "Files", "GoText",
+            "Identifiers", "JSON", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft",
+            "RaftMessages", "TLS", "V2API", "Work", "WriteAheadLog",
+        ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
 let compatibility: [Target] = [
-    .target(name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"], path: "Sources/Compatibility/V2API"),
-    .target(name: "GRPCProxy", dependencies: ["Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work"], path: "Sources/Compatibility/GRPCProxy"),
-    .target(name: "V2Commands", dependencies: ["Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session", "JSON", "Membership", "OfflineData", "TLS"], path: "Sources/Compatibility/V2Commands", swiftSettings: unoptimized),
+    .target(
+        name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"],
+        path: "Sources/Compatibility/V2API"),
+    .target(
+        name: "GRPCProxy",
+        dependencies: [
+            "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files",
+            "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work",
+        ], path: "Sources/Compatibility/GRPCProxy"),
+    .target(
+        name: "V2Commands",
+        dependencies: [
+            "Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session",
+            "JSON", "Membership", "OfflineData", "TLS",
+        ], path: "Sources/Compatibility/V2Commands", swiftSettings: unoptimized),
 ]
 
 let tools: [Target] = [
-    .executableTarget(name: "etcd", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "GoText", "HTTP", "ServerSettings", "TLS"], path: "Sources/Tools/etcd"),
-    .executableTarget(name: "etcdctl", dependencies: ["Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "Kubernetes", "Membership", "OfflineData", "Protobuf", "TLS", "ToolConnection", "V2Commands"], path: "Sources/Tools/etcdctl", swiftSettings: unoptimized),
-    .executableTarget(name: "etcdutl", dependencies: ["Bytes", "Ciphers", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "YAML"], path: "Sources/Tools/etcdutl"),
-    .executableTarget(name: "examiner", dependencies: ["Bytes", "Course", "Disk", "Files", "OptionReader"], path: "Sources/Tools/examiner"),
-    .executableTarget(name: "playground", dependencies: ["Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Kubernetes", "KubernetesStory", "OptionReader", "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl"], path: "Sources/Tools/playground"),
-    .executableTarget(name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"], path: "Sources/Tools/MessageGenerator", swiftSettings: unoptimized),
+    .executableTarget(
+        name: "etcd",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "GoText", "HTTP",
+            "ServerSettings", "TLS",
+        ], path: "Sources/Tools/etcd"),
+    .executableTarget(
+        name: "etcdctl",
+        dependencies: [
+            "Bytes", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "GoText", "HTTP",
+            "Identifiers", "JSON", "Kubernetes", "Membership", "OfflineData", "Protobuf", "TLS", "ToolConnection",
+            "V2Commands",
+        ], path: "Sources/Tools/etcdctl", swiftSettings: unoptimized),
+    .executableTarget(
+        name: "etcdutl",
+        dependencies: [
+            "Bytes", "Ciphers", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
+            "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "YAML",
+        ], path: "Sources/Tools/etcdutl"),
+    .executableTarget(
+        name: "examiner", dependencies: ["Bytes", "Course", "Disk", "Files", "OptionReader"],
+        path: "Sources/Tools/examiner"),
+    .executableTarget(
+        name: "playground",
+        dependencies: [
+            "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
+            "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Kubernetes", "KubernetesStory", "OptionReader",
+            "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl",
+        ], path: "Sources/Tools/playground"),
+    .executableTarget(
+        name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],
+        path: "Sources/Tools/MessageGenerator", swiftSettings: unoptimized),
 ]
 
 let visualizer: [Target] = [
-    .systemLibrary(name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc", providers: [.apt(["libgraphviz-dev"])]),
-    .target(name: "ReplayPage", path: "Visualizer/Page/ReplayPage", resources: [.embedInCode("Page.html"), .embedInCode("Page.css"), .embedInCode("Start.js"), .embedInCode("Chapter.js"), .embedInCode("Viewer.js"), .embedInCode("Stage.js"), .embedInCode("Elements.js"), .embedInCode("Axis.js"), .embedInCode("MembersView.js"), .embedInCode("LogsView.js"), .embedInCode("KeysView.js"), .embedInCode("RequestView.js"), .embedInCode("SentenceView.js"), .embedInCode("Controls.js"), .embedInCode("Search.js"), .embedInCode("Address.js"), .embedInCode("Live.js"), .embedInCode("Overview.js"), .embedInCode("Film.js"), .embedInCode("Flights.js"), .embedInCode("Ring.js"), .embedInCode("RingLayout.js"), .embedInCode("RingMember.js"), .embedInCode("Ring.css")], swiftSettings: unoptimized),
-    .target(name: "Catalogue", dependencies: ["Bytes"], path: "Visualizer/Incidents/Catalogue", resources: [.embedInCode("Messages.txt")]),
+    .systemLibrary(
+        name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
+        providers: [.apt(["libgraphviz-dev"])]),
+    .target(
+        name: "ReplayPage", path: "Visualizer/Page/ReplayPage",
+        resources: [
+            .embedInCode("Page.html"), .embedInCode("Page.css"), .embedInCode("Start.js"), .embedInCode("Chapter.js"),
+            .embedInCode("Viewer.js"), .embedInCode("Stage.js"), .embedInCode("Elements.js"), .embedInCode("Axis.js"),
+            .embedInCode("MembersView.js"), .embedInCode("LogsView.js"), .embedInCode("KeysView.js"),
+            .embedInCode("RequestView.js"), .embedInCode("SentenceView.js"), .embedInCode("Controls.js"),
+            .embedInCode("Search.js"), .embedInCode("Address.js"), .embedInCode("Live.js"), .embedInCode("Overview.js"),
+            .embedInCode("Film.js"), .embedInCode("Flights.js"), .embedInCode("Ring.js"), .embedInCode("RingLayout.js"),
+            .embedInCode("RingMember.js"), .embedInCode("Ring.css"),
+        ], swiftSettings: unoptimized),
+    .target(
+        name: "Catalogue", dependencies: ["Bytes"], path: "Visualizer/Incidents/Catalogue",
+        resources: [.embedInCode("Messages.txt")]),
     .target(name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz"),
-    .target(name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"], path: "Visualizer/History/TraceModel"),
-    .target(name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Drawing/Diagrams"),
-    .target(name: "Exports", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/History/Exports"),
-    .target(name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"], path: "Visualizer/History/TLAExport"),
-    .target(name: "Replay", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "ReplayPage", "Trace", "TraceModel"], path: "Visualizer/Page/Replay"),
-    .target(name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"], path: "Visualizer/Page/Prompts"),
-    .target(name: "Sandbox", dependencies: ["Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft", "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch"], path: "Visualizer/Page/Sandbox"),
-    .target(name: "Evidence", dependencies: ["Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf", "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib"], path: "Visualizer/Incidents/Evidence"),
-    .target(name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"], path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
-    .target(name: "KubernetesStory", dependencies: ["Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf", "ReplayPage", "Trace"], path: "Visualizer/Kubernetes/KubernetesStory", resources: [.embedInCode("Steps.html"), .embedInCode("Steps.css"), .embedInCode("Steps.js"), .embedInCode("Switch.html")], swiftSettings: unoptimized),
-    .executableTarget(name: "visualizer", dependencies: ["Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Exports", "Files", "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS", "Trace", "TraceModel"], path: "Visualizer/Tools/visualizer"),
+    .target(
+        name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"],
+        path: "Visualizer/History/TraceModel"),
+    .target(
+        name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"],
+        path: "Visualizer/Drawing/Diagrams"),
+    .target(
+        name: "Exports", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "Trace", "TraceModel"],
+        path: "Visualizer/History/Exports"),
+    .target(
+        name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
+        path: "Visualizer/History/TLAExport"),
+    .target(
+        name: "Replay",
+        dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "ReplayPage", "Trace", "TraceModel"],
+        path: "Visualizer/Page/Replay"),
+    .target(
+        name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"],
+        path: "Visualizer/Page/Prompts"),
+    .target(
+        name: "Sandbox",
+        dependencies: [
+            "Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft",
+            "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch",
+        ], path: "Visualizer/Page/Sandbox"),
+    .target(
+        name: "Evidence",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files",
+            "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf",
+            "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib",
+        ], path: "Visualizer/Incidents/Evidence"),
+    .target(
+        name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"],
+        path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
+    .target(
+        name: "KubernetesStory",
+        dependencies: [
+            "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files",
+            "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf", "ReplayPage", "Trace",
+        ], path: "Visualizer/Kubernetes/KubernetesStory",
+        resources: [
+            .embedInCode("Steps.html"), .embedInCode("Steps.css"), .embedInCode("Steps.js"),
+            .embedInCode("Switch.html"),
+        ], swiftSettings: unoptimized),
+    .executableTarget(
+        name: "visualizer",
+        dependencies: [
+            "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Exports",
+            "Files", "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport",
+            "TLS", "Trace", "TraceModel",
+        ], path: "Visualizer/Tools/visualizer"),
 ]
 
 // MARK: Tests
@@ -167,64 +380,220 @@ let testPrograms: [Target] = [
     .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient"),
     .target(name: "AllocationCounter", path: "Tests/Benchmarks/AllocationCounter"),
     .target(name: "SystemCalls", path: "Tests/WholeServer/SystemCalls"),
-    .target(name: "SimulatedKernel", dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"], path: "Tests/WholeServer/SimulatedKernel", swiftSettings: hot),
-    .executableTarget(name: "whole-server", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPC", "GRPCProxy", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Leases", "MVCC", "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace", "Work", "WriteAheadLog"], path: "Tests/WholeServer/whole-server", linkerSettings: [.unsafeFlags(simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })]),
-    .executableTarget(name: "netserver", dependencies: ["Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf", "TLS"], path: "Tests/Net/netserver"),
-    .executableTarget(name: "own-student", dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"], path: "Tests/Simulation/own-student"),
-    .executableTarget(name: "crashwriter", dependencies: ["BoltFile", "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads", "WriteAheadLog"], path: "Tests/Server/crashwriter"),
-    .executableTarget(name: "MessageBenchmarks", dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"], path: "Tests/Benchmarks/MessageBenchmarks"),
-    .executableTarget(name: "loader", dependencies: ["Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "RandomGenerator"], path: "Tests/Benchmarks/loader"),
-    .executableTarget(name: "fuzz", dependencies: ["BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "WriteAheadLog", "YAML", "Zlib"], path: "Tests/Fuzzing", exclude: ["CLibFuzzer", "fuzz.sh", "replay.sh", "floors.txt"]),
+    .target(
+        name: "SimulatedKernel",
+        dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"],
+        path: "Tests/WholeServer/SimulatedKernel", swiftSettings: hot),
+    .executableTarget(
+        name: "whole-server",
+        dependencies: [
+            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer",
+            "EventLoop", "Files", "GRPC", "GRPCProxy", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Leases", "MVCC",
+            "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
+            "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace",
+            "Work", "WriteAheadLog",
+        ], path: "Tests/WholeServer/whole-server",
+        linkerSettings: [.unsafeFlags(simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })]),
+    .executableTarget(
+        name: "netserver",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf",
+            "TLS",
+        ], path: "Tests/Net/netserver"),
+    .executableTarget(
+        name: "own-student",
+        dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"],
+        path: "Tests/Simulation/own-student"),
+    .executableTarget(
+        name: "crashwriter",
+        dependencies: [
+            "BoltFile", "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages",
+            "StorageThreads", "WriteAheadLog",
+        ], path: "Tests/Server/crashwriter"),
+    .executableTarget(
+        name: "MessageBenchmarks",
+        dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"],
+        path: "Tests/Benchmarks/MessageBenchmarks"),
+    .executableTarget(
+        name: "loader",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "RandomGenerator",
+        ], path: "Tests/Benchmarks/loader"),
+    .executableTarget(
+        name: "fuzz",
+        dependencies: [
+            "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers",
+            "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace",
+            "WriteAheadLog", "YAML", "Zlib",
+        ], path: "Tests/Fuzzing", exclude: ["CLibFuzzer", "fuzz.sh", "replay.sh", "floors.txt"]),
 ]
 
 let tests: [Target] = [
     .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Base/BytesTests"),
-    .testTarget(name: "ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"], path: "Tests/Base/ContainersTests"),
+    .testTarget(
+        name: "ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"],
+        path: "Tests/Base/ContainersTests"),
     .testTarget(name: "IdentifiersTests", dependencies: ["Identifiers"], path: "Tests/Base/IdentifiersTests"),
     .testTarget(name: "JSONTests", dependencies: ["Bytes", "JSON"], path: "Tests/Base/JSONTests"),
     .testTarget(name: "GoTextTests", dependencies: ["Bytes", "GoText"], path: "Tests/Base/GoTextTests"),
-    .testTarget(name: "RandomGeneratorTests", dependencies: ["RandomGenerator"], path: "Tests/Base/RandomGeneratorTests"),
-    .testTarget(name: "TraceTests", dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "Trace"], path: "Tests/Base/TraceTests"),
-    .testTarget(name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages"], path: "Tests/Wire/ProtobufTests"),
-    .testTarget(name: "RaftMessagesTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator"], path: "Tests/Wire/RaftMessagesTests", exclude: ["Golden"]),
-    .testTarget(name: "EtcdAPITests", dependencies: ["Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "RawClient"], path: "Tests/Wire/EtcdAPITests", exclude: ["Golden"]),
-    .testTarget(name: "RaftTests", dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "Trace"], path: "Tests/Consensus/RaftTests", exclude: ["Scripts"]),
-    .testTarget(name: "BoltFileTests", dependencies: ["BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "Work"], path: "Tests/Storage/BoltFileTests"),
-    .testTarget(name: "BackendTests", dependencies: ["Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "RawClient", "Work"], path: "Tests/Storage/BackendTests"),
-    .testTarget(name: "WriteAheadLogTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "WriteAheadLog"], path: "Tests/Storage/WriteAheadLogTests", exclude: ["Golden"]),
-    .testTarget(name: "MVCCTests", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator", "RawClient", "Trace", "Work"], path: "Tests/StateMachine/MVCCTests", exclude: ["Golden"]),
-    .testTarget(name: "WatchTests", dependencies: ["Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "RandomGenerator", "Trace", "Watch", "Work"], path: "Tests/StateMachine/WatchTests"),
-    .testTarget(name: "MembershipTests", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages", "TLS"], path: "Tests/StateMachine/MembershipTests", exclude: ["Golden"]),
-    .testTarget(name: "AuthTests", dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"], path: "Tests/StateMachine/AuthTests"),
-    .testTarget(name: "StateMachineTests", dependencies: ["Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership", "Protobuf", "RaftMessages", "StateMachine", "Trace", "Work"], path: "Tests/StateMachine/StateMachineTests"),
-    .testTarget(name: "MemberTests", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership", "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch", "Work"], path: "Tests/Member/MemberTests"),
-    .testTarget(name: "SimulationTests", dependencies: ["Bytes", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace"], path: "Tests/Simulation/SimulationTests", exclude: ["Scenarios"]),
-    .testTarget(name: "FilesTests", dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation"], path: "Tests/System/FilesTests"),
+    .testTarget(
+        name: "RandomGeneratorTests", dependencies: ["RandomGenerator"], path: "Tests/Base/RandomGeneratorTests"),
+    .testTarget(
+        name: "TraceTests", dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "Trace"],
+        path: "Tests/Base/TraceTests"),
+    .testTarget(
+        name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages"],
+        path: "Tests/Wire/ProtobufTests"),
+    .testTarget(
+        name: "RaftMessagesTests",
+        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator"],
+        path: "Tests/Wire/RaftMessagesTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "EtcdAPITests",
+        dependencies: ["Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "RawClient"],
+        path: "Tests/Wire/EtcdAPITests", exclude: ["Golden"]),
+    .testTarget(
+        name: "RaftTests", dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "Trace"],
+        path: "Tests/Consensus/RaftTests", exclude: ["Scripts"]),
+    .testTarget(
+        name: "BoltFileTests",
+        dependencies: ["BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "Work"],
+        path: "Tests/Storage/BoltFileTests"),
+    .testTarget(
+        name: "BackendTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "RawClient",
+            "Work",
+        ], path: "Tests/Storage/BackendTests"),
+    .testTarget(
+        name: "WriteAheadLogTests",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
+            "WriteAheadLog",
+        ], path: "Tests/Storage/WriteAheadLogTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "MVCCTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator",
+            "RawClient", "Trace", "Work",
+        ], path: "Tests/StateMachine/MVCCTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "WatchTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf",
+            "RandomGenerator", "Trace", "Watch", "Work",
+        ], path: "Tests/StateMachine/WatchTests"),
+    .testTarget(
+        name: "MembershipTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages",
+            "TLS",
+        ], path: "Tests/StateMachine/MembershipTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "AuthTests",
+        dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
+        path: "Tests/StateMachine/AuthTests"),
+    .testTarget(
+        name: "StateMachineTests",
+        dependencies: [
+            "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
+            "Protobuf", "RaftMessages", "StateMachine", "Trace", "Work",
+        ], path: "Tests/StateMachine/StateMachineTests"),
+    .testTarget(
+        name: "MemberTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership",
+            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch",
+            "Work",
+        ], path: "Tests/Member/MemberTests"),
+    .testTarget(
+        name: "SimulationTests",
+        dependencies: [
+            "Bytes", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace",
+        ], path: "Tests/Simulation/SimulationTests", exclude: ["Scenarios"]),
+    .testTarget(
+        name: "FilesTests", dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation"],
+        path: "Tests/System/FilesTests"),
     .testTarget(name: "TLSTests", dependencies: ["Bytes", "TLS"], path: "Tests/System/TLSTests"),
     .testTarget(name: "ZlibTests", dependencies: ["Bytes", "Zlib"], path: "Tests/System/ZlibTests"),
     .testTarget(name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/System/YAMLTests"),
     .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/System/CryptTests"),
-    .testTarget(name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files"], path: "Tests/System/EventLoopTests"),
-    .testTarget(name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"], path: "Tests/System/HTTP2SessionTests"),
-    .testTarget(name: "TraceFilesTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "Trace", "TraceFiles"], path: "Tests/System/TraceFilesTests"),
-    .testTarget(name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"], path: "Tests/Net/HTTPTests"),
-    .testTarget(name: "GRPCTests", dependencies: ["Bytes", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "RawClient", "Zlib"], path: "Tests/Net/GRPCTests"),
-    .testTarget(name: "PeersTests", dependencies: ["Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "RawClient", "TLS", "Trace", "Zlib"], path: "Tests/Net/PeersTests", exclude: ["Golden"]),
-    .testTarget(name: "EtcdCallerTests", dependencies: ["Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient", "TLS"], path: "Tests/Client/EtcdCallerTests"),
-    .testTarget(name: "StorageThreadsTests", dependencies: ["Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "WriteAheadLog"], path: "Tests/Server/StorageThreadsTests", exclude: ["Golden"]),
-    .testTarget(name: "EtcdServerTests", dependencies: ["BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session", "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings"], path: "Tests/Server/EtcdServerTests"),
+    .testTarget(
+        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files"], path: "Tests/System/EventLoopTests"),
+    .testTarget(
+        name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"],
+        path: "Tests/System/HTTP2SessionTests"),
+    .testTarget(
+        name: "TraceFilesTests",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "Trace", "TraceFiles",
+        ], path: "Tests/System/TraceFilesTests"),
+    .testTarget(
+        name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"],
+        path: "Tests/Net/HTTPTests"),
+    .testTarget(
+        name: "GRPCTests", dependencies: ["Bytes", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "RawClient", "Zlib"],
+        path: "Tests/Net/GRPCTests"),
+    .testTarget(
+        name: "PeersTests",
+        dependencies: [
+            "Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf", "RaftMessages",
+            "RandomGenerator", "RawClient", "TLS", "Trace", "Zlib",
+        ], path: "Tests/Net/PeersTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "EtcdCallerTests",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient",
+            "TLS",
+        ], path: "Tests/Client/EtcdCallerTests"),
+    .testTarget(
+        name: "StorageThreadsTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf",
+            "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "WriteAheadLog",
+        ], path: "Tests/Server/StorageThreadsTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "EtcdServerTests",
+        dependencies: [
+            "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
+            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings",
+        ], path: "Tests/Server/EtcdServerTests"),
     .testTarget(name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Commands/OptionReaderTests"),
-    .testTarget(name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
-    .testTarget(name: "OfflineDataTests", dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"], path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
+    .testTarget(
+        name: "OfflineDataTests",
+        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"],
+        path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
-    .testTarget(name: "TraceModelTests", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "TLAExport", "Trace", "TraceModel"], path: "Tests/Visualizer/TraceModelTests"),
-    .testTarget(name: "DiagramsTests", dependencies: ["Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace", "TraceModel"], path: "Tests/Visualizer/DiagramsTests", exclude: ["Golden"]),
-    .testTarget(name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox"], path: "Tests/Visualizer/SandboxTests"),
+    .testTarget(
+        name: "TraceModelTests",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "TLAExport", "Trace", "TraceModel",
+        ], path: "Tests/Visualizer/TraceModelTests"),
+    .testTarget(
+        name: "DiagramsTests",
+        dependencies: [
+            "Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "Trace", "TraceModel",
+        ], path: "Tests/Visualizer/DiagramsTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox"], path: "Tests/Visualizer/SandboxTests"),
     .testTarget(name: "ArchitectureTests", path: "Tests/Architecture"),
     .testTarget(name: "MessageGeneratorTests", path: "Tests/Tools/MessageGeneratorTests"),
-    .testTarget(name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests"),
-    .testTarget(name: "LogBenchmarks", dependencies: ["Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads", "WriteAheadLog"], path: "Tests/Benchmarks/LogBenchmarks"),
-    .testTarget(name: "StoreBenchmarks", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Work"], path: "Tests/Benchmarks/StoreBenchmarks"),
+    .testTarget(
+        name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests"),
+    .testTarget(
+        name: "LogBenchmarks",
+        dependencies: [
+            "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads",
+            "WriteAheadLog",
+        ], path: "Tests/Benchmarks/LogBenchmarks"),
+    .testTarget(
+        name: "StoreBenchmarks",
+        dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Work"],
+        path: "Tests/Benchmarks/StoreBenchmarks"),
 ]
 
 let layers = [

@@ -2,7 +2,7 @@
 
     python3 test_busy_connection.py
 
-The server limits what a single connection can cost it (Sources/Net/HTTP/HTTPLimits.swift). An API server of Kubernetes uses only
+The server limits what a single connection can cost it (Sources/Net/HTTP/Limits/HTTPLimits.swift). An API server of Kubernetes uses only
 one connection for everything, so these limits must not stop it:
 
     events    hundreds of events for a watcher written in Go, which sends a PING after nearly every one

@@ -45,10 +45,10 @@ SECTIONS = [
         ("store-fill-cpu", "CPU time per new key, 100 in a transaction", "µs", "A key is a row in an array and a slot in a hash "
          "table. In etcd it is several objects in a B-tree, which every garbage collection visits.", None),
         ("store-pages-cpu", "CPU time per page of a list, 500 keys", "ms", "etcd counts all remaining keys for each page. This server "
-         "does that for the first one, and then subtracts ([PageCounts.swift](../../Sources/StateMachine/MVCC/PageCounts.swift)).", None),
+         "does that for the first one, and then subtracts ([PageCounts.swift](../../Sources/StateMachine/MVCC/Ranges/PageCounts.swift)).", None),
         ("store-gets-latency", "Time of a get, 99th percentile, 16 clients", "ms", QUEUEING, WAITING),
         ("store-memory", "Peak of anonymous memory after a start", "MB", "The index consists of a few large arrays "
-         "([KeyIndex.swift](../../Sources/StateMachine/MVCC/KeyIndex.swift)), and there is no garbage that waits to be collected.", None),
+         "([KeyIndex.swift](../../Sources/StateMachine/MVCC/Index/KeyIndex.swift)), and there is no garbage that waits to be collected.", None),
         ("store-start", "From the start after kill -9 to the first response", "s", "Both read every key of the file. This server "
          "sorts them once, and etcd inserts each into its tree. etcd also waits for a part of an election timeout.", None)]),
 ]

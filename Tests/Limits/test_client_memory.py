@@ -4,7 +4,7 @@
     python3 test_client_memory.py --full ...     lists of 200 MB, with the default budget of 1 GiB
 
 The server is restarted for each scenario. Memory is the peak of its anonymous memory, above what it had before the scenario.
-Sources/Net/HTTP/ClientMemory.swift has the rules.
+Sources/Net/HTTP/Limits/ClientMemory.swift has the rules.
 """
 import base64
 import contextlib

@@ -4,7 +4,7 @@
     python3 test_longest_turn.py 600 1000000     new rounds for ten minutes, with a million keys
 
 The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long: what
-cannot be split has to move to another thread (Member/Job.swift). This search sends expensive things over sockets, several at a time, and with random sizes:
+cannot be split has to move to another thread (Member/Writes/Job.swift). This search sends expensive things over sockets, several at a time, and with random sizes:
 
     [all keys as JSON] + [5,000 watchers] + [a deletion] ...   --->   longest turn: 12 ms
 

@@ -267,7 +267,7 @@ def etcdctl():
 
 def playground():
     """The prompt accepts each example in the help of the playground, and draws pictures. A load notices a lost write."""
-    table = open(f"{CHECKOUT}/Sources/Tools/playground/Commands.swift").read()
+    table = open(f"{CHECKOUT}/Sources/Tools/playground/Commands/Commands.swift").read()
     # Kubernetes does not run in a browser.
     examples = re.findall(r'"([^"]+)",\s+Session\.(?!kubectl)', table)
     expect(len(examples) > 20, f"the playground has only the examples {examples}")

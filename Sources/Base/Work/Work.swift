@@ -19,7 +19,7 @@
 // simulation. ONE UNIT is what it takes to visit a key or to copy a kilobyte: between 0.1 and 1 us.
 //
 // IN ETCD    each request has a goroutine, and Go's scheduler interrupts it. Only a compaction counts its work.
-// READ NEXT  Thresholds.swift; then MVCC/RangeCursor.swift for work in slices, and Member/Job.swift for a job.
+// READ NEXT  Thresholds.swift; then MVCC/Ranges/RangeCursor.swift for work in slices, and Member/Writes/Job.swift for a job.
 
 /// All limits for work, in the units of `Budget`. Simulations choose tiny ones, so that small runs take every path.
 package struct WorkLimits: Hashable, Sendable {
@@ -31,7 +31,7 @@ package struct WorkLimits: Hashable, Sendable {
     package var history = 4_096
     /// How many reads a turn answers that have waited for a ReadIndex.
     package var reads = 500
-    /// Work that cannot be split and costs more than this moves to another thread (Member/Job.swift).
+    /// Work that cannot be split and costs more than this moves to another thread (Member/Writes/Job.swift).
     package var expensive = 10_000
 
     package init() {}

@@ -7,7 +7,7 @@
 //
 // MIGRATION. The databases of 3.5, 3.6 and 3.7 differ in one key, `meta/storageVersion`. What keeps a program from
 // using a directory is the rest: a higher cluster version, or entries in the log that it cannot read. One member cannot
-// change those on its own, so `migrate` refuses and says how the running cluster does it (Member/Downgrades.swift). A
+// change those on its own, so `migrate` refuses and says how the running cluster does it (Member/Cluster/Downgrades.swift). A
 // directory that has just been restored has no cluster yet, and can be given any version.
 //
 // READ NEXT  OldStore.swift

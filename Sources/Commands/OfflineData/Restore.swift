@@ -14,7 +14,7 @@
 // that were restored with different tools can form one cluster.
 //
 // THE REVISION GOES BACK to that of the snapshot. Programs that have seen later revisions, such as the controllers of
-// Kubernetes, would then miss changes. `--bump-revision` prevents that (MVCC/IndexRestore.swift).
+// Kubernetes, would then miss changes. `--bump-revision` prevents that (MVCC/Index/IndexRestore.swift).
 //
 // A restore is all or nothing (`create`). The new cluster has the version of the snapshot, unless its members are
 // started with `--cluster-version`, or `etcdutl migrate` chooses another one.

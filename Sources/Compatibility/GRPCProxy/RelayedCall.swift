@@ -12,7 +12,7 @@
 //
 // MEMORY. The proxy receives a whole reply before it passes it on, and learns its size only from its first bytes. If a
 // read has a long reply for which there is no memory now, the proxy cancels it, waits, and asks the member again
-// (HTTP/ClientMemory.swift). Reading it slowly instead would make the member hold back the replies of all other clients.
+// (HTTP/Limits/ClientMemory.swift). Reading it slowly instead would make the member hold back the replies of all other clients.
 //
 // READ NEXT  LogInQueue.swift
 

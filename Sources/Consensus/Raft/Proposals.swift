@@ -7,7 +7,7 @@
 //
 // THE CLIENT GETS ITS REPLY from the caller of this module, once the entry is applied. A proposal can be rejected at
 // once, with a reason. An accepted one can still be lost, together with its leader. A client that receives no reply
-// cannot tell whether its command was applied. Member/RequestDeadlines.swift explains when it may repeat the command.
+// cannot tell whether its command was applied. Member/Requests/RequestDeadlines.swift explains when it may repeat the command.
 //
 // IF THE FOLLOWERS ARE SLOW, clients could fill the leader's memory. `maxUncommittedBytes` limits the entries that are
 // proposed and not yet applied. There are two exceptions, because the cluster could block itself without them. If no

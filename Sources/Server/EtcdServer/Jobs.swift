@@ -1,6 +1,6 @@
 // Jobs.swift: runs the member's expensive work on another thread.
 //
-// The member hands over its serving half as a `Job` (Member/Job.swift), at most one at a time. Each job gets a
+// The member hands over its serving half as a `Job` (Member/Writes/Job.swift), at most one at a time. Each job gets a
 // new thread. In the event loop's pool it could have to wait for a thousand passwords, and so would all requests for
 // data.
 //

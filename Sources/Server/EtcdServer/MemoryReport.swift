@@ -1,6 +1,6 @@
 // MemoryReport.swift: tells an operator who uses the memory for clients.
 //
-// The log names a connection when the budget stops it (HTTP/ClientMemory.swift). The metrics show what the memory is used
+// The log names a connection when the budget stops it (HTTP/Limits/ClientMemory.swift). The metrics show what the memory is used
 // for, and which connections hold the most. The gRPC proxy reports the same.
 //
 // READ NEXT  ServerLog.swift

@@ -180,7 +180,7 @@ extension EtcdServer {
         return StartedParts(member: member, disks: disks, listeners: listeners, trace: trace)
     }
 
-    /// Plans entries for the log that remove all other members from the cluster (Member/ForcedCluster.swift).
+    /// Plans entries for the log that remove all other members from the cluster (Member/Cluster/ForcedCluster.swift).
     private static func force(
         _ storage: inout MemberStorage<FileSystem>, _ settings: Settings, _ log: ServerLog
     ) throws {

@@ -2,7 +2,7 @@
 //
 // Clients, peers and operators use the version to decide what a server supports. `--version` prints the newest version
 // of etcd that this program implements. A running member reports the one that it has chosen: in `/version`, in the
-// response of Maintenance/Status and in messages to peers (Member/MemberVersions.swift).
+// response of Maintenance/Status and in messages to peers (Member/Cluster/MemberVersions.swift).
 //
 // READ NEXT  Listeners.swift
 

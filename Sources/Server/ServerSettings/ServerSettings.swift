@@ -73,7 +73,7 @@ package struct Settings: Sendable {
     package var maxLearners = 1
     /// The text of `--cluster-version`.
     package var versionText = ""
-    /// Nil if the member keeps to the version of its cluster (Member/MemberVersions.swift).
+    /// Nil if the member keeps to the version of its cluster (Member/Cluster/MemberVersions.swift).
     package var version: ClusterVersion? { ClusterVersion(versionText) }
     /// Nanoseconds between two checks whether a downgrade is complete; 0 means never.
     package var downgradeCheckInterval: Int64 = 5_000_000_000

@@ -1,7 +1,7 @@
 // Shrinking.swift: deleting the steps that a disaster does not need.
 //
 // Each attempt changes some steps and runs them again, with the rule and without it. If that is still a disaster, the
-// change stays. Simulation/Shrinker.swift deletes stretches and pairs of steps. This file also looks for
+// change stays. Simulation/RandomRuns/Shrinker.swift deletes stretches and pairs of steps. This file also looks for
 //
 //     detours       an election and what follows it, while two members change places in all later steps. This finds
 //                   that the first leader could have done what the elected one did

@@ -10,7 +10,7 @@
 //
 // Every member stores the token when it applies this entry. A member that lags may receive a request with the token
 // earlier. The index in the token shows which entry it must apply before it can accept or reject the token
-// (Member/Callers.swift). All members must choose the same index. Old releases of etcd, such as 3.5.1, use that of the
+// (Member/Requests/Callers.swift). All members must choose the same index. Old releases of etcd, such as 3.5.1, use that of the
 // entry itself, so their tokens are valid only at such members.
 //
 // A token expires after five minutes without use (`--auth-token-ttl`). Each member counts only the requests that

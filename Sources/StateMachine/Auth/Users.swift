@@ -10,7 +10,7 @@
 //
 // UserDelete, UserGrantRole and UserRevokeRole are also rejected if the user does not exist.
 //
-// PASSWORDS. The member that receives a password hashes it before it writes the entry (Member/Passwords.swift), so the
+// PASSWORDS. The member that receives a password hashes it before it writes the entry (Member/Requests/Passwords.swift), so the
 // log contains no passwords. The exception is a cluster in which some members run etcd 3.4: they need the password as
 // plain text. An entry that one of them has written contains no hash, so each member hashes the password when it
 // applies the entry. The members then store different hashes, because each hash contains random bytes.

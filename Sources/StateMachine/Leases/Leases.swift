@@ -10,7 +10,7 @@
 //                   10 s without a renewal       the leader proposes entry 90
 //     entry 90   revoke lease 7                  /services/a is deleted, on every member
 //
-// ONLY THE LEADER MEASURES THE TIME (Member/LeaseClock.swift). If each member decided by its own clock that a lease has
+// ONLY THE LEADER MEASURES THE TIME (Member/Leases/LeaseClock.swift). If each member decided by its own clock that a lease has
 // expired, the members' data would differ. This module contains what is the same on all members: which leases exist,
 // and which keys are attached to them.
 //
@@ -21,7 +21,7 @@
 // RULES    Leases-L1  the bucket `lease` contains exactly the leases in memory.
 //          Leases-L2  each attached key is in the list of its lease, and in no other.
 // IN ETCD    server/lease/lessor.go: the lessor, which also measures the time.
-// READ NEXT  Member/LeaseClock.swift
+// READ NEXT  Member/Leases/LeaseClock.swift
 // SHOWN BY   LeasesTests, LeaseTests; random runs of the simulator
 
 package import Backend
@@ -38,7 +38,7 @@ package struct Leases {
     package struct Lease {
         /// The time to live, in seconds.
         package let ttl: Int64
-        /// The remaining seconds at the last checkpoint (Member/LeaseClock.swift), or 0 without a checkpoint.
+        /// The remaining seconds at the last checkpoint (Member/Leases/LeaseClock.swift), or 0 without a checkpoint.
         package fileprivate(set) var remaining: Int64 = 0
         package fileprivate(set) var keyCount = 0
         fileprivate var firstKey = Leases.none
@@ -58,7 +58,7 @@ package struct Leases {
     ///     lease 7   TTL 10 s   first key --> 31 <--> 12 <--> 40    a linked list, so that attaching and detaching take
     ///     lease 9   TTL 60 s   first key --> none                  the same time however many keys a lease has
     ///
-    /// Here, 31, 12 and 40 are keys: their rows in the store's index (MVCC/KeyTable.swift). A key
+    /// Here, 31, 12 and 40 are keys: their rows in the store's index (MVCC/Index/KeyTable.swift). A key
     /// keeps its row while it exists.
     private struct Link {
         var lease: LeaseID

@@ -174,7 +174,7 @@ extension Store {
     /// A member that has just compacted its history at C can no longer compute the hash that a member without this
     /// compaction computes at C, so the compaction computes this hash while it scans the file. A request for the hash
     /// at C returns it until ten more compactions have followed, or until a restart. Members compare these hashes, too
-    /// (Member/DataChecks.swift).
+    /// (Member/Maintenance/DataChecks.swift).
     mutating func remember(_ hash: KeyspaceHash) {
         compactionHashes.append(hash)
         if compactionHashes.count > 10 { compactionHashes.removeFirst() }

@@ -2,7 +2,7 @@
 //
 // A write never replaces an old value. It takes the next revision, looks up the current state of the key in the
 // index, and appends one pair at the end of the history in the database. This changes pages in memory, which are
-// written to the file later (Member/PageBatches.swift):
+// written to the file later (Member/Writes/PageBatches.swift):
 //
 //     put /a "3"       index: /a was created at 41, 12 puts    pair { /a, created 41, modified 90, version 13, "3" }
 //                      90_0 becomes its newest change           stored under 90_0

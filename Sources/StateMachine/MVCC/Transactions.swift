@@ -66,7 +66,7 @@ extension Store {
     }
 
     /// Whether a get in any branch names a revision that is compacted or in the future.
-    /// The member asks this before it proposes a transaction (Member/DisputedWrites.swift).
+    /// The member asks this before it proposes a transaction (Member/Writes/DisputedWrites.swift).
     package func readsMissingRevision(_ request: TxnRequest.View) -> Bool {
         [request.success, request.failure].contains { branch in
             branch.contains { operation in

@@ -8,7 +8,7 @@
 // Code that depends on the version looks up a row, in one of two ways:
 //
 //     the row of the cluster version    for what all members must do alike, such as storing a checkpoint
-//     the row that a member announces   for what it proposes and replies (Member/MemberVersions.swift)
+//     the row that a member announces   for what it proposes and replies (Member/Cluster/MemberVersions.swift)
 //
 // READ NEXT  Announcements.swift.
 // SHOWN BY  MembershipTests, Tests/Cluster/test_versions.py

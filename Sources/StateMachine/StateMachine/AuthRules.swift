@@ -10,7 +10,7 @@
 //     UserGet, RoleGet                      the role root; but every user may get itself and its own roles
 //     other commands about users and roles  the role root; but nothing for Authenticate, which logs a user in,
 //                                           and since 3.7 for AuthStatus
-//     everything else                       nothing here: it was checked before it was proposed (Member/Callers.swift)
+//     everything else                       nothing here: it was checked before it was proposed (Member/Requests/Callers.swift)
 //
 // All members decide this when they apply the entry, because users and roles may change after a write was proposed
 // (Auth.swift).

@@ -1,7 +1,7 @@
 // CommandCosts.swift: estimates the work of a command before it is applied.
 //
 // Most commands take a microsecond, and a few take seconds. The member gives those to another thread
-// (Member/Job.swift), and needs to know beforehand which ones they are:
+// (Member/Writes/Job.swift), and needs to know beforehand which ones they are:
 //
 //     command                           grows with
 //     deletion, transaction             the keys in its ranges (MVCC/Costs.swift)

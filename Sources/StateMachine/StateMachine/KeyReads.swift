@@ -1,7 +1,7 @@
 // KeyReads.swift: reading keys, and long work on them, with the database of this state machine.
 //
 // The store keeps the index in memory and reads values from the database. Both are parts of the state machine, so these
-// functions only pass the database on. The member uses them to serve reads (Member/LongReads.swift).
+// functions only pass the database on. The member uses them to serve reads (Member/Reads/LongReads.swift).
 //
 // READ NEXT  StateRestore.swift
 

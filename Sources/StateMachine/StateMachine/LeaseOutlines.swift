@@ -1,7 +1,7 @@
 // LeaseOutlines.swift: whether a user may renew a lease, without reading its keys.
 //
 // A renewal needs WRITE permission for all keys of the lease. But a lease may have a million keys, and the store may be
-// in use on another thread (Member/Job.swift). While auth is enabled, each lease therefore has an OUTLINE: a few ranges
+// in use on another thread (Member/Writes/Job.swift). While auth is enabled, each lease therefore has an OUTLINE: a few ranges
 // that contain all of its keys.
 //
 //     keys       locks/a  locks/b  locks/c  ...  locks/z     services/web

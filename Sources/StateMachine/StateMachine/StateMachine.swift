@@ -59,7 +59,7 @@ package struct StateMachine: ~Copyable {
     /// The result of a command.
     package enum Outcome {
         /// The command was applied. A put, a deletion and a transaction have a result, from which their response can be
-        /// written (MVCC/Answers.swift). The response to any other command was appended to the buffer.
+        /// written (MVCC/Responses/Answers.swift). The response to any other command was appended to the buffer.
         case applied(OperationResult? = nil)
         /// The command is not possible. Every member rejects it in the same way.
         case rejected(APIError)

@@ -11,7 +11,7 @@
 //                                                                                      shell has closed slow clients
 //
 // Responses to requests do not count here. They cannot be held back, and a client needs no login to cause them. The
-// shell limits them like any other response (HTTP/ClientMemory.swift).
+// shell limits them like any other response (HTTP/Limits/ClientMemory.swift).
 //
 // WATCHERS stay as long as their clients want, so waiting for their memory would not help. If it is used up, a client
 // with less than an equal share gets its watcher, and the client with the most loses its newest ones.

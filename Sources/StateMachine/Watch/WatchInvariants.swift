@@ -5,7 +5,7 @@
 // with a simple model.
 //
 // COST     Examines every watcher, stream and range, so it is only for tests.
-// This is the last file of the module. Member/Watching.swift calls the hub.
+// This is the last file of the module. Member/Requests/Watching.swift calls the hub.
 
 import Bytes
 import Containers

@@ -1,7 +1,7 @@
 // ExpensiveRequestTests.swift: a search for the request that keeps Raft waiting for the longest time.
 //
 // Raft waits during each turn of a member, so no turn may take long, whatever its clients ask for. A job may
-// (Member/Job.swift). To break this rule, the test generates requests of every call, measures the longest turn until
+// (Member/Writes/Job.swift). To break this rule, the test generates requests of every call, measures the longest turn until
 // each one is finished, and changes the worst ones to make them worse:
 //
 //     choices  [ 3, 991, 17, 4, ... ]  --->  txn with 4 ranges, sorted by value ...  --->  longest turn 3.1 ms

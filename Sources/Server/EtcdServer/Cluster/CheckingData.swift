@@ -14,7 +14,7 @@
 // The reply of a member that has compacted its history at another revision does not count (MVCC/KeyspaceHash.swift).
 // etcd is stricter: it does not start if any other member has a different hash, as in the second row.
 //
-// While the cluster runs, its leader can make similar checks (Member/DataChecks.swift).
+// While the cluster runs, its leader can make similar checks (Member/Maintenance/DataChecks.swift).
 //
 // READ NEXT  ../Pages/PeerPages.swift
 // SHOWN BY  Tests/Cluster/test_damaged_database.py

@@ -1,6 +1,6 @@
 // PeerVersions.swift: reports upgrades and downgrades, and keeps entries from members that would panic at them.
 //
-// The member decides which version it announces (Member/MemberVersions.swift). This file passes that on to the peers,
+// The member decides which version it announces (Member/Cluster/MemberVersions.swift). This file passes that on to the peers,
 // and logs each step of a change. It also knows which peers run etcd, and in which version, from the header fields of
 // their requests. That answers two questions:
 //

@@ -3,7 +3,7 @@
 //     GET /health      {"health":"true","reason":""}        no alarm is active, there is a leader, and a linearizable
 //                                                           read succeeded
 //     GET /livez       ok                                   a read from the local store succeeded, or the member is busy
-//                                                           with expensive work (Member/Job.swift)
+//                                                           with expensive work (Member/Writes/Job.swift)
 //     GET /readyz      ok                                   a linearizable read succeeded, too, this member is not a
 //                                                           learner, and the alarm CORRUPT is not active
 //     GET /version     {"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}

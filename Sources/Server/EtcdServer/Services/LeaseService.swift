@@ -1,7 +1,7 @@
 // LeaseService.swift: streams on which clients renew their leases.
 //
 // A client opens one stream and sends a message each time it wants to renew one of its leases. The member usually
-// responds in the same turn, but it may have to forward a message to the leader first (Member/LeaseCalls.swift), in
+// responds in the same turn, but it may have to forward a message to the leader first (Member/Leases/LeaseCalls.swift), in
 // which case the responses for different leases can arrive in a different order than the messages.
 //
 // When the client has closed its sending side, the stream ends after the last response. Like WatchService, this one

@@ -9,7 +9,7 @@
 //     last part   followed by the status, which ends the call
 //
 // For a client that reads slowly or not at all, memory holds the message once, which counts on its account
-// (HTTP/ClientMemory.swift).
+// (HTTP/Limits/ClientMemory.swift).
 //
 // READ NEXT  Credentials.swift
 // SHOWN BY  Tests/Limits/test_long_requests.py

@@ -1,12 +1,12 @@
 // PacedReplies.swift: passes on a long response, which the member reads piece by piece.
 //
-// The member first reports the size of the response (Member/PacedReads.swift). What happens then depends on its receiver:
+// The member first reports the size of the response (Member/Reads/PacedReads.swift). What happens then depends on its receiver:
 //
 //     receiver               memory that is reserved first       the next piece is requested
 //     a gRPC client          one piece                           when the client has read the last one
 //     JSON, a v2 listing     three times the whole response      at once, because a conversion needs all pieces
 //
-// Until the memory is free, the call waits and holds nothing (HTTP/ClientMemory.swift).
+// Until the memory is free, the call waits and holds nothing (HTTP/Limits/ClientMemory.swift).
 //
 // READ NEXT  LongReply.swift
 // SHOWN BY   Tests/Limits/test_client_memory.py

@@ -7,7 +7,7 @@
 // CLIENTS THAT REQUIRE A LEADER send the metadata `hasleader: true`. If there is no leader, such a request fails
 // immediately. The metadata is read only in that case, so normal requests do not pay for it.
 //
-// KV/RangeStream is served in the same way, but its response has several messages (Member/PacedReads.swift).
+// KV/RangeStream is served in the same way, but its response has several messages (Member/Reads/PacedReads.swift).
 //
 // READ NEXT  ../Turn.swift
 
@@ -37,7 +37,7 @@ extension EtcdServer {
         member.request(method, message, as: id, from: credentials, over: connection, into: &output)
     }
 
-    /// The same for a response in many messages, as soon as there is memory for one (HTTP/ClientMemory.swift).
+    /// The same for a response in many messages, as soon as there is memory for one (HTTP/Limits/ClientMemory.swift).
     func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView, reserving bytes: Int) {
         let request = ByteSlice(copying: message)
         call.exchange.reserve(bytes, for: .responses) { [self] in

@@ -14,7 +14,7 @@
 // reads a pinned version: the database as of one transaction, whose pages are kept until the hash is finished
 // (PinnedVersions.swift).
 //
-// THE RESULT OF A WRITE may contain ranges, too (MVCC/Answers.swift). They are read in the same way, after the entry is
+// THE RESULT OF A WRITE may contain ranges, too (MVCC/Responses/Answers.swift). They are read in the same way, after the entry is
 // applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
 //
 // MEMORY. A cursor keeps at most 128 KB of pairs, and the keys that it sorts. If all cursors together exceed their limit,

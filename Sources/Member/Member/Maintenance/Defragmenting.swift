@@ -1,7 +1,7 @@
 // Defragmenting.swift: when the database file becomes smaller.
 //
 // A compaction deletes old revisions, but their space stays in the file, for later writes. `etcdctl defrag` returns it
-// to the file system. BoltFile/Defragmentation.swift does that in slices, and this file decides when they run: one in
+// to the file system. BoltFile/Maintenance/Defragmentation.swift does that in slices, and this file decides when they run: one in
 // each turn. In between, the member serves other requests. After enough pages were copied, the next slice has to wait
 // until a page batch is on disk, because only then can the old places of these pages be reused (PageBatches.swift):
 //

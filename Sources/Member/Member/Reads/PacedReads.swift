@@ -1,6 +1,6 @@
 // PacedReads.swift: responses that leave as fast as their clients read.
 //
-// A long response is never in memory as a whole (MVCC/LongResponses.swift). After each piece, its read is PAUSED until the
+// A long response is never in memory as a whole (MVCC/Responses/LongResponses.swift). After each piece, its read is PAUSED until the
 // shell asks for the next one:
 //
 //     member     measure ... | paused         | read | paused        | read | paused     | read
