@@ -19,7 +19,6 @@ from harness import boltfile, results
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.network import Network
-from harness.results import Wrong
 from harness.servers import Server, work_directory
 
 CLUSTER_FLAGS = ["--bcrypt-cost=4", *STEADY]
@@ -48,13 +47,13 @@ def call(server, name, request, token=None):
 
 def expect(found, wanted, what):
     if found != wanted:
-        raise Wrong(f"{what}: {found!r} instead of {wanted!r}")
+        raise AssertionError(f"{what}: {found!r} instead of {wanted!r}")
 
 
 def log_in(server, name, password):
     response = call(server, "Authenticate", pb.AuthenticateRequest(name=name, password=password))
     if isinstance(response, str):
-        raise Wrong(f"{server.label} does not let {name} log in: {response}")
+        raise AssertionError(f"{server.label} does not let {name} log in: {response}")
     return response.token
 
 
@@ -94,7 +93,7 @@ def create(kind, *flags):
     for name, request in CHANGES:
         response = call(server, name, request)
         if isinstance(response, str):
-            raise Wrong(f"{kind}, {name}: {response}")
+            raise AssertionError(f"{kind}, {name}: {response}")
     expect(type(call(server, "AuthEnable", pb.AuthEnableRequest())), pb.AuthEnableResponse, f"{kind} enables auth")
     return server
 
@@ -179,7 +178,7 @@ def after_snapshot():
         # This waits until the member has received everything. It does so with a new token, because it may not know any old one.
         expect(type(call(late, "Range", pb.RangeRequest(key=b"a"), log_in(late, "root", "r"))), pb.RangeResponse, "a new token")
         if "receiving database snapshot" not in late.tail(1000):
-            raise Wrong("the member has not received a snapshot, so this test shows nothing")
+            raise AssertionError("the member has not received a snapshot, so this test shows nothing")
         expect(call(late, "Range", pb.RangeRequest(key=b"a"), token), "etcdserver: invalid auth token", "the old token")
     return "a member that has skipped the change of a password does not accept an older token"
 
@@ -290,7 +289,7 @@ def abandoned_logins():
         for one in [send.future(request, timeout=0.2) for _ in range(60)]:
             one.exception()
     if (delayed := measure()) > 20 * usual:
-        raise Wrong(f"after 60 abandoned logins, the next one took {delayed:.2f} s of CPU time instead of {usual:.2f} s")
+        raise AssertionError(f"after 60 abandoned logins, the next one took {delayed:.2f} s of CPU time instead of {usual:.2f} s")
     server.stop()
     return f"a login takes {usual:.2f} s of CPU time, and {delayed:.2f} s after 60 abandoned ones"
 

@@ -152,7 +152,7 @@ def foreign_seconds():
 
 
 def main():
-    results.expect(MODE in ("page", "small", "kubernetes"), f"unknown mode {MODE}")
+    assert MODE in ("page", "small", "kubernetes"), f"unknown mode {MODE}"
     go("build", "-o", CROWD, os.path.join(CHECKOUT, "Tests/Benchmarks/crowd.go"))
     if MODE == "kubernetes":
         return kubernetes()

@@ -24,7 +24,6 @@ from harness import results
 from harness.api import pb
 from harness.go import go
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
-from harness.results import expect
 from harness.servers import CERTIFICATES_SCRIPT, CHECKOUT, SANITIZE, free_ports, work_directory
 
 TOP, WORK = pathlib.Path(CHECKOUT), pathlib.Path(work_directory())
@@ -34,7 +33,7 @@ SCRATCH, MODE = TOP / ".build" / SANITIZE / "package", "release" if results.JUDG
 
 def run(*command, **variables):
     result = subprocess.run(command, capture_output=True, text=True, timeout=20 * PATIENCE, env={**os.environ, **variables})
-    expect(result.returncode == 0, (result.stdout + result.stderr)[-3000:])
+    assert result.returncode == 0, (result.stdout + result.stderr)[-3000:]
     return result.stdout.strip()
 
 
@@ -60,12 +59,12 @@ class Program(contextlib.AbstractContextManager):
 
     def prints(self, pattern):
         wait_for(lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE)
-        expect(found := re.search(pattern, self.log.read_text()), self.log.read_text()[-3000:])
+        assert (found := re.search(pattern, self.log.read_text())), self.log.read_text()[-3000:]
         return found
 
     def finish(self):
         self.process.stdin.close()
-        expect(self.process.wait(5 * PATIENCE) == 0, self.log.read_text()[-3000:])
+        assert self.process.wait(5 * PATIENCE) == 0, self.log.read_text()[-3000:]
         return self.log.read_text().splitlines()[-1]
 
     def __exit__(self, *_):
@@ -85,19 +84,19 @@ def counter():
     """The example on Raft alone counts through a crash, and needs no C library."""
     for _ in range(2):
         lines = run(built(EXAMPLES / "counter")).splitlines()
-        expect(lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines)
+        assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
     pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "Protobuf", "RaftMessages"}
-    expect("Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used)
-    expect(not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed)
+    assert "Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used
+    assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed
 
 
 def examples():
     """The examples are short, and the one with the client contains neither the server nor the visualizer."""
     for name in "counter", "leader-service":
         files = [EXAMPLES / name / "Package.swift", *EXAMPLES.glob(f"{name}/Sources/*")]
-        expect(sum(file.read_text().count("\n") for file in files) <= 150, f"{name} is too long")
+        assert sum(file.read_text().count("\n") for file in files) <= 150, f"{name} is too long"
     allowed = {folder.name for layer in ("Base", "Wire", "System", "Net", "Client") for folder in TOP.glob(f"Sources/{layer}/*")}
-    expect("EtcdClient" in (used := modules(EXAMPLES / "leader-service")) and used <= allowed, used)
+    assert "EtcdClient" in (used := modules(EXAMPLES / "leader-service")) and used <= allowed, used
 
 
 def leader_service():
@@ -218,9 +217,9 @@ def swift_examples():
                     example.finish()
                     lines += example.log.read_text().splitlines()
             wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]"}
-            expect(wanted <= set(lines) and lines.count("done") == count, lines)
+            assert wanted <= set(lines) and lines.count("done") == count, lines
         for key, value in (b"color", b"green"), (b"owner", b"me"):
-            expect([entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}")
+            assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}"
     return f"{count + 1} examples ran twice"
 
 
@@ -228,8 +227,8 @@ def shell_examples():
     """Each documented command is one that this script runs, with other folders and ports."""
     install, *others = (line.strip() for block in documented("sh") for line in block.splitlines())
     run("dpkg", "--status", *install.removeprefix("apt-get install ").split())
-    expect(others == ["swift run --package-path Tutorials/reference/package/counter", "Tutorials/reference/package/document .build/reference",
-                      "python3 -m http.server --directory .build/reference"], others)
+    assert others == ["swift run --package-path Tutorials/reference/package/counter", "Tutorials/reference/package/document .build/reference",
+                      "python3 -m http.server --directory .build/reference"], others
 
 
 def crowd():

@@ -21,7 +21,6 @@ from harness import results
 from harness.api import METHODS, pb
 from harness.auth_workload import Secured, token
 from harness.members import PATIENCE, STEADY, Cluster
-from harness.results import Wrong
 from harness.servers import PROGRAMS
 
 NOSPACE, CORRUPT = 1, 2
@@ -131,7 +130,7 @@ class Table:
             return member.ask(NAMES[type(request)], request)
         except grpc.RpcError as error:
             if error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
-                raise Wrong(f"{member.name} does not reply: {error.details()}")
+                raise AssertionError(f"{member.name} does not reply: {error.details()}")
             return None
 
     def changed(self, key):

@@ -25,7 +25,6 @@ import time
 
 from harness import linearizable, results
 from harness.members import PATIENCE
-from harness.results import Wrong
 from harness.servers import KILLED_WITH_SCRIPT, work_directory
 from scenarios import (crashes_and_partitions, damaged_database, election_time, leases_and_locks, mixed_members, peer_tls, planted_errors,
                        reconfiguration, robustness)
@@ -47,7 +46,7 @@ def failover(options):
               f"median {medians[kind]:.2f} s")
     ratio = medians[options.members[0]] / medians["real"]
     if election_time.HIGHEST_RATIO and ratio > election_time.HIGHEST_RATIO:
-        raise Wrong(f"the median is {ratio:.2f} times that of etcd, and the limit is {election_time.HIGHEST_RATIO}")
+        raise AssertionError(f"the median is {ratio:.2f} times that of etcd, and the limit is {election_time.HIGHEST_RATIO}")
     return f"{ratio:.2f} times the median of etcd"
 
 

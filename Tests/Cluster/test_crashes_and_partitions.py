@@ -115,7 +115,7 @@ def early_clients(options):
             connect()
         time.sleep(0.2)
         if (kept := count() - before) > 30:
-            raise Wrong(f"300 clients that gave up cost {kept} file descriptors")
+            raise AssertionError(f"300 clients that gave up cost {kept} file descriptors")
         for other in cluster.members[1:]:
             other.spawn()
         member.wait_until_ready(PATIENCE)
@@ -132,7 +132,7 @@ def health_delay(member, limit):
                           capture_output=True, text=True)
     seconds = time.monotonic() - begin
     if "is unhealthy" not in done.stderr:
-        raise Wrong(f"the health of a member without a majority is {done.stdout}{done.stderr}")
+        raise AssertionError(f"the health of a member without a majority is {done.stdout}{done.stderr}")
     return f"`etcdctl endpoint health` took {seconds:.1f} s instead of {limit} s" if seconds > limit + SLACK else None
 
 
@@ -152,9 +152,9 @@ def lonely_stop(options):
             left.stop()
             seconds = time.monotonic() - begin
             if not isinstance(put.exception(), grpc.RpcError):
-                raise Wrong("a write succeeded without a quorum")
+                raise AssertionError("a write succeeded without a quorum")
         if seconds > 1 + SLACK:
-            raise Wrong(f"a member without a leader ended {seconds:.1f} s after SIGTERM")
+            raise AssertionError(f"a member without a leader ended {seconds:.1f} s after SIGTERM")
         return f"it ended after {seconds:.1f} s"
     finally:
         cluster.close()
@@ -220,7 +220,7 @@ class Expected(NamedTuple):
         wanted = f"{' or '.join(self.codes)} {self.text!r} after {self.earliest} to {self.latest} s"
         found = f"{self.name} ended after {seconds:.1f} s with {code} {text!r} instead of {wanted}"
         if code not in self.codes or text != self.text or seconds < self.earliest - 0.1:
-            raise Wrong(found)
+            raise AssertionError(found)
         return found if seconds > self.latest + SLACK else None
 
 
@@ -249,7 +249,7 @@ def quorum(options):
     """Two of three members crash. The third one must reply like etcd 3.5, and the cluster must recover when one returns."""
     with cluster_under_load(options.kinds(3)) as (cluster, load):
         if (delays := lose_quorum(cluster, load)) and JUDGES_TIMES:
-            raise Wrong("; ".join(delays))
+            raise AssertionError("; ".join(delays))
         return load.finish()
 
 

@@ -5,7 +5,6 @@ import grpc
 
 from harness.api import pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.results import Wrong
 
 CORRUPT = 2
 RIGHT, WRONG = b"one letter of this changes", b"one better of this changes"
@@ -46,10 +45,10 @@ def find_damage(kinds):
         found = wait_for(lambda: alarms(leader), "an alarm")
         # etcd 3.5 does not say which member it is.
         if found != [(0 if leader.kind == "real" else identity, CORRUPT)]:
-            raise Wrong(f"the alarms are {found}, and member {identity} is damaged")
+            raise AssertionError(f"the alarms are {found}, and member {identity} is damaged")
         for member in cluster.members:
             if (error := put_error(member)) != "DATA_LOSS: etcdserver: corrupt cluster":
-                raise Wrong(f"a put at {member.name} during the alarm: {error}")
+                raise AssertionError(f"a put at {member.name} during the alarm: {error}")
         damaged.stop()
         damaged.edit_database(WRONG, RIGHT)
         damaged.flags.append("--experimental-initial-corrupt-check")
@@ -57,7 +56,7 @@ def find_damage(kinds):
         retry(lambda: leader.ask("Alarm", pb.AlarmRequest(action=2, memberID=found[0][0], alarm=CORRUPT)), "clearing the alarm")
         time.sleep(2)
         if error := put_error(damaged) or retry(lambda: [alarms(leader)], "a list of alarms")[0]:
-            raise Wrong(f"after the repair: {error}")
+            raise AssertionError(f"after the repair: {error}")
         return "the damage was found twice, and writes continued after the repair"
     finally:
         cluster.close()
@@ -69,7 +68,7 @@ def check_refusal(damaged):
     status = damaged.spawn().process.wait(PATIENCE)
     damaged.flags.pop()
     if status != 1 or REFUSAL not in damaged.tail(100):
-        raise Wrong(f"{damaged.name} ended with status {status} instead of an error about its data:\n{damaged.tail()}")
+        raise AssertionError(f"{damaged.name} ended with status {status} instead of an error about its data:\n{damaged.tail()}")
 
 
 def alarms(member):

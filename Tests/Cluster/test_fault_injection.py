@@ -19,7 +19,6 @@ from harness.api import pb
 from harness.load import SOME, cluster_under_load
 from harness.members import PATIENCE, STEADY, retry, wait_for
 from harness.network import Network
-from harness.results import Wrong, expect
 
 #: The default election timeout in seconds, and the time that a busy machine may need in addition.
 ELECTION, SLACK = 1, PATIENCE / 30
@@ -74,7 +73,7 @@ def without_election():
         leader = cluster.leader()
         term = leader.ask("Status").raftTerm
         yield leader, cluster.followers(), load
-        expect(leader.ask("Status").raftTerm == term, "there was an election")
+        assert leader.ask("Status").raftTerm == term, "there was an election"
         load.finish()
 
 
@@ -90,13 +89,13 @@ def requests(cluster, load):
         ({"fault": "delay"}, 'the fault delay needs "milliseconds", a number from 1 to 60000'),
     ]:
         status, reply = request(member, "POST", body=body)
-        expect(status == 400 and reply.startswith(text), f"{body}: {status} {reply!r}")
-    expect(request(member, "DELETE", "/7")[0] == 404, "a fault that does not exist was ended")
+        assert status == 400 and reply.startswith(text), f"{body}: {status} {reply!r}"
+    assert request(member, "DELETE", "/7")[0] == 404, "a fault that does not exist was ended"
     number = begin(member, "drop", percent=1, peers=[identity], direction="to")
     wanted = {"id": number, "fault": "drop", "peers": [other.name], "direction": "to",
               "effect": f"1% of messages to {other.name} are lost"}
-    expect(request(member, "GET") == [wanted], f"{request(member, 'GET')} instead of {wanted}")
-    expect(request(member, "DELETE", f"/{number}") == [wanted] and request(member, "GET") == [], "the fault did not end")
+    assert request(member, "GET") == [wanted], f"{request(member, 'GET')} instead of {wanted}"
+    assert request(member, "DELETE", f"/{number}") == [wanted] and request(member, "GET") == [], "the fault did not end"
 
 
 def cut(cluster, load):
@@ -119,7 +118,7 @@ def delay(cluster, load):
     leader = cluster.leader()
     begin(leader, "delay", milliseconds=100, direction="to")
     slow = put_time(leader, load)
-    expect(slow >= 0.1, f"a put took only {slow:.3f} s")
+    assert slow >= 0.1, f"a put took only {slow:.3f} s"
     heal(leader)
     wait_for(lambda: put_time(leader, load) < 0.1, "a put that takes less than 0.1 s without the delay")
 
@@ -188,7 +187,7 @@ def hanging_leader(cluster, load):
     old, duration = replaced(cluster, load, "hang-disk")
     heal(old)
     old.wait_until_ready()
-    expect(duration < 2 * ELECTION + SLACK or not results.JUDGES_TIMES, f"the leadership moved after {duration:.1f} s")
+    assert duration < 2 * ELECTION + SLACK or not results.JUDGES_TIMES, f"the leadership moved after {duration:.1f} s"
     return f"{duration:.1f} s"
 
 
@@ -211,8 +210,8 @@ def slow_disks():
 def failing_disk(cluster, load):
     """The leader's next sync fails. It exits, and continues after a restart."""
     old, _ = replaced(cluster, load, "fail-disk")
-    expect(old.process.wait(PATIENCE) == 1, "the exit status is not 1")
-    expect("fail-disk" in old.tail(100), f"the log does not name the reason:\n{old.tail()}")
+    assert old.process.wait(PATIENCE) == 1, "the exit status is not 1"
+    assert "fail-disk" in old.tail(100), f"the log does not name the reason:\n{old.tail()}"
     old.spawn().wait_until_ready()
 
 

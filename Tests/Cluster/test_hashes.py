@@ -11,7 +11,6 @@ import threading
 
 from harness import results
 from harness.api import METHODS, pb
-from harness.results import expect
 from harness.servers import Server
 from expensive_requests import fill
 
@@ -65,7 +64,7 @@ def hashes_of(kind, steps):
 
 def compare(steps):
     for number, (ours, theirs) in enumerate(zip(hashes_of("ours", steps), hashes_of("newest", steps))):
-        expect(ours == theirs, f"after {[name for name, _ in steps[:number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}")
+        assert ours == theirs, f"after {[name for name, _ in steps[:number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}"
 
 
 def deleted_and_put():
@@ -109,7 +108,7 @@ def while_writing():
             done.set()
             writer.join()
         wrong = sum(reply.hash != call("HashKV", pb.HashKVRequest(revision=reply.header.revision)).hash for reply in replies)
-        expect(wrong == 0, f"{wrong} of 10 hashes are not those of the revision in their header")
+        assert wrong == 0, f"{wrong} of 10 hashes are not those of the revision in their header"
 
 
 if __name__ == "__main__":

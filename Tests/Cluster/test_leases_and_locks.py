@@ -15,7 +15,6 @@ import grpc
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, Cluster, retry, wait_for
-from harness.results import Wrong
 from harness.servers import SANITIZE
 
 #: How many seconds after its time a lease may end if the leader does not change, on a busy machine.
@@ -89,10 +88,10 @@ def leases(options):
         old.resume()
         time.sleep(2)
         if errors := [holder.error for holder in holders if holder.error]:
-            raise Wrong("; ".join(errors))
+            raise AssertionError("; ".join(errors))
         for holder in holders:
             if not holder.exists():
-                raise Wrong(f"the key {holder.key} is gone, although its lease was renewed {holder.renewals} times")
+                raise AssertionError(f"the key {holder.key} is gone, although its lease was renewed {holder.renewals} times")
         term = cluster.ask("Status").raftTerm
         ends = {holder: holder.stop() for holder in holders}
         gone = {}
@@ -106,7 +105,7 @@ def leases(options):
         # After an election, which a busy machine can cause, each lease gets its whole time again.
         extension = 0 if cluster.ask("Status").raftTerm == term else max(holder.ttl for holder in holders)
         if min(late) < 0 or max(late) > LATE + ELECTION + extension:
-            raise Wrong(f"the leases ended {', '.join(f'{one:.1f}' for one in late)} s after their time")
+            raise AssertionError(f"the leases ended {', '.join(f'{one:.1f}' for one in late)} s after their time")
         return f"{sum(holder.renewals for holder in holders)} renewals; the leases ended {min(late):.1f} to {max(late):.1f} s after their time"
     finally:
         cluster.close()
@@ -131,7 +130,7 @@ class Worker(threading.Thread):
         try:
             while not self.stopping:
                 self.turn()
-        except Wrong as error:
+        except AssertionError as error:
             self.error = str(error)
 
     def turn(self):
@@ -175,7 +174,7 @@ def wait_for_turns(clients, what):
 
     def all_had_it():
         if errors := [error for client in clients if (error := client.error or client.holder.error)]:
-            raise Wrong("; ".join(errors))
+            raise AssertionError("; ".join(errors))
         return all(client.done >= least[client] for client in clients)
     wait_for(all_had_it, what)
 
@@ -204,7 +203,7 @@ def take_turns(cluster, kind, failures=2):
     turns = sorted(turns.get() for _ in range(turns.qsize()))
     for one, other in zip(turns, turns[1:]):
         if other[0] < one[1]:
-            raise Wrong(f"two clients had their turn at the same time: from {one[0]} to {one[1]}, and from {other[0]} to {other[1]}")
+            raise AssertionError(f"two clients had their turn at the same time: from {one[0]} to {one[1]}, and from {other[0]} to {other[1]}")
     return turns
 
 
@@ -215,7 +214,7 @@ def locks(options):
         turns = take_turns(cluster.start(), Worker)
         count = int(cluster.leader().ask("Range", pb.RangeRequest(key=b"count")).kvs[0].value)
         if count != len(turns):
-            raise Wrong(f"the counter is {count} after {len(turns)} changes")
+            raise AssertionError(f"the counter is {count} after {len(turns)} changes")
         give_up(cluster.members[-1])
         shut_down(cluster.members[-1])
         return f"{count} changes by six clients, one after the other"
@@ -256,7 +255,7 @@ def abandoned_locks(options):
         growth = memory(member) - before
         # A sanitizer keeps freed memory for a while.
         if growth > 1000 and not SANITIZE:
-            raise Wrong(f"2000 clients that gave up cost {growth} KiB")
+            raise AssertionError(f"2000 clients that gave up cost {growth} KiB")
         return f"2000 clients that gave up cost {growth} KiB"
     finally:
         cluster.close()
@@ -269,7 +268,7 @@ def wait_in_vain(member, leases):
         for _ in range(5):
             calls = [lock.future(pb.LockRequest(name=b"busy", lease=lease).SerializeToString(), timeout=0.3) for lease in leases]
             if any(call.code() != grpc.StatusCode.DEADLINE_EXCEEDED for call in calls):
-                raise Wrong("a client did not wait for the lock until its deadline")
+                raise AssertionError("a client did not wait for the lock until its deadline")
 
 
 def memory(member):
@@ -304,9 +303,9 @@ def shut_down(member):
     for client in clients:
         client.join()
     if seconds > 6:  # the time limit for open requests is 7 s
-        raise Wrong(f"a member with open streams needed {seconds:.1f} s to end")
+        raise AssertionError(f"a member with open streams needed {seconds:.1f} s to end")
     if errors := {f"{call.code().name} {call.details()}" for call in calls if call.code() != grpc.StatusCode.UNAVAILABLE}:
-        raise Wrong(f"when a member was shut down, calls ended with {errors}")
+        raise AssertionError(f"when a member was shut down, calls ended with {errors}")
 
 
 def elections(options):
@@ -320,7 +319,7 @@ def elections(options):
         turns = take_turns(cluster, Candidate)
         created = [key.create_revision for key in observed]
         if created != sorted(created):
-            raise Wrong(f"the observer sees an earlier leader again: {created}")
+            raise AssertionError(f"the observer sees an earlier leader again: {created}")
 
         def wait_for_observer(*values):
             wait_for(lambda: [key.value for key in observed[-len(values):]] == list(values), f"an observer who sees {values}")
@@ -343,9 +342,9 @@ def elections(options):
         ask("Proclaim", pb.ProclaimRequest(leader=first, value=b"a2"))
         leader = ask("Leader", pb.LeaderRequest(name=b"app")).kv
         if result or leader.value != b"a2":
-            raise Wrong(f"there are two leaders: {result}")
+            raise AssertionError(f"there are two leaders: {result}")
         if leader.lease in (0, leases[0]):
-            raise Wrong(f"after a proclamation without a lease, the leader has the lease {leader.lease:x} instead of a new one")
+            raise AssertionError(f"after a proclamation without a lease, the leader has the lease {leader.lease:x} instead of a new one")
         wait_for_observer(b"a2")
         ask("Resign", pb.ResignRequest(leader=first))
         waiting.join()
@@ -382,4 +381,4 @@ def expect_error(member, name, request, text):
             return error.code(), error.details()
     reply = retry(attempt, name)
     if reply != (grpc.StatusCode.UNKNOWN, text):
-        raise Wrong(f"{name} should fail with {text!r}: {reply}")
+        raise AssertionError(f"{name} should fail with {text!r}: {reply}")

@@ -24,7 +24,6 @@ from harness import results
 from harness.api import pb
 from harness.auth_workload import Secured, token
 from harness.members import PATIENCE, STEADY, Cluster
-from harness.results import Wrong
 from harness.servers import wanted_seeds
 from harness.workload import LEASES, Call, operations
 from mixed_verdicts import CLEAR, CORRUPT, RAISE, alarm
@@ -190,8 +189,8 @@ class Mixture:
                 step = self.work.next()
                 self.take(step() if isinstance(step, type) else step)
                 self.compare()
-        except Wrong as error:
-            raise Wrong("\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]]) + f"\n{error}")
+        except AssertionError as error:
+            raise AssertionError("\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]]) + f"\n{error}")
         finally:
             self.cluster.close()
 
@@ -250,7 +249,7 @@ class Mixture:
                 return self.compare_all()
             except (Different, grpc.RpcError) as error:
                 if time.monotonic() > deadline:
-                    raise Wrong(error)
+                    raise AssertionError(error)
             time.sleep(0.05)
 
     def compare_all(self):

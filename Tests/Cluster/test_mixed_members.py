@@ -10,7 +10,6 @@ from harness.comparison import Coverage, Difference, Run, Side
 from harness.load import SOME, cluster_under_load
 from harness.members import STEADY, Cluster, retry, wait_for
 from harness.network import Network
-from harness.results import Wrong
 from harness.servers import Server
 from harness.workload import Call, Workload, operations
 from scenarios import leases_and_locks
@@ -109,7 +108,7 @@ def joining_older(options):
         guest.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
         try:
             guest.ask("AuthStatus")
-            raise Wrong("the guest has proposed a command that stops the hosts")
+            raise AssertionError("the guest has proposed a command that stops the hosts")
         except grpc.RpcError:
             guest.ask("AuthEnable")
         log_in(host, "root", "r")
@@ -126,7 +125,7 @@ def takeover(options):
                 lead(cluster, load, cluster.add(kind))
         report = load.finish()
         if load.failures:
-            raise Wrong(report)
+            raise AssertionError(report)
         return report
 
 
@@ -141,7 +140,7 @@ def upgrade(options):
                 lead(cluster, load, member)
         report = load.finish()
         if load.failures:
-            raise Wrong(report)
+            raise AssertionError(report)
         return report
 
 
@@ -206,7 +205,7 @@ def check_put(member, token, key, is_allowed):
         time.sleep(0.05)
     member.metadata = before
     if error != (None if is_allowed else "etcdserver: permission denied"):
-        raise Wrong(f"{member.name} replies to a put of {key}: {error or 'accepted'}")
+        raise AssertionError(f"{member.name} replies to a put of {key}: {error or 'accepted'}")
 
 
 class AnyMember(Side):
@@ -291,7 +290,7 @@ def mixed_workload(options):
         entries = run.compare_buckets()
         return f"{sum(run.coverage.calls.values())} calls of {len(run.coverage.calls)} kinds have equal replies, and {entries} entries are equal"
     except Difference as difference:
-        raise Wrong(str(difference)) from None
+        raise AssertionError(str(difference)) from None
     finally:
         if run:
             run.close()

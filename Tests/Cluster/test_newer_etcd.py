@@ -16,7 +16,6 @@ from harness import results
 from harness.api import pb
 from harness.load import SOME, Load
 from harness.members import wait_for
-from harness.results import expect
 from harness.servers import PROGRAMS, RELEASES, work_directory
 from harness.versions import downgrade, has_logged, replace, set_up, wait_for_version
 
@@ -56,7 +55,7 @@ def joining(version):
         replace(cluster, load, version, [etcd])
         load.write_many(500)
         for kind, leader in ((version, ours), ("ours", etcd)):
-            expect(has_logged(join(cluster, load, kind, leader), "database snapshot"), f"{kind} has not received a snapshot")
+            assert has_logged(join(cluster, load, kind, leader), "database snapshot"), f"{kind} has not received a snapshot"
         return load.finish()
 
 
@@ -111,7 +110,7 @@ def snapshots():
                             f"--name={member.name}", member.initial[0], f"--initial-advertise-peer-urls={member.peer_url}"],
                            env={}, check=True, capture_output=True)
             wait_for_version(cluster.start(), version)
-            expect(cluster.ask("HashKV").hash == before, f"{path} has another hash")
+            assert cluster.ask("HashKV").hash == before, f"{path} has another hash"
 
 
 def too_new():
@@ -119,7 +118,7 @@ def too_new():
     with set_up(["ours@3.5"]) as cluster:
         member = cluster.add("3.7", learner=True)
         wait_for(lambda: has_logged(cluster.members[0], "its version of etcd would panic"), "the refusal")
-        expect(member.is_running, f"etcd has ended:\n{member.tail()}")
+        assert member.is_running, f"etcd has ended:\n{member.tail()}"
         member.become("3.6")
         cluster.promote(member)
 
@@ -130,7 +129,7 @@ def too_new_founder():
         for member in [member.spawn() for member in cluster.members][:2]:
             member.wait_until_ready()
         wait_for(lambda: any(has_logged(member, "its version of etcd would panic") for member in cluster.members), "the refusal")
-        expect(cluster.members[2].is_running, f"etcd has ended:\n{cluster.members[2].tail()}")
+        assert cluster.members[2].is_running, f"etcd has ended:\n{cluster.members[2].tail()}"
         cluster.members[2].become("3.6").wait_until_ready()
 
 

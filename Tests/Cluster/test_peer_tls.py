@@ -6,7 +6,6 @@ import grpc
 
 from harness.load import SOME, cluster_under_load
 from harness.members import Cluster, wait_for
-from harness.results import Wrong
 from harness.servers import Server, certificates
 from scenarios.crashes_and_partitions import crash_and_recover
 from server_flags import is_accepted
@@ -35,7 +34,7 @@ def own_certificates(options):
             cluster.move_leader(member)
             load.wait_for_replies(SOME)
             if sorted(os.listdir(os.path.join(member.directory, "fixtures", "peer"))) != ["cert.pem", "key.pem"]:
-                raise Wrong(f"{member.name} has not created its certificate")
+                raise AssertionError(f"{member.name} has not created its certificate")
         return load.finish()
 
 
@@ -53,7 +52,7 @@ def addresses(options):
             found = {name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted}
             server.kill()
             if found != {name: skips or value for name, value in accepted.items()}:
-                raise Wrong(f"{kind} accepted {found}, {'without' if skips else 'with'} the check")
+                raise AssertionError(f"{kind} accepted {found}, {'without' if skips else 'with'} the check")
     return f"{len(accepted)} certificates, with and without the check"
 
 

@@ -8,7 +8,6 @@ from harness.history import DELETE, PUT, History, Watch, check_revisions
 from harness.load import SOME, cluster_under_load
 from harness.members import Cluster
 from harness.network import Network
-from harness.results import Wrong
 from scenarios import leases_and_locks
 
 
@@ -59,12 +58,12 @@ def shared_locks(_):
         for kind in (leases_and_locks.Worker, leases_and_locks.Candidate):
             try:
                 leases_and_locks.take_turns(cluster, kind, failures=0)
-            except Wrong as error:
+            except AssertionError as error:
                 found.append(str(error))
     finally:
         cluster.close()
     if [error.partition(":")[0] for error in found] != ["two clients had their turn at the same time"] * 2:
-        raise Wrong(f"the planted errors were not found: {found}")
+        raise AssertionError(f"the planted errors were not found: {found}")
     return f"found twice: {found[0]}"
 
 
@@ -111,14 +110,14 @@ def wrong_replies(_):
     for rule, checks in cases.items():
         for number, check in enumerate(checks, 1):
             if (found := violated_rule(check)) != rule:
-                raise Wrong(f"case {number} of {rule} violates {found}")
+                raise AssertionError(f"case {number} of {rule} violates {found}")
     return f"found {sum(len(checks) for rule, checks in cases.items() if rule)} errors, and none in the right replies"
 
 
 def violated_rule(check):
     try:
         return check()
-    except Wrong as error:
+    except AssertionError as error:
         return str(error).partition(":")[0]
 
 
@@ -126,8 +125,8 @@ def error_of(load, rule):
     """Checks that this rule is violated, and returns the error."""
     try:
         load.finish()
-    except Wrong as error:
+    except AssertionError as error:
         if str(error).startswith(rule):
             return "found: " + str(error).splitlines()[0]
         raise
-    raise Wrong("the planted error was not found")
+    raise AssertionError("the planted error was not found")

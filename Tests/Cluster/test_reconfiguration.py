@@ -11,7 +11,6 @@ from harness.api import METHODS, pb
 from harness.load import SOME, Load, cluster_under_load
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
 from harness.network import Network
-from harness.results import Wrong
 from harness.servers import ETCDCTL, ETCDUTL, work_directory
 from data_directories import tool
 
@@ -44,10 +43,10 @@ def check_learner(member):
             request = pb.RangeRequest(key=b"k") if name == "Range" else method.request()
             try:
                 list(channel.stream_stream(method.path)(iter([request.SerializeToString()]), timeout=10))
-                raise Wrong(f"a learner served {name}")
+                raise AssertionError(f"a learner served {name}")
             except grpc.RpcError as error:
                 if (error.code(), error.details()) != (grpc.StatusCode.UNAVAILABLE, "etcdserver: rpc not supported for learner"):
-                    raise Wrong(f"a learner rejected {name} with {error.code().name} {error.details()}")
+                    raise AssertionError(f"a learner rejected {name} with {error.code().name} {error.details()}")
 
 
 def check_health(member):
@@ -55,7 +54,7 @@ def check_health(member):
     compare its data."""
     page = ["curl", "-s", "-X", "GET", "-d", '{"revision":0}', f"http://127.0.0.1:{member.peer_port}/members/hashkv"]
     if '"hash":' not in (reply := subprocess.run(page, capture_output=True, text=True).stdout):
-        raise Wrong(f"the hash of a learner's data is {reply}")
+        raise AssertionError(f"the hash of a learner's data is {reply}")
     pages = {"/health": '{"health":"true","reason":""}'}
     if member.kind == "ours":
         pages["/readyz?exclude=non_learner"] = "ok\n"
@@ -129,11 +128,11 @@ def empty_disk(options):
         wait_for(lambda: others[0].tail(100).count("starting local member") == 2, "the start of the empty member")
         late.spawn()
         if others[0].process.wait(PATIENCE) != 1 or "has already been bootstrapped, but its data directory is empty" not in others[0].tail(100):
-            raise Wrong(f"a member with an empty disk continues:\n{others[0].tail()}")
+            raise AssertionError(f"a member with an empty disk continues:\n{others[0].tail()}")
         others[1].spawn()
         reply = retry(lambda: late.ask("Range", pb.RangeRequest(key=b"important")), "a read with two of three members")
         if [pair.value for pair in reply.kvs] != [b"yes"]:
-            raise Wrong("a confirmed write was lost")
+            raise AssertionError("a confirmed write was lost")
         return "no confirmed write was lost"
     finally:
         cluster.close()
@@ -156,7 +155,7 @@ def late_member(options):
         cluster.ask("Put", pb.PutRequest(key=b"a"))
         time.sleep(0.5)
         if early[1].process.poll() is not None:
-            raise Wrong(f"a member with all its data stopped:\n{early[1].tail()}")
+            raise AssertionError(f"a member with all its data stopped:\n{early[1].tail()}")
         return "all members continue"
     finally:
         cluster.close()
@@ -179,7 +178,7 @@ def newer_database(options):
         kept.spawn().wait_until_ready()
         reply = kept.ask("Range", pb.RangeRequest(key=b"a", range_end=b"c"))
         if [pair.key for pair in reply.kvs] != [b"a", b"b"]:
-            raise Wrong("the newer database was not kept")
+            raise AssertionError("the newer database was not kept")
         return "all writes were kept"
     finally:
         cluster.close()
@@ -194,7 +193,7 @@ def forgotten_flag(options):
         new = cluster.add(options.kinds(4)[-1], learner=True)
         status = wait_for(lambda: (found := new.status()) and found.leader and found, "a leader for the new member")
         if not status.isLearner:
-            raise Wrong("the new member has started a cluster of its own")
+            raise AssertionError("the new member has started a cluster of its own")
         return "the new member joined the cluster"
     finally:
         cluster.close()
@@ -210,7 +209,7 @@ def unaware_member(options):
         new = cluster.add("ours", learner=True)
         wait_for(lambda: not new.is_running or (status := new.status()) and status.leader, "a leader for the new member")
         if not new.is_running:
-            raise Wrong(f"the new member has stopped:\n{new.tail()}")
+            raise AssertionError(f"the new member has stopped:\n{new.tail()}")
         return "the new member joined the cluster"
     finally:
         cluster.close()
@@ -237,4 +236,4 @@ def contents(cluster):
 
 def check_contents(cluster, wanted, who):
     if contents(cluster) != wanted:
-        raise Wrong(f"{who} has the revision and hash {contents(cluster)} instead of {wanted}")
+        raise AssertionError(f"{who} has the revision and hash {contents(cluster)} instead of {wanted}")

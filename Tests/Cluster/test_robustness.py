@@ -7,7 +7,6 @@ from harness import traffic
 from harness.load import cluster_under_load
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.network import Network
-from harness.results import expect
 from scenarios.mixed_members import lead
 from scenarios.reconfiguration import SMALL_LOG, fall_behind
 
@@ -90,7 +89,7 @@ def downgrade_upgrade(_):
         first.stop()
         first.become("old")
         wait_for(lambda: not first.is_running, "the end of etcd 3.4.23")
-        expect("cluster cannot be downgraded" in first.tail(100), f"etcd 3.4.23 has ended for another reason:\n{first.tail()}")
+        assert "cluster cannot be downgraded" in first.tail(100), f"etcd 3.4.23 has ended for another reason:\n{first.tail()}"
         return report
 
 

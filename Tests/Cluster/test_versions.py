@@ -20,7 +20,6 @@ from harness.api import pb
 from harness.load import SOME, Load
 from harness.members import PATIENCE, STEADY, retry, wait_for
 from harness.peer_recording import Recording, varint_field
-from harness.results import expect
 from harness.servers import PROGRAMS, work_directory
 from harness.versions import downgrade, has_logged, replace, set_up, versions, wait_for_version
 
@@ -37,7 +36,7 @@ def migrate(member, target):
 
 def refuses_to_start(member, reason):
     wait_for(lambda: not member.is_running, f"the end of {member.name}")
-    expect(reason in member.tail(), f"{member.name} has ended for another reason:\n{member.tail()}")
+    assert reason in member.tail(), f"{member.name} has ended for another reason:\n{member.tail()}"
 
 
 def new_cluster():
@@ -46,7 +45,7 @@ def new_cluster():
         with set_up(programs) as cluster:
             wait_for_version(cluster, version)
             announced = versions(cluster.members[0])["etcdserver"][:3]
-            expect(announced == max(version, "3.5"), f"in a cluster of {version}, it announces {announced}")
+            assert announced == max(version, "3.5"), f"in a cluster of {version}, it announces {announced}"
             cluster.ask("Put", pb.PutRequest(key=b"a"))
 
 
@@ -67,7 +66,7 @@ def status():
             cluster.ask("Put", pb.PutRequest(key=b"a"))
             reply = cluster.ask("Status")
             found = reply.version, reply.storageVersion, reply.dbSizeQuota, reply.HasField("downgradeInfo"), cluster.ask("HashKV").hash_revision > 0
-            expect(found == wanted and versions(cluster.members[0]).get("storage", "") == wanted[1], f"{program}: {found}")
+            assert found == wanted and versions(cluster.members[0]).get("storage", "") == wanted[1], f"{program}: {found}"
 
 
 def round_trip():
@@ -108,7 +107,7 @@ def directories():
             cluster.start()
             wait_for_version(cluster, version)
             count = cluster.ask("Range", pb.RangeRequest(key=b"step", range_end=b"steq", count_only=True)).count
-            expect(count == 60 * step and versions(member)["etcdserver"][:3] == version, f"{name}: {count} keys, {versions(member)}")
+            assert count == 60 * step and versions(member)["etcdserver"][:3] == version, f"{name}: {count} keys, {versions(member)}"
             replace(cluster, None, "ours@3.7")
             wait_for_version(cluster, "3.7")
 
@@ -118,13 +117,13 @@ def refusals():
     with set_up(["ours@3.5"]) as cluster:
         member = cluster.members[0]
         member.stop()
-        expect("must not skip one" in migrate(member, "3.7")[1], "a migration from 3.5 to 3.7")
-        expect(migrate(member, "3.6")[0] == 0 and migrate(member, "3.5")[0] == 0, "a migration to 3.6 and back")
+        assert "must not skip one" in migrate(member, "3.7")[1], "a migration from 3.5 to 3.7"
+        assert migrate(member, "3.6")[0] == 0 and migrate(member, "3.5")[0] == 0, "a migration to 3.6 and back"
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
         member.stop()
-        expect(migrate(member, "3.7") == (0, f"updated storage version: {member.directory} can now be used by etcd 3.7.\n"), "a migration from 3.6 to 3.7")
-        expect("etcdctl downgrade enable 3.5" in migrate(member, "3.5")[1], "a migration below the cluster version")
+        assert migrate(member, "3.7") == (0, f"updated storage version: {member.directory} can now be used by etcd 3.7.\n"), "a migration from 3.6 to 3.7"
+        assert "etcdctl downgrade enable 3.5" in migrate(member, "3.5")[1], "a migration below the cluster version"
         member.version = "3.5"
         refuses_to_start(member.spawn(), "etcdctl downgrade enable 3.5")
 
@@ -135,17 +134,17 @@ def learners():
         try:
             return cluster.leader().ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE).member.ID
         except grpc.RpcError as error:
-            expect("too many learner" in error.details(), error.details())
+            assert "too many learner" in error.details(), error.details()
 
     with set_up(["ours@3.5"], ["--max-learners=2"]) as cluster:
         member, first = cluster.members[0], add(cluster, 1)
-        expect(first and not add(cluster, 2), "a cluster of 3.5 has accepted a second learner")
+        assert first and not add(cluster, 2), "a cluster of 3.5 has accepted a second learner"
         # A member that does not reply prevents an upgrade.
         cluster.ask("MemberRemove", pb.MemberRemoveRequest(ID=first), already="etcdserver: member not found")
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
         first, second = add(cluster, 1), add(cluster, 2)
-        expect(second and not add(cluster, 3), "a cluster of 3.6 has not accepted exactly two learners")
+        assert second and not add(cluster, 3), "a cluster of 3.6 has not accepted exactly two learners"
         member.stop()
         member.flags = ["--max-learners=1"]
         refuses_to_start(member.spawn(), "Start all members with the same value")
@@ -156,7 +155,7 @@ def learners():
         member.flags = ["--max-learners=1"]
         member.start()
         left = [one.ID for one in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members if one.isLearner]
-        expect(left == [second], f"the learners are {left}")
+        assert left == [second], f"the learners are {left}"
 
 
 def skipped_version():
@@ -171,7 +170,7 @@ def skipped_version():
             post(leader, "/raft", reply, {"X-Etcd-Cluster-ID": f"{header.cluster_id:x}", "X-Server-From": f"{added.member.ID:x}",
                                           "X-Server-Version": version, "X-Min-Cluster-Version": "3.0.0"})
         wait_for(lambda: has_logged(leader, refusal), "the refusal")
-        expect(has_logged(leader, '"remote-peer-version":"3.7.1"') and not has_logged(leader, "3.6.14"), leader.tail())
+        assert has_logged(leader, '"remote-peer-version":"3.7.1"') and not has_logged(leader, "3.6.14"), leader.tail()
 
 
 def post(member, path, body, fields):

@@ -24,7 +24,6 @@ import grpc
 from harness import results
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.results import Wrong
 from harness.servers import CERTIFICATES_SCRIPT, ETCDCTL, GRPC_OPTIONS, PROGRAMS, Proxy, Server, free_ports, work_directory
 
 SCENARIOS = []
@@ -598,7 +597,7 @@ def with_proxies(function):
         assert all(proxy.process is None or proxy.process.poll() is None for proxy in proxies), "a proxy has ended"
         return function.__doc__ + (f" ({figures})" if figures else "")
     except Exception as error:
-        raise Wrong(f"{function.__doc__}\n{traceback.format_exc()}{proxies[-1].tail(5) if proxies else ''}") from error
+        raise AssertionError(f"{function.__doc__}\n{traceback.format_exc()}{proxies[-1].tail(5) if proxies else ''}") from error
     finally:
         while proxies:
             proxies.pop().kill()

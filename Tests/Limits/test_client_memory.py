@@ -24,7 +24,6 @@ from harness import results
 from harness.api import METHODS, pb
 from harness.http2 import frame
 from harness.members import PATIENCE, STEADY, wait_for
-from harness.results import expect
 from harness.servers import GRPC_OPTIONS, SANITIZE, Proxy, Server
 
 FULL = "--full" in sys.argv
@@ -99,7 +98,7 @@ class Peak(threading.Thread):
         self.over.set()
         self.join()
         self.most = max(self.most, self.sample())
-        expect(error or SANITIZE or self.most - self.before < self.limit, f"{self}, and the limit is {self.limit // MB} MB")
+        assert error or SANITIZE or self.most - self.before < self.limit, f"{self}, and the limit is {self.limit // MB} MB"
 
     def __str__(self):
         return f"{(self.most - self.before) // MB} MB more memory"
@@ -174,7 +173,7 @@ def read_all(connections):
             selector.register(connection.socket, selectors.EVENT_READ, connection)
         while selector.get_map():
             ready = selector.select(5 * PATIENCE)
-            expect(ready, "the responses have stopped")
+            assert ready, "the responses have stopped"
             for key, _ in ready:
                 key.data.read()
                 if not key.data.open:
@@ -184,17 +183,17 @@ def read_all(connections):
 
 
 def serves_others(server):
-    expect(len(call(server, "Range", pb.RangeRequest(key=b"k0000001")).kvs) == 1, "a short get has failed")
+    assert len(call(server, "Range", pb.RangeRequest(key=b"k0000001")).kvs) == 1, "a short get has failed"
     call(server, "Put", pb.PutRequest(key=b"other", value=b"1"))
-    expect('"health":"true"' in page(server, "/health"), "the health check has failed")
+    assert '"health":"true"' in page(server, "/health"), "the health check has failed"
 
 
 def has_its_keys(server):
     count = call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count
-    expect(count == KEYS, f"the server has {count} of {KEYS} keys")
+    assert count == KEYS, f"the server has {count} of {KEYS} keys"
     for number in (0, KEYS // 2, KEYS - 2):
         pair, = call(server, "Range", pb.RangeRequest(key=b"k%07d" % number)).kvs
-        expect(pair.value == (b"%07d." % number) * (VALUE // 8), f"the value of {pair.key} has changed")
+        assert pair.value == (b"%07d." % number) * (VALUE // 8), f"the value of {pair.key} has changed"
 
 
 def is_released(server):
@@ -204,11 +203,11 @@ def is_released(server):
 
 def lists(server):
     whole = call(server, "Range", LIST)
-    expect([(pair.key, pair.value[-8:]) for pair in whole.kvs] == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)]
-           and whole.count == KEYS, "the list is wrong")
+    assert ([(pair.key, pair.value[-8:]) for pair in whole.kvs] == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)]
+           and whole.count == KEYS), "the list is wrong"
     with Peak(server, LITTLE) as peak:
         sizes = read_all([Connection(server).request(METHODS["Range"].path, LIST) for _ in range(50)])
-    expect(sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}")
+    assert sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}"
     return f"50 clients have listed {sizes[0] // MB} MB each: {peak}"
 
 
@@ -217,7 +216,7 @@ def transaction(server):
     count = 128 if FULL else 24
     with Peak(server, LITTLE) as peak:
         size, = read_all([Connection(server).request(METHODS["Txn"].path, pb.TxnRequest(success=[pb.RequestOp(request_range=LIST)] * count))])
-    expect(size == 0 if FULL else size > count * KEYS * VALUE, f"the response has {size} bytes")
+    assert size == 0 if FULL else size > count * KEYS * VALUE, f"the response has {size} bytes"
     return f"{count} lists in one transaction: {peak}"
 
 
@@ -228,10 +227,10 @@ def large_values(server):
         wait_for(lambda: measures(server, "waited") > count // 2, "that most gets wait")
         serves_others(server)
         address = "%s:%d" % connection.socket.getsockname()
-        expect(metric(server, f'largest_bytes{{remote_addr="{address}"') > LARGE, "no metric names the client")
+        assert metric(server, f'largest_bytes{{remote_addr="{address}"') > LARGE, "no metric names the client"
         sizes = read_all([connection])
-    expect(min(sizes) > LARGE and call(server, "Range", GET).header.raft_term == term, f"a response has {min(sizes)} bytes")
-    expect(re.search(r'its share of --max-client-memory-bytes.*"remote-addr":"127', server.tail(1000)), "no line of the log names a client")
+    assert min(sizes) > LARGE and call(server, "Range", GET).header.raft_term == term, f"a response has {min(sizes)} bytes"
+    assert re.search(r'its share of --max-client-memory-bytes.*"remote-addr":"127', server.tail(1000)), "no line of the log names a client"
     return f"{count} gets of 1.4 MB wait until their client reads: {peak}"
 
 
@@ -243,7 +242,7 @@ def short_responses(server):
         wait_for(lambda: measures(server, "refused"), "the first refusal")
         serves_others(server)
         sizes = read_all(connections)
-    expect(0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), f"the responses have the sizes {set(sizes)}")
+    assert 0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), f"the responses have the sizes {set(sizes)}"
     return f"{sizes.count(0)} of {len(sizes)} unread responses of 7 kB were refused: {peak}"
 
 
@@ -281,7 +280,7 @@ def watched_keys(server):
         stack.callback(over.set)
         responses = channel.stream_stream(METHODS["Watch"].path)(requests(), timeout=10 * PATIENCE)
         reasons = [pb.WatchResponse.FromString(next(responses)).cancel_reason for _ in range(count)]
-    expect(set(reasons) == {"", "etcdserver: too many requests"}, f"the watchers have ended with {set(reasons)}")
+    assert set(reasons) == {"", "etcdserver: too many requests"}, f"the watchers have ended with {set(reasons)}"
     return f"{reasons.count('')} of {count} watchers with keys of 1 MB were created: {peak}"
 
 
@@ -315,7 +314,7 @@ def v2_watchers(server):
         # When the last one has its first bytes, all others have theirs.
         starts = [response.read(1) for response in responses]
         for start, response in list(zip(starts, responses))[::20]:
-            expect(json.loads(start + response.read())["node"]["value"] == "v" * LARGE, "an event is wrong")
+            assert json.loads(start + response.read())["node"]["value"] == "v" * LARGE, "an event is wrong"
     return f"{count} v2 watchers that do not read, and a put of 1.4 MB: {peak}"
 
 
@@ -327,7 +326,7 @@ def proxied_gets(server):
         wait_for(lambda: measures(proxy, "waited") > count // 2, "that most gets wait")
         serves_others(proxy)
         sizes = read_all([connection])
-    expect(min(sizes) > LARGE, f"a response has {min(sizes)} bytes")
+    assert min(sizes) > LARGE, f"a response has {min(sizes)} bytes"
     is_released(proxy)
     proxy.kill()
     return f"{count} unread gets through the proxy: {peak} in the proxy, and {member} in the member"
@@ -348,15 +347,15 @@ def proxied_events(_):
         def read_until(size):
             while any(min(connection.sizes.values()) < size for connection in connections):
                 ready = selector.select(PATIENCE)
-                expect(ready, "the events have stopped")
+                assert ready, "the events have stopped"
                 for key, _ in ready:
                     key.data.read()
-                    expect(key.data.open == count, "a watch has ended")
+                    assert key.data.open == count, "a watch has ended"
         read_until(1)
         call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
         read_until(LARGE)
     for connection in connections:
-        expect(max(connection.sizes.values()) < 2 * LARGE, "an event has arrived twice")
+        assert max(connection.sizes.values()) < 2 * LARGE, "an event has arrived twice"
         connection.socket.close()
     is_released(proxy)
     proxy.kill()
@@ -389,11 +388,11 @@ def json_lists(server):
             reader.start()
         for reader in readers:
             reader.join()
-    expect(counts == [limit] * 20, f"the responses have {counts} keys")
+    assert counts == [limit] * 20, f"the responses have {counts} keys"
     ranges = {"success": [{"request_range": {"key": "aw==", "range_end": "bA=="}}] * 2}
     with contextlib.closing(http.client.HTTPConnection(server.address, timeout=10 * PATIENCE)) as client:
         client.request("POST", "/v3/kv/txn", json.dumps(ranges))
-        expect(b"too large to be converted to JSON" in client.getresponse().read(), "a response that never fits is not refused")
+        assert b"too large to be converted to JSON" in client.getresponse().read(), "a response that never fits is not refused"
     return f"20 clients list {limit * VALUE // MB} MB each as JSON: {peak}"
 
 
@@ -417,7 +416,7 @@ def stalled(_):
         call(server, "Compact", pb.CompactionRequest(revision=revision, physical=True))
         copy(upstream, client, 1 << 40)
         client.shutdown(socket.SHUT_RDWR)
-        expect(response.code() == grpc.StatusCode.UNAVAILABLE, f"the call has ended with {response.code()}")
+        assert response.code() == grpc.StatusCode.UNAVAILABLE, f"the call has ended with {response.code()}"
     server.kill()
 
 
@@ -449,12 +448,12 @@ def watching(server, key, token=None):
         request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)).SerializeToString()
         responses = channel.stream_stream(METHODS["Watch"].path)(iter([request]), timeout=2 * PATIENCE, metadata=token and [("token", token)])
         stack.callback(responses.cancel)
-        expect(not pb.WatchResponse.FromString(next(responses)).canceled, "the watcher was not created")
+        assert not pb.WatchResponse.FromString(next(responses)).canceled, "the watcher was not created"
         yield lambda: pb.WatchResponse.FromString(next(responses)).events[0].kv.value
 
 
 def gets_large_value(server):
-    expect(len(call(server, "Range", GET, timeout=PATIENCE).kvs[0].value) == LARGE, "the large value is wrong")
+    assert len(call(server, "Range", GET, timeout=PATIENCE).kvs[0].value) == LARGE, "the large value is wrong"
 
 
 def log_in(server):
@@ -506,8 +505,8 @@ def unread_events(server):
         with trickling(connections), watching(server, b"large") as next_value:
             for number in range(2):
                 call(server, "Put", pb.PutRequest(key=b"large", value=bytes([number]) * LARGE))
-                expect(next_value() == bytes([number]) * LARGE, "an event is wrong")
-            expect(clients > 1 or not measures(server, "closed"), "one connection was enough to make others wait")
+                assert next_value() == bytes([number]) * LARGE, "an event is wrong"
+            assert clients > 1 or not measures(server, "closed"), "one connection was enough to make others wait"
         is_released(server)
 
 
@@ -521,7 +520,7 @@ def rejected_watches(_):
             wait_for(lambda: metric(server, 'bytes{use="events"') > BUDGET // 4, "the rejections")
             for value in b"1", b"2":
                 call(server, "Put", pb.PutRequest(key=b"k", value=value), token)
-                expect(next_value() == value, "an event is wrong")
+                assert next_value() == value, "an event is wrong"
 
 
 def logins(_):
@@ -535,7 +534,7 @@ def logins(_):
                 while not connection.begun:
                     connection.read()
                 log_in(target)
-                expect(metric(target, 'bytes{use="requests"') > 500 << 10, "the login has waited for most of the others")
+                assert metric(target, 'bytes{use="requests"') > 500 << 10, "the login has waited for most of the others"
             is_released(target)
         proxy.kill()
 

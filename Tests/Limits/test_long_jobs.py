@@ -22,7 +22,6 @@ from expensive_requests import everything, fill
 from harness import results
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
-from harness.results import expect
 
 KEPT, ABANDONED, LARGE = 1, 2, 3
 KEYS = 20_000
@@ -50,9 +49,9 @@ class User:
         requests.put(method.request(ID=lease).SerializeToString())
         try:
             responses = self.channels[member].stream_stream(method.path)(iter(requests.get, None), timeout=PATIENCE, metadata=self.metadata)
-            expect(method.response.FromString(next(responses)).TTL > 0, f"lease {lease} has ended")
+            assert method.response.FromString(next(responses)).TTL > 0, f"lease {lease} has ended"
         except grpc.RpcError as error:
-            raise results.Wrong(f"{member.name} has not renewed lease {lease}: {error.details()}") from None
+            raise AssertionError(f"{member.name} has not renewed lease {lease}: {error.details()}") from None
         finally:
             requests.put(None)
 
@@ -97,7 +96,7 @@ def writes(cluster, root, alice):
         for member in cluster.members:
             alice.renew(member, KEPT)
             renewals += 1
-    expect(is_done.is_set(), "the writes have failed")
+    assert is_done.is_set(), "the writes have failed"
     return f"{renewals} renewals"
 
 
@@ -109,7 +108,7 @@ def deleted(cluster, root, alice):
     root.call(leader, "Put", key=b"data/secret", value=b"secret")
     answered = [read.result() for read in reads if not read.exception()]
     leaks = sum(bool(response.responses[0].response_range.kvs) for response in answered)
-    expect(leaks == 0, f"{leaks} transactions of the deleted user have read the secret")
+    assert leaks == 0, f"{leaks} transactions of the deleted user have read the secret"
     return f"{len(answered)} of {len(reads)} transactions were answered"
 
 
@@ -137,7 +136,7 @@ def endless(cluster, root, alice):
     for member in cluster.members:
         alice.renew(member, KEPT)
     for job in jobs:
-        expect(not job.done(), f"a job has ended, so the test shows nothing: {job}")
+        assert not job.done(), f"a job has ended, so the test shows nothing: {job}"
 
 
 def main():

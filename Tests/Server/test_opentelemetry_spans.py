@@ -25,7 +25,6 @@ from opentelemetry.proto.trace.v1 import trace_pb2
 from harness import results
 from harness.api import METHODS, pb
 from harness.members import STEADY, Cluster, wait_for
-from harness.results import Wrong, expect
 from harness.servers import PROGRAMS, Server, free_ports
 from fault_injection import begin, heal
 
@@ -80,7 +79,7 @@ class Collector:
         for process in request.resource_spans:
             for scope in process.scope_spans:
                 for span in scope.spans:
-                    expect(len(span.trace_id) == 16 and len(span.span_id) == 8, "an ID has the wrong length")
+                    assert len(span.trace_id) == 16 and len(span.span_id) == 8, "an ID has the wrong length"
                     failed = span.status.code == trace_pb2.Status.STATUS_CODE_ERROR
                     self.spans.append(Span(
                         span.trace_id.hex(), span.span_id.hex(), span.parent_span_id.hex(), span.name, span.kind,
@@ -123,17 +122,17 @@ def judge(spans, leader, followers, slow, start, end):
     tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
     wanted = sorted([(PUT, leader, "the client"), ("raft.commit", leader, PUT), ("apply", leader, PUT), ("wal.sync", leader, "raft.commit")]
                     + [("raft.replicate", follower, "raft.commit") for follower in followers])
-    expect(tree == wanted, f"the spans are {tree} instead of {wanted}")
-    expect({span.trace for span in spans} == {TRACE}, "not all spans have the ID of the client's trace")
-    expect(len({span.id for span in spans}) == len(spans), "two spans have the same ID")
+    assert tree == wanted, f"the spans are {tree} instead of {wanted}"
+    assert {span.trace for span in spans} == {TRACE}, "not all spans have the ID of the client's trace"
+    assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
     one = {span.name: span for span in spans if span.member != slow}
     put, commit, apply, late = one[PUT], one["raft.commit"], one["apply"], next(span for span in spans if span.member == slow)
     for span in spans:
-        expect(put.start <= span.start <= span.end and not span.error, f"wrong times or an error: {span}")
-    expect(start <= put.start and put.end <= end, f"the server reports {put.start} to {put.end}, the client {start} to {end}")
-    expect(commit.end == apply.start and apply.end <= put.end, "a put is committed, then applied, then answered")
-    expect(one["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it")
-    expect(late.duration >= SLOW > put.duration, f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s")
+        assert put.start <= span.start <= span.end and not span.error, f"wrong times or an error: {span}"
+    assert start <= put.start and put.end <= end, f"the server reports {put.start} to {put.end}, the client {start} to {end}"
+    assert commit.end == apply.start and apply.end <= put.end, "a put is committed, then applied, then answered"
+    assert one["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it"
+    assert late.duration >= SLOW > put.duration, f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s"
 
 
 def change(name, **fields):
@@ -164,16 +163,16 @@ def three_members(cluster, collector):
     for name, plant in PLANTS.items():
         try:
             judge(plant(spans), *arguments)
-        except Wrong:
+        except AssertionError:
             continue
-        raise Wrong(f"the rules accept {name}")
+        raise AssertionError(f"the rules accept {name}")
     for member in cluster.members:
         for folder, _, files in os.walk(member.directory):
             for file in files:
                 with open(os.path.join(folder, file), "rb") as data:
                     text = data.read(1 << 20)
-                expect(b"color" in text or not file.endswith("0.wal"), f"{file} does not contain the put")
-                expect(bytes.fromhex(TRACE) not in text and TRACE.encode() not in text, f"{file} contains the ID of the trace")
+                assert b"color" in text or not file.endswith("0.wal"), f"{file} does not contain the put"
+                assert bytes.fromhex(TRACE) not in text and TRACE.encode() not in text, f"{file} contains the ID of the trace"
     return f"{len(spans)} spans; {len(PLANTS)} planted mistakes were noticed"
 
 
@@ -183,19 +182,19 @@ def on_a_follower(cluster, collector):
     ask(follower, "Put", pb.PutRequest(key=b"color", value=b"red"), sampled())
     spans = collector.take(PUT)
     one = {span.name: span for span in spans}
-    expect(set(one) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(one)}")
-    expect({span.member for span in spans} == {follower.name}, "another member reports")
-    expect(one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, "wrong order")
+    assert set(one) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(one)}"
+    assert {span.member for span in spans} == {follower.name}, "another member reports"
+    assert one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, "wrong order"
 
 
 def reads_and_errors(cluster, collector):
     leader = cluster.leader()
     ask(leader, "Range", pb.RangeRequest(key=b"color"), sampled())
     read = {span.name: span for span in collector.take("etcdserverpb.KV/Range")}
-    expect(read["raft.read_index"].parent == read["etcdserverpb.KV/Range"].id, f"the spans are {set(read)}")
+    assert read["raft.read_index"].parent == read["etcdserverpb.KV/Range"].id, f"the spans are {set(read)}"
     ask(leader, "Put", pb.PutRequest(), sampled())
     failed, = collector.take(PUT)
-    expect((failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3), f"{failed}")
+    assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3), f"{failed}"
 
 
 def who_decides(cluster, collector):
@@ -206,7 +205,7 @@ def who_decides(cluster, collector):
         ask(leader, "Put", pb.PutRequest(key=b"a"), field)
     ask(leader, "Put", pb.PutRequest(key=b"a"))
     ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{last}-{CLIENT}-03-later")
-    expect({span.trace for span in collector.take(PUT)} == {last}, "a request was traced without a valid field")
+    assert {span.trace for span in collector.take(PUT)} == {last}, "a request was traced without a valid field"
 
 
 # ---- One server -------------------------------------------------------------------------------------------
@@ -226,8 +225,8 @@ def same_as_etcd(collector):
         found.append([(span.name, span.kind, span.trace, span.parent, span.error, span.process,
                        {key: value for key, value in span.attributes.items() if key.startswith("rpc.")})
                       for span in spans if span.name == PUT])
-    expect([span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], f"the errors of etcd are {found[0]}")
-    expect(found[0] == found[1], f"etcd reports {found[0]}, ours {found[1]}")
+    assert [span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], f"the errors of etcd are {found[0]}"
+    assert found[0] == found[1], f"etcd reports {found[0]}, ours {found[1]}"
 
 
 def sampling(collector):
@@ -238,8 +237,8 @@ def sampling(collector):
             channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"a").SerializeToString(), timeout=10)
     server.stop()
     spans = [span for span in collector.take(PUT) if span.name == PUT]
-    expect(50 < len(spans) < 150, f"{len(spans)} of 200 requests were traced")
-    expect(len({span.trace for span in spans}) == len(spans) and not any(span.parent for span in spans), "each request is a trace of its own")
+    assert 50 < len(spans) < 150, f"{len(spans)} of 200 requests were traced"
+    assert len({span.trace for span in spans}) == len(spans) and not any(span.parent for span in spans), "each request is a trace of its own"
 
 
 def slow_collector(collector):
@@ -266,10 +265,10 @@ def slow_collector(collector):
     longest = load(15)
     growth = memory() - before
     collector.replies.set()
-    expect(longest < 5 * usual + 2, f"100 puts took {longest:.1f} s, and {usual:.1f} s before")
-    expect(growth < 10, f"the server needs {growth:.1f} MB more after 1,500 traced requests")
+    assert longest < 5 * usual + 2, f"100 puts took {longest:.1f} s, and {usual:.1f} s before"
+    assert growth < 10, f"the server needs {growth:.1f} MB more after 1,500 traced requests"
     lost = wait_for(lambda: re.search(r'exporting spans again.*"lost":(\d+)', server.tail(1000)), "the number of lost spans")[1]
-    expect(int(lost) > 1000, f"only {lost} spans were lost")
+    assert int(lost) > 1000, f"only {lost} spans were lost"
     server.stop()
     return f"{growth:.1f} MB, {lost} lost spans"
 
@@ -281,7 +280,7 @@ def missing_collector(_):
     wait_for(lambda: "cannot export the spans" in server.tail(), "a warning in the log")
     start = time.monotonic()
     server.stop()
-    expect(time.monotonic() - start < 4, "the server waits for the collector")
+    assert time.monotonic() - start < 4, "the server waits for the collector"
 
 
 # ---- /debug/trace -----------------------------------------------------------------------------------------
@@ -297,31 +296,31 @@ def trace_page(_):
             while "request-completed" not in names or "put" not in [event.get("method") for event in events]:
                 events.append(json.loads(reply.readline()))
                 names.append(events[-1]["event"])
-            expect(names[0] == "gap" and events[0]["first"] == 1, "the events before the request are not reported as missing")
+            assert names[0] == "gap" and events[0]["first"] == 1, "the events before the request are not reported as missing"
             numbers = [event["seq"] for event in events]
-            expect(numbers == list(range(numbers[0], numbers[0] + len(numbers))), f"the events {numbers} have gaps")
+            assert numbers == list(range(numbers[0], numbers[0] + len(numbers))), f"the events {numbers} have gaps"
     try:
         urllib.request.urlopen(urllib.request.Request(url, headers={"Origin": "http://a.example"}), timeout=10)
-        raise Wrong("a web site can read the trace")
+        raise AssertionError("a web site can read the trace")
     except urllib.error.HTTPError as error:
-        expect(error.code == 403, f"{error}")
+        assert error.code == 403, f"{error}"
     # A client that reads nothing, while the server stops.
     with urllib.request.urlopen(url, timeout=10):
         start = time.monotonic()
         server.stop()
-        expect(time.monotonic() - start < 4, "the server waits for a reader of the trace")
+        assert time.monotonic() - start < 4, "the server waits for a reader of the trace"
     plain = Server("ours").start()
     try:
         urllib.request.urlopen(f"http://{plain.address}/debug/trace", timeout=10)
-        raise Wrong("the page exists without the flag")
+        raise AssertionError("the page exists without the flag")
     except urllib.error.HTTPError as error:
-        expect(error.code == 404, f"{error}")
+        assert error.code == 404, f"{error}"
     plain.stop()
     for listening in ("--listen-client-urls=http://0.0.0.0:2379", "--listen-client-http-urls=http://0.0.0.0:2381"):
         for flag in ("--enable-trace-page", "--enable-fault-injection"):
             done = subprocess.run([PROGRAMS["ours"], flag, listening, "--advertise-client-urls=http://127.0.0.1:2379"],
                                   capture_output=True, text=True, timeout=60, cwd=os.path.dirname(server.log))
-            expect(done.returncode == 1 and "other machines can connect" in done.stderr, f"{flag} {listening}: {done.stderr}")
+            assert done.returncode == 1 and "other machines can connect" in done.stderr, f"{flag} {listening}: {done.stderr}"
 
 
 # ---- The run ----------------------------------------------------------------------------------------------

@@ -1,29 +1,25 @@
 """test_damaged_files.py: a member whose files are damaged loses nothing silently, and a refused start changes nothing.
 
-    python3 test_damaged_files.py             all cases
-    python3 test_damaged_files.py one_sector  only this one
-
 The directories are written by real processes, ours and etcd's, which are killed. Then sectors of their files become zero.
 """
 import hashlib
 import os
 import shlex
-import shutil
 import subprocess
 from pathlib import Path
 
-from harness import results
-from harness.api import METHODS, pb
-from harness.members import PATIENCE, STEADY, Cluster
-from harness.results import expect
-from harness.servers import PROGRAMS, Server, work_directory
+import pytest
 
-ETCDUTL = os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdutl")
+from harness.api import METHODS, pb
+from harness.members import PATIENCE
+from harness.servers import PROGRAMS, Server, program, work_directory
+
+pytestmark = [pytest.mark.essential, pytest.mark.etcd]
 
 
 def etcdutl(*words):
     """Returns the exit code, and everything that it has printed."""
-    done = subprocess.run([ETCDUTL, *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE,
+    done = subprocess.run([program("etcdutl"), *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE,
                           cwd=work_directory())
     return done.returncode, done.stdout
 
@@ -75,10 +71,10 @@ def place_of(server, number):
 
 def refuses(server, *reasons):
     before = files(server)
-    expect(server.spawn().process.wait(PATIENCE) == 1, f"the exit code is not 1:\n{server.tail()}")
-    expect(all(reason in server.tail(3) for reason in reasons), f"not {reasons}:\n{server.tail()}")
+    assert server.spawn().process.wait(PATIENCE) == 1, f"the exit code is not 1:\n{server.tail()}"
+    assert all(reason in server.tail(3) for reason in reasons), f"not {reasons}:\n{server.tail()}"
     changed = [path for path, _ in files(server).items() ^ before.items()]
-    expect(not changed, f"the refused start has changed {changed}")
+    assert not changed, f"the refused start has changed {changed}"
 
 
 def killed_after_puts(kind, count, flags=()):
@@ -96,30 +92,26 @@ def killed_after_puts(kind, count, flags=()):
     return server
 
 
-def one_sector():
-    """a hole among acknowledged writes is refused, also in a log of etcd, and the tools say the same"""
-    for kind in ("ours", "real"):
-        server = killed_after_puts(kind, 100)
-        middle = place_of(server, 50)
-        zero(log_of(server), next(offset for offset in records(log_of(server)) if offset > middle))
-        refuses(server, "(hole-in-synced-part)", "etcdctl member remove")
-        server.flags = ["--force-new-cluster"]
-        refuses(server, "(hole-in-synced-part)")
-        code, text = etcdutl("wal", "dump", server.directory)
-        expect(code == 1 and 'put "key050"' in text and "(hole-in-synced-part)" in text, f"wal dump: {text[-600:]}")
-        code, text = etcdutl("recover", server.directory)
-        expect(code == 1 and "is damaged" in text and "Start " not in text, f"recover: {text}")
-        code, restored = etcdutl(*shlex.split(text.splitlines()[-1])[1:])
-        expect(code == 0, f"the advice does not work: {restored}")
-        directory = os.path.join(work_directory(), "restored.etcd")
-        survivor = Server("ours", directory).start()
-        expect(key_count(survivor) == 1, "the restored member lacks the key of the database")
-        survivor.stop()
-        shutil.rmtree(directory)
+@pytest.mark.parametrize("kind", ["ours", "real"])
+def test_a_hole_among_acknowledged_writes_is_refused(kind):
+    server = killed_after_puts(kind, 100)
+    middle = place_of(server, 50)
+    zero(log_of(server), next(offset for offset in records(log_of(server)) if offset > middle))
+    refuses(server, "(hole-in-synced-part)", "etcdctl member remove")
+    server.flags = ["--force-new-cluster"]
+    refuses(server, "(hole-in-synced-part)")
+    code, text = etcdutl("wal", "dump", server.directory)
+    assert code == 1 and 'put "key050"' in text and "(hole-in-synced-part)" in text, f"wal dump: {text[-600:]}"
+    code, text = etcdutl("recover", server.directory)
+    assert code == 1 and "is damaged" in text and "Start " not in text, f"recover: {text}"
+    code, restored = etcdutl(*shlex.split(text.splitlines()[-1])[1:])
+    assert code == 0, f"the advice does not work: {restored}"
+    directory = os.path.join(work_directory(), "restored.etcd")
+    survivor = Server("ours", directory).start()
+    assert key_count(survivor) == 1, "the restored member lacks the key of the database"
 
 
-def other_refusals():
-    """whichever check refuses a start, no file has changed"""
+def test_a_refused_start_changes_no_file():
     server = killed_after_puts("ours", 30, ["--snapshot-count=10"])
     snapshots = database_of(server).parent
     # Each of these three would be repaired by a start.
@@ -135,15 +127,13 @@ def other_refusals():
     refuses(server, "the log begins after the snapshot")
 
 
-def wrong_flag():
-    """a start that a flag refuses has not removed the other members"""
+def test_a_start_that_a_flag_refuses_removes_no_member():
     server = killed_after_puts("ours", 3)
     server.flags = ["--force-new-cluster", "--auth-token=jwt,priv-key=/missing"]
     refuses(server, "auth")
 
 
-def two_writers():
-    """a hole is also refused in the part of our log that etcd has written"""
+def test_a_hole_is_refused_in_the_part_of_our_log_that_etcd_wrote():
     server = killed_after_puts("ours", 3)
     old = database_of(server).read_bytes()
     server.kind, server.program = "real", PROGRAMS["real"]
@@ -157,8 +147,7 @@ def two_writers():
     refuses(server, "(hole-in-synced-part)")
 
 
-def torn_write():
-    """a hole in the last write is copied, repaired and logged"""
+def test_a_hole_in_the_last_write_is_copied_repaired_and_logged():
     server = killed_after_puts("ours", 5).start()
     ask(server, "Put", put(5, 5000))
     server.kill()
@@ -169,58 +158,48 @@ def torn_write():
     zero(log, max(offset for offset in offsets if offset < start))
     database_of(server).unlink()
     torn = log.read_bytes()
-    expect("ends in an incomplete write" in etcdutl("recover", server.directory)[1], "recover does not mention it")
-    expect(key_count(server.start()) == 5, "the earlier puts are not all there")
-    expect(Path(f"{log}.broken").read_bytes() == torn, "the copy differs")
-    expect(f"{log}.broken" in Path(server.log).read_text().partition("repaired WAL")[2], "the repair is not logged")
+    assert "ends in an incomplete write" in etcdutl("recover", server.directory)[1], "recover does not mention it"
+    assert key_count(server.start()) == 5, "the earlier puts are not all there"
+    assert Path(f"{log}.broken").read_bytes() == torn, "the copy differs"
+    assert f"{log}.broken" in Path(server.log).read_text().partition("repaired WAL")[2], "the repair is not logged"
     server.stop()
 
 
-def minority():
-    """the only running member with six acknowledged puts has a bad sector: it refuses, and is replaced"""
-    members = Cluster(["ours"] * 3, STEADY).start()
-    try:
-        first = members.leader()
-        second, third = members.followers()
-        third.stop()
-        old = database_of(second).read_bytes()
-        for number in range(6):
-            first.ask("Put", put(number), PATIENCE)
-        for member in (first, second):
-            member.kill()
-        database_of(second).write_bytes(old)
-        zero(log_of(second), place_of(second, 1) // 512 * 512)
-        refuses(second, "(hole-in-synced-part)")
-        _, text = etcdutl("recover", second.directory, third.directory)
-        expect("1 of 3 voting members are intact" in text and "A majority" not in text, f"recover: {text}")
-        _, text = etcdutl("recover", *(member.directory for member in members.members))
-        expect("Start only the intact ones, and then replace" in text, f"recover: {text}")
-        for member in (first, third):
-            member.spawn()
-        members.remove(second)
-        expect(key_count(members.add("ours")) == 6, "acknowledged puts are lost")
-    finally:
-        members.close()
+def test_a_damaged_member_is_replaced_without_a_loss(cluster):
+    """The only running member with six acknowledged puts has a bad sector: it refuses, and is replaced."""
+    first = cluster.leader()
+    second, third = cluster.followers()
+    third.stop()
+    old = database_of(second).read_bytes()
+    for number in range(6):
+        first.ask("Put", put(number), PATIENCE)
+    for member in (first, second):
+        member.kill()
+    database_of(second).write_bytes(old)
+    zero(log_of(second), place_of(second, 1) // 512 * 512)
+    refuses(second, "(hole-in-synced-part)")
+    _, text = etcdutl("recover", second.directory, third.directory)
+    assert "1 of 3 voting members are intact" in text and "A majority" not in text, f"recover: {text}"
+    _, text = etcdutl("recover", *(member.directory for member in cluster.members))
+    assert "Start only the intact ones, and then replace" in text, f"recover: {text}"
+    for member in (first, third):
+        member.spawn()
+    cluster.remove(second)
+    assert key_count(cluster.add("ours")) == 6, "acknowledged puts are lost"
 
 
-def lost_page():
-    """recover does not count a member whose database has lost a page, and says how its log can replace it"""
+def test_recover_replaces_a_database_that_has_lost_a_page():
     server = killed_after_puts("ours", 100).start()
     server.stop()
-    expect("Start them as usual" in etcdutl("recover", server.directory)[1], "the intact directory is not accepted")
+    assert "Start them as usual" in etcdutl("recover", server.directory)[1], "the intact directory is not accepted"
     data = database_of(server).read_bytes()
     for start in range(0, len(data), 4096):
         if b"<050>" in data[start:start + 4096]:
             zero(database_of(server), start, 4096)
     code, text = etcdutl("recover", server.directory)
-    expect(code == 1 and "its database cannot be read" in text and "Start " not in text, f"recover: {text}")
+    assert code == 1 and "its database cannot be read" in text and "Start " not in text, f"recover: {text}"
     refuses(server, "member/snap/db")
     subprocess.run(shlex.split(text.splitlines()[-1]), check=True)
-    expect("Start them as usual" in etcdutl("recover", server.directory)[1], "the advice has not helped")
-    expect(key_count(server.start()) == 100, "the new database lacks keys")
+    assert "Start them as usual" in etcdutl("recover", server.directory)[1], "the advice has not helped"
+    assert key_count(server.start()) == 100, "the new database lacks keys"
     server.stop()
-
-
-if __name__ == "__main__":
-    results.run_all([one_sector, other_refusals, wrong_flag, two_writers, torn_write, minority, lost_page], at_once=2)
-    results.finish()

@@ -30,7 +30,6 @@ import grpc
 from harness import results
 from harness.api import METHODS, pb
 from harness.events import Watcher, changes_by_revision, check_acknowledged, check_single_writes, compare
-from harness.results import Wrong
 from harness.servers import Server
 
 WRITERS = 8
@@ -172,7 +171,7 @@ class Trial:
             try:
                 self.server.stop()
             except RuntimeError as error:
-                raise Wrong(f"a clean stop: {error}")
+                raise AssertionError(f"a clean stop: {error}")
             self.stops += 1
         else:
             self.killed_while_defragmenting += self.compactor.defragmenting.is_set()
@@ -187,7 +186,7 @@ class Trial:
         try:
             self.server.wait_until_ready()
         except RuntimeError as error:
-            raise Wrong(str(error))
+            raise AssertionError(str(error))
         time.sleep(0.3)
         for thread in self.writers + [self.compactor]:
             thread.stopping = True
@@ -200,7 +199,7 @@ class Trial:
         while any(watcher.seen < last for watcher in self.watchers) and time.monotonic() < deadline:
             for watcher in self.watchers:
                 if watcher.error:
-                    raise Wrong("K4: " + watcher.error)
+                    raise AssertionError("K4: " + watcher.error)
             time.sleep(0.02)
         for watcher in self.watchers:
             watcher.stopping = True
@@ -215,13 +214,13 @@ class Trial:
     def check(self, last):
         for thread in self.writers + self.watchers:
             if thread.error:
-                raise Wrong(thread.error)
+                raise AssertionError(thread.error)
         whole = self.watchers[0]
         at = changes_by_revision(whole.events, 2, last)
         check_acknowledged(at, [one for writer in self.writers for one in writer.acknowledged])
         for writer in self.writers:
             if [one[0] for one in writer.acknowledged] != sorted(one[0] for one in writer.acknowledged):
-                raise Wrong(f"K2: writer {writer.number} received a lower revision after a higher one")
+                raise AssertionError(f"K2: writer {writer.number} received a lower revision after a higher one")
         check_single_writes(at)
 
         state = {}
@@ -238,7 +237,7 @@ class Trial:
         held = {kv.key: kv.value for kv in self.ask("Range", pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
         if held != state:
             wrong = [key for key in set(held) | set(state) if held.get(key) != state.get(key)]
-            raise Wrong(f"K5: the store does not match its events for the keys {wrong[:5]}")
+            raise AssertionError(f"K5: the store does not match its events for the keys {wrong[:5]}")
         self.same_hash()
         acknowledged, unknown = (sum(len(getattr(writer, field)) for writer in self.writers) for field in ("acknowledged", "unknown"))
         self.report = (f"{self.kills} kills, {self.killed_while_starting} of them during startup and "
@@ -259,7 +258,7 @@ class Trial:
             self.channel.close()
             server.stop()
             if (before.hash, before.compact_revision, before.header.revision) != (after.hash, after.compact_revision, after.header.revision):
-                raise Wrong(f"K6: {kind} computes {after}instead of {before}")
+                raise AssertionError(f"K6: {kind} computes {after}instead of {before}")
 
     def close(self):
         for thread in getattr(self, "writers", []) + getattr(self, "watchers", []):

@@ -16,7 +16,6 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import results, servers
 from harness.control_plane import ControlPlane
-from harness.results import expect
 
 TOOLS = os.path.dirname(servers.PROGRAMS["ours"])
 OBJECTS = pathlib.Path(__file__).with_name("kubernetes_objects.yaml")
@@ -56,7 +55,7 @@ def write_keys(name, secret):
 
 def tool(name, *arguments, fails=False):
     done = subprocess.run([os.path.join(TOOLS, name), *arguments], capture_output=True, timeout=300)
-    expect((done.returncode != 0) == fails, f"{name} {' '.join(arguments)}: {done.returncode} {done.stderr}")
+    assert (done.returncode != 0) == fails, f"{name} {' '.join(arguments)}: {done.returncode} {done.stderr}"
     return (done.stderr if fails else done.stdout).decode()
 
 
@@ -70,7 +69,7 @@ def items(text):
 
 def expect_same(ours, theirs):
     for our_line, their_line in zip(ours.split("\n") + [None], theirs.split("\n") + [None]):
-        expect(our_line == their_line, f"we print {our_line!r}, kubectl prints {their_line!r}, in {theirs[:150]!r}")
+        assert our_line == their_line, f"we print {our_line!r}, kubectl prints {their_line!r}, in {theirs[:150]!r}"
 
 
 def same_as_kubectl():
@@ -89,7 +88,7 @@ def same_as_kubectl():
         # The API server keeps renewing its Lease.
         expect_same(ours.get(version(item)) or stored(f"--rev={version(item)}")[version(item)], item)
     kinds = {re.search(r"\n  kind: (\w+)", item)[1] for item in theirs}
-    expect(kinds >= set(re.findall(r"^kind: (\w+)", OBJECTS.read_text(), re.M)) - {"PodTemplate", "LimitRange"}, f"only {kinds}")
+    assert kinds >= set(re.findall(r"^kind: (\w+)", OBJECTS.read_text(), re.M)) - {"PodTemplate", "LimitRange"}, f"only {kinds}"
     for key, name in [("pods/default/web", "pod/web"), ("example.com/widgets/default/awkward", "widget/awkward")]:
         expect_same(etcdctl("get", f"/registry/{key}", "-w", "yaml"), plane.kubectl("get", name, "-o", "yaml"))
     return f"{len(theirs)} objects of {len(kinds)} kinds"
@@ -99,10 +98,10 @@ def history_and_tables():
     """history names the field that has changed, and a table names kinds, providers and keys"""
     plane.kubectl("scale", "deployment/web", "--replicas=5")
     history = etcdctl("history", "/registry/deployments/default/web")
-    expect(history.endswith("changed  Deployment default/web\n    metadata.generation 1 → 2\n    spec.replicas 3 → 5\n"), history)
+    assert history.endswith("changed  Deployment default/web\n    metadata.generation 1 → 2\n    spec.replicas 3 → 5\n"), history
     table = etcdctl("get", "/registry/", "--prefix", "-w", "table")
     for words in ("Pod default/web", "Widget default/awkward", "encrypted with aescbc, key key1", "encrypted with aesgcm, key key1"):
-        expect(f" {words} |" in table, f"the table lacks {words}")
+        assert f" {words} |" in table, f"the table lacks {words}"
 
 
 def deleted_objects_return():
@@ -123,22 +122,22 @@ def deleted_objects_return():
     def saved(key, *flags, fails=False):
         return tool("etcdutl", "snapshot", "object", snapshot, f"/registry/{key}", *flags, fails=fails)
     manifests = "---\n".join(saved(key, right_keys) for key in keys.values())
-    expect(not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), manifests)
+    assert not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), manifests
     plane.kubectl("apply", "-f", "-", input=manifests)
     for old, new in zip(before, contents(), strict=True):
-        expect(old == new, f"{old} has become {new}")
+        assert old == new, f"{old} has become {new}"
     for key in (keys["podtemplate/cbc"], keys["limitrange/gcm"]):
-        expect("Add --encryption-provider-config" in saved(key, fails=True), "no advice without keys")
-        expect("does not decrypt" in saved(key, write_keys("wrong.json", b"w" * 32), fails=True), "a wrong key is not named")
+        assert "Add --encryption-provider-config" in saved(key, fails=True), "no advice without keys"
+        assert "does not decrypt" in saved(key, write_keys("wrong.json", b"w" * 32), fails=True), "a wrong key is not named"
     created = re.match(r"revision (\d+)", etcdctl("history", "/registry/deployments/default/web"))[1]
-    expect("\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), "--rev does not select the first version")
-    expect("has no value" in saved(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), "found before its creation")
+    assert "\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), "--rev does not select the first version"
+    assert "has no value" in saved(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), "found before its creation"
     return f"{len(keys)} objects, two of them encrypted"
 
 
 def table_is_complete():
     """no object that this API server stores has a numbered field"""
-    expect(not re.search(r"^ +field \d+:", etcdctl("get", "/registry/", "--prefix", "-w", "yaml"), re.M), "run list-types again")
+    assert not re.search(r"^ +field \d+:", etcdctl("get", "/registry/", "--prefix", "-w", "yaml"), re.M), "run list-types again"
 
 
 server = servers.Server("ours")

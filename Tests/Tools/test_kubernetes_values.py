@@ -17,7 +17,6 @@ import urllib.request
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from harness import results, servers
-from harness.results import expect
 
 TOOLS = os.path.dirname(servers.PROGRAMS["ours"])
 #: Clears the screen in two ways, rings the bell, and returns to the start of the line.
@@ -60,12 +59,12 @@ def command(name, *arguments):
 def shown(name, *arguments, status=0):
     """What a command prints, which must be text without control characters."""
     done = subprocess.run(command(name, *arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
-    expect(done.returncode == status, f"{arguments} ends with {done.returncode}: {done.stdout[-300:]}")
+    assert done.returncode == status, f"{arguments} ends with {done.returncode}: {done.stdout[-300:]}"
     return harmless(done.stdout.decode(), arguments)
 
 
 def harmless(text, arguments):
-    expect(not re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text), f"{arguments} writes a control character")
+    assert not re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text), f"{arguments} writes a control character"
     return text
 
 
@@ -74,12 +73,12 @@ def unknown_fields():
     put(b"/new/kind", stored(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon")))))
     put(b"/new/field", pod(b"web", (999, b"new")))
     text = shown("etcdctl", "get", "/new/kind", "-w", "yaml")
-    expect(text.startswith("apiVersion: future/v9\nfield 2:\n  field 1: 3\n  field 2: moon\nkind: Rocket\nmetadata:\n  name: one\n"), text)
-    expect("\n  field 999: new\n" in shown("etcdctl", "get", "/new/field", "-w", "yaml"), "the new field is missing")
+    assert text.startswith("apiVersion: future/v9\nfield 2:\n  field 1: 3\n  field 2: moon\nkind: Rocket\nmetadata:\n  name: one\n"), text
+    assert "\n  field 999: new\n" in shown("etcdctl", "get", "/new/field", "-w", "yaml"), "the new field is missing"
     snapshot = save("new.db")
-    expect("are unknown" in shown("etcdutl", "snapshot", "object", snapshot, "/new/kind", status=1), "a manifest of numbers")
+    assert "are unknown" in shown("etcdutl", "snapshot", "object", snapshot, "/new/kind", status=1), "a manifest of numbers"
     text = shown("etcdutl", "snapshot", "object", snapshot, "/new/field")
-    expect("Left out: spec.field 999" in text and "999: new" not in text, text)
+    assert "Left out: spec.field 999" in text and "999: new" not in text, text
 
 
 def save(name):
@@ -99,10 +98,10 @@ def damaged_values():
     for value in values:
         put(b"/damaged", value)
     count = len(re.findall(r"^revision ", shown("etcdctl", "history", "/damaged"), re.M))
-    expect(count == len(values), f"history shows {count} of {len(values)} versions")
+    assert count == len(values), f"history shows {count} of {len(values)} versions"
     for value in (whole[:-1], stored(b"v1", b"Pod", (2, b"\x12\0" * 300_000))):
         put(b"/large", value)
-        expect(shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), "it is not shown as bytes")
+        assert shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), "it is not shown as bytes"
     return f"{count} versions"
 
 
@@ -126,7 +125,7 @@ def control_bytes():
     shown("etcdutl", "snapshot", "diff", empty, snapshot)
     shown("etcdutl", "db", "keys", snapshot)
     shown("etcdutl", "wal", "dump", server.directory)
-    expect(subprocess.check_output(command("etcdctl", "get", keys[0], "--print-value-only")) == ATTACK + b"\n", "plain get has changed")
+    assert subprocess.check_output(command("etcdctl", "get", keys[0], "--print-value-only")) == ATTACK + b"\n", "plain get has changed"
     revision = json.loads(shown("etcdctl", "del", "/attack/", "--prefix", "-w", "json"))["header"]["revision"]
     shown("etcdctl", "undelete", "/attack/", f"--rev={revision - 1}")
     text = ""
@@ -135,7 +134,7 @@ def control_bytes():
             while top.poll() is None:
                 put(keys[0], b"")
                 time.sleep(0.1)
-            expect(top.returncode == 0, "top has failed")
+            assert top.returncode == 0, "top has failed"
             text = harmless(top.stdout.read().decode(), "top")
 
 
@@ -151,7 +150,7 @@ def bounded(name, *arguments):
             process.kill()
     # Only `snapshot object` may refuse a value.
     is_refusal = process.returncode == 1 and b"is not an object of Kubernetes" in text
-    expect(process.returncode == 0 or is_refusal, f"{name} {arguments[-3:]} ends with {process.returncode} after {len(text)} bytes: {text[-200:]}")
+    assert process.returncode == 0 or is_refusal, f"{name} {arguments[-3:]} ends with {process.returncode} after {len(text)} bytes: {text[-200:]}"
     return text.decode()
 
 
@@ -211,9 +210,9 @@ def hostile_shapes():
                      ("visualizer", "kubernetes", endpoint, "--format", "html")):
             try:
                 bounded(*call)
-            except results.Wrong as error:
+            except AssertionError as error:
                 failures.append(f"{name}: {error}")
-    expect(not failures, "\n".join(failures))
+    assert not failures, "\n".join(failures)
     return f"{len(SHAPES)} shapes"
 
 
@@ -222,14 +221,14 @@ def large_outputs():
     put(b"/rows/long", b"v" * 500_000)
     for number in range(150):
         put(b"/rows/%d" % number, b"short")
-    expect(len(bounded("etcdctl", "get", "/rows/", "--prefix", "-w", "table")) < 600_000, "every row is as long as the longest")
+    assert len(bounded("etcdctl", "get", "/rows/", "--prefix", "-w", "table")) < 600_000, "every row is as long as the longest"
     put(b"/slashes" + b"/" * 500_000, b"")
-    expect(bounded("etcdctl", "tree", "/slashes", "--depth=1000000").count("\n") == 100, "the tree does not have 100 levels")
+    assert bounded("etcdctl", "tree", "/slashes", "--depth=1000000").count("\n") == 100, "the tree does not have 100 levels"
     lines = [b"%d" % number for number in range(100_000)]
     for value in lines, [b"first"] + lines[2:-1] + [b"last"]:
         put(b"/text", b"\n".join(value))
     text = bounded("etcdctl", "history", "/text").partition("changed\n")[2]
-    expect(text == "  - 0\n  - 1\n  - 99999\n  + first\n  + last\n", text[:200])
+    assert text == "  - 0\n  - 1\n  - 99999\n  + first\n  + last\n", text[:200]
 
 
 def hostile_keys():
@@ -248,7 +247,7 @@ def shared_schema():
     """each version of an ordinary definition gets the shared schema and columns"""
     put(b"/definition", definition(3, validation={"type": "object"}, additionalPrinterColumns=[{"JSONPath": ".a"}]))
     text = shown("etcdctl", "get", "/definition", "-w", "yaml")
-    expect(text.endswith("spec:\n  versions:\n" + "  - additionalPrinterColumns:\n    - jsonPath: .a\n    schema:\n      type: object\n" * 3), text)
+    assert text.endswith("spec:\n  versions:\n" + "  - additionalPrinterColumns:\n    - jsonPath: .a\n    schema:\n      type: object\n" * 3), text
 
 
 server = servers.Server("ours")

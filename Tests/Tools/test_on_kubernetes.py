@@ -19,7 +19,6 @@ import urllib.request
 from pathlib import Path
 
 from harness import control_plane, results
-from harness.results import expect
 from harness.servers import CHECKOUT, DEBIAN, KILLED_WITH_SCRIPT, PROGRAMS, free_ports, work_directory
 from playground import Desk, Terminal, wait_for
 
@@ -37,7 +36,7 @@ def playground():
     terminal = Terminal(desk, "--kubernetes --tls")
     try:
         wait_for(lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None, "Kubernetes", PATIENCE)
-        expect("get nodes" in terminal.output, terminal.output)
+        assert "get nodes" in terminal.output, terminal.output
         kubectl = functools.partial(control_plane.kubectl, re.search(r"--kubeconfig=(\S+)", terminal.output)[1])
         terminal.expect("playground> ")
         for command, text in [("kubectl create deployment web --image=nginx", "web created"), ("kubectl get pod none", "ended with code 1"),
@@ -50,10 +49,10 @@ def playground():
         terminal.expect("scales Deployment web from 1 to 20")
         cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
         desk.run("kill follower")
-        expect("Active" in kubectl(*cached), "the cache should answer without a majority")
+        assert "Active" in kubectl(*cached), "the cache should answer without a majority"
         for command in ["get", "pods"], ["create", "namespace", "late"]:
             printed = kubectl(*command, "--request-timeout=1s", check=False)
-            expect("web-" not in printed and "created" not in printed, f"without a majority, `kubectl {command[0]}` prints {printed}")
+            assert "web-" not in printed and "created" not in printed, f"without a majority, `kubectl {command[0]}` prints {printed}"
         terminal.type("start\r")
         terminal.expect("clients after")
         wait_for(lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE)
@@ -62,7 +61,7 @@ def playground():
         terminal.type("exit\r")
         wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
         left = subprocess.run(["pgrep", "-af", desk.directory], capture_output=True, text=True).stdout
-        expect(desk.is_clean() and not left, f"the prompt has left something behind: {left}")
+        assert desk.is_clean() and not left, f"the prompt has left something behind: {left}"
     finally:
         terminal.process.kill()
 
@@ -99,7 +98,7 @@ class Container:
 
     def run(self, *command):
         """What a command in this container prints, or None if it fails."""
-        expect(self.process.poll() is None, f"a member has ended:\n{self.log.read_text()[-1000:]}")
+        assert self.process.poll() is None, f"a member has ended:\n{self.log.read_text()[-1000:]}"
         variables = self.variables | {"ETCDCTL_ENDPOINTS": f"{self.address}:{self.ports[2379]}"}
         done = subprocess.run(command, env=variables, capture_output=True, text=True)
         return done.stdout if done.returncode == 0 else None
@@ -125,7 +124,7 @@ def survive_restarts(containers, is_healthy):
             container.start()
         for container in containers:
             keys = wait_for(lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all")
-            expect(len(keys.split()) == 6, f"a member has only the keys {keys.split()}")
+            assert len(keys.split()) == 6, f"a member has only the keys {keys.split()}"
     finally:
         for container in containers:
             container.kill()
@@ -193,15 +192,15 @@ def download():
         terminal.expect(outcome)
         wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the playground")
 
-    expect("in a terminal downloads them" in desk.run("--kubernetes", status=1), "a script should get advice instead of a question")
+    assert "in a terminal downloads them" in desk.run("--kubernetes", status=1), "a script should get advice instead of a question"
     answer("", "nothing was downloaded")
-    expect(not requests, f"{requests} were requested without permission")
+    assert not requests, f"{requests} were requested without permission"
     answer("y", "wrong checksum")
-    expect(not [file for file in tools.rglob("*") if file.is_file()], "a file with a wrong checksum was kept")
+    assert not [file for file in tools.rglob("*") if file.is_file()], "a file with a wrong checksum was kept"
     checksums[0] = hashlib.sha256(content).hexdigest()
     # These programs do nothing, so the next step fails.
     answer("y", "Kubernetes did not start")
-    expect(len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), "five programs should be installed, and no member running")
+    assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), "five programs should be installed, and no member running"
 
 
 if __name__ == "__main__":

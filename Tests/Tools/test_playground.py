@@ -23,7 +23,7 @@ import termios
 import time
 
 from harness import results
-from harness.results import Wrong, expect
+from harness.results import expect
 from harness.servers import CHECKOUT, SANITIZE, work_directory
 
 PROGRAM = os.environ.get("PLAYGROUND") or os.path.join(CHECKOUT, ".build", SANITIZE, "release", "playground")
@@ -34,7 +34,7 @@ def wait_for(condition, what, seconds=PATIENCE):
     """Returns the first result of the condition that is true."""
     deadline = time.monotonic() + seconds
     while not (result := condition()):
-        expect(time.monotonic() < deadline, f"not within {seconds} s: {what}")
+        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
         time.sleep(0.05)
     return result
 
@@ -51,7 +51,7 @@ class Desk:
         result = subprocess.run([PROGRAM, *command.split()], env=self.environment, capture_output=True, text=True, timeout=3 * PATIENCE,
                                 input=script or "", check=False)
         output = result.stdout + result.stderr
-        expect(result.returncode == status, f"`playground {command}` ended with {result.returncode}:\n{output}")
+        assert result.returncode == status, f"`playground {command}` ended with {result.returncode}:\n{output}"
         return output
 
     def svg(self, picture):
@@ -110,10 +110,10 @@ class Terminal:
             return all(text in self.output for text in texts)
         try:
             wait_for(find, " and ".join(f"`{text}`" for text in texts))
-        except Wrong as error:
+        except AssertionError as error:
             # The live table is drawn between saving and restoring the cursor, and would hide everything else.
             printed = re.sub(r"(?s)\x1b7.*?\x1b8", "", self.output)
-            raise Wrong(f"{error}; the last output is {printed[-600:]!r}") from error
+            raise AssertionError(f"{error}; the last output is {printed[-600:]!r}") from error
         self.output = self.output[max(self.output.index(text) + len(text) for text in texts):]
 
     def type(self, text):
@@ -151,13 +151,13 @@ def page():
     desk = Desk("page")
     commands = desk.run("help").split("\n\n")[-1]
     wanted = "".join(f"    {line}\n" for line in commands.splitlines())
-    expect(text.endswith(f"## All commands\n\n{wanted}"), f"Tutorials/raft/playground.md should end with this list:\n{wanted}")
+    assert text.endswith(f"## All commands\n\n{wanted}"), f"Tutorials/raft/playground.md should end with this list:\n{wanted}"
     for line in commands.splitlines():
         if line.startswith("  "):
-            expect("example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}")
+            assert "example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}"
     # The commands of the page can be pasted, with their comments.
     pasted = text[text.index("    put color blue "):text.index("Now lose the majority")]
-    expect("confirmed writes are there" in desk.run("", script=pasted), "the commands of the page should work")
+    assert "confirmed writes are there" in desk.run("", script=pasted), "the commands of the page should work"
 
 
 def operating():
@@ -166,47 +166,47 @@ def operating():
     begin = time.monotonic()
     line = desk.run("start --tag class")
     duration = time.monotonic() - begin
-    expect(len(desk.processes()) == 3, "`start` should leave three processes")
-    expect("revision 2" in desk.run("put color light blue"), "`put` should print the revision")
-    expect(desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written")
+    assert len(desk.processes()) == 3, "`start` should leave three processes"
+    assert "revision 2" in desk.run("put color light blue"), "`put` should print the revision"
+    assert desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
     printed = re.search(r"From another terminal:\n(.*)", line).group(1)
     output = subprocess.run(["/bin/bash", "-c", printed], env={**desk.environment, "PATH": "/none"}, capture_output=True, text=True, check=False).stdout
-    expect(output == "color\nlight blue\n", f"the printed command should work without our programs in the PATH: {printed}")
+    assert output == "color\nlight blue\n", f"the printed command should work without our programs in the PATH: {printed}"
     desk.etcdctl(line, "put shape round")
-    expect("shape = round" in desk.run("get sh*"), "`get` should read what etcdctl has written")
+    assert "shape = round" in desk.run("get sh*"), "`get` should read what etcdctl has written"
 
     before, processes = leader(desk, line), desk.processes()
-    expect("was killed" in desk.run("kill leader"), "`kill`")
-    expect(len(desk.processes()) == 2, "`kill` should end one process")
-    expect("stopped" in desk.run("status"), "`status` should show the killed member")
-    expect(leader(desk, line) != before, "another member should lead after the crash")
+    assert "was killed" in desk.run("kill leader"), "`kill`"
+    assert len(desk.processes()) == 2, "`kill` should end one process"
+    assert "stopped" in desk.run("status"), "`status` should show the killed member"
+    assert leader(desk, line) != before, "another member should lead after the crash"
     desk.run("start")
-    expect(len(set(desk.processes()) & set(processes)) == 2, "`start` should start only the missing member")
+    assert len(set(desk.processes()) & set(processes)) == 2, "`start` should start only the missing member"
     processes = desk.processes()
-    expect("All members are running" in desk.run("start --tag class"), "a second `start` should change nothing")
-    expect(desk.processes() == processes, "a second `start` should keep the processes")
-    expect("--members is for new ones" in desk.run("start --tag class --members 5", status=1), "options of an existing cluster")
+    assert "All members are running" in desk.run("start --tag class"), "a second `start` should change nothing"
+    assert desk.processes() == processes, "a second `start` should keep the processes"
+    assert "--members is for new ones" in desk.run("start --tag class --members 5", status=1), "options of an existing cluster"
     desk.run("put flag -- --verbose")
-    expect("flag = --verbose" in desk.run("get flag"), "a value that looks like an option")
+    assert "flag = --verbose" in desk.run("get flag"), "a value that looks like an option"
     for command in ("status", "draw replication"):
-        expect(max(map(len, desk.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns")
+        assert max(map(len, desk.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
 
     target = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
     desk.run(f"transfer n{target}")
-    expect(leader(desk, line) % 100 == target, "`transfer` should change the leader")
+    assert leader(desk, line) % 100 == target, "`transfer` should change the leader"
     old = desk.processes("n1")
     desk.run("restart n1")
-    expect(desk.processes("n1") and desk.processes("n1") != old, "`restart` should start a new process")
+    assert desk.processes("n1") and desk.processes("n1") != old, "`restart` should start a new process"
     desk.run("stop n2")
-    expect(not desk.processes("n2"), "`stop` should end the member")
-    expect("no member `n9`" in desk.run("stop n9", status=1), "an unknown member")
+    assert not desk.processes("n2"), "`stop` should end the member"
+    assert "no member `n9`" in desk.run("stop n9", status=1), "an unknown member"
 
     desk.run("stop")
-    expect(not desk.processes(), "`stop` should end all members")
-    expect(desk.run("start").count(f":{before}") > 0, "the ports should stay the same")
-    expect("light blue" in desk.etcdctl(line, "get color"), "the data should stay")
+    assert not desk.processes(), "`stop` should end all members"
+    assert desk.run("start").count(f":{before}") > 0, "the ports should stay the same"
+    assert "light blue" in desk.etcdctl(line, "get color"), "the data should stay"
     desk.run("clean --tag class")
-    expect(desk.is_clean(), "`clean` should remove everything")
+    assert desk.is_clean(), "`clean` should remove everything"
     return f"three members served after {duration:.1f} s"
 
 
@@ -215,25 +215,25 @@ def membership():
     desk = Desk("membership")
     line = desk.run("start --tag group --members 1")
     desk.run("data kubernetes")
-    expect("/registry/pods/default/web" in desk.etcdctl(line, "get --prefix /registry/pods --keys-only"), "`data kubernetes`")
+    assert "/registry/pods/default/web" in desk.etcdctl(line, "get --prefix /registry/pods --keys-only"), "`data kubernetes`"
     desk.run("data config")
-    expect("postgres" in desk.run("get /config/shop/*"), "`data config`")
+    assert "postgres" in desk.run("get /config/shop/*"), "`data config`"
     desk.run("add")
     members = json.loads(desk.etcdctl(line, "member list -w json"))["members"]
-    expect([member["name"] for member in members if not member.get("isLearner")] == ["n1", "n2"] or len(members) == 2,
-           f"`add` should add a voter, and there are {members}")
+    assert [member["name"] for member in members if not member.get("isLearner")] == ["n1", "n2"] or len(members) == 2, \
+        f"`add` should add a voter, and there are {members}"
     desk.run("remove n2")
-    expect(len(json.loads(desk.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it")
-    expect(not desk.processes("n2"), "a removed member should end")
-    expect("ready to serve" in desk.run("logs n1"), "`logs` should show the log")
+    assert len(json.loads(desk.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
+    assert not desk.processes("n2"), "a removed member should end"
+    assert "ready to serve" in desk.run("logs n1"), "`logs` should show the log"
     command = desk.run("commands")
     desk.run("stop")
     # By hand, as `commands` explains.
     lines = command[command.index("/"):].replace("\\\n", " ")
     with subprocess.Popen(lines.split(), stderr=subprocess.DEVNULL) as process:
         wait_for(lambda: "web" in desk.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand")
-        expect("leader" in desk.run("status"), "`status` should see a member that was started by hand")
-        expect(desk.processes() == [process.pid], "there should be one process")
+        assert "leader" in desk.run("status"), "`status` should see a member that was started by hand"
+        assert desk.processes() == [process.pid], "there should be one process"
         desk.run("stop")
     desk.run("clean")
 
@@ -251,19 +251,19 @@ def faults():
         wait_for(lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2), f"a new leader after `{command}`")
         wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"a put after `{command}`")
         for number in range(5):
-            expect("ok" in desk.run(f"put a {number}") and f"a = {number}" in desk.run("get a"), f"`put` and `get` after `{command}`")
-        expect("All faults have ended" in desk.run("heal"), "`heal`")
+            assert "ok" in desk.run(f"put a {number}") and f"a = {number}" in desk.run("get a"), f"`put` and `get` after `{command}`"
+        assert "All faults have ended" in desk.run("heal"), "`heal`"
         wait_for(lambda: desk.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1, f"one leader after `{command}`")
     follower = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
     desk.run(f"cut n{leader(desk, line) % 100} n{follower}")
-    expect("are lost" in desk.run("status"), "`status` should list the faults")
+    assert "are lost" in desk.run("status"), "`status` should list the faults"
     desk.run("heal")
-    expect("are lost" not in desk.run("status"), "`heal` should end them")
+    assert "are lost" not in desk.run("status"), "`heal` should end them"
     for member in (1, 2, 3):
         desk.run(f"slow-disk n{member} 300")
     begin = time.monotonic()
-    expect("OK" in desk.etcdctl(line, "put a c"), "a put with slow disks")
-    expect(time.monotonic() - begin > 0.3, "a put should take as long as the sync of a majority")
+    assert "OK" in desk.etcdctl(line, "put a c"), "a put with slow disks"
+    assert time.monotonic() - begin > 0.3, "a put should take as long as the sync of a majority"
     desk.run("clean")
 
 
@@ -284,7 +284,7 @@ def lesson():
         if command == "heal":
             wait_for(lambda: desk.run("status").count(" ok ") == 5, "five healthy members")
     terminal.type("exit\r")
-    expect(terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster")
+    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster"
 
 
 def small():
@@ -293,7 +293,7 @@ def small():
     port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag small"))[1]
     paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
     size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
-    expect(size < 10e6, f"without traces, the cluster takes {size} bytes")
+    assert size < 10e6, f"without traces, the cluster takes {size} bytes"
     desk.run("put color blue")
     # Ten minutes of heartbeats would take too long. Requests for the status are routine, too.
     connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
@@ -305,8 +305,8 @@ def small():
         return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
     newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
     first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
-    expect(first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes")
-    expect("color = blue" in desk.run("draw write color"), "the write should still be drawn")
+    assert first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes"
+    assert "color = blue" in desk.run("draw write color"), "the write should still be drawn"
     report = f"{size / 1e6:.1f} MB without traces; the first file has {first} bytes"
     desk.run("clean")
     return report
@@ -317,17 +317,17 @@ def election():
     desk = Desk("election")
     output = desk.run("--tls", script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election\ndraw write\ndraw read\ndraw mvcc\n"
                       "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
-    expect("confirmed writes are there" in output, f"the load should find all its writes:\n{output[:3000]}")
+    assert "confirmed writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without a confirmed write was (.*)\.\n", output).group(1))
     drawn = seconds(re.search(r"first write after (.*)\n", output).group(1))
-    expect(abs(pause - drawn) < 0.05 or not results.JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s")
+    assert abs(pause - drawn) < 0.05 or not results.JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
     picture = output[output.index("> draw election"):output.index("> draw write")]
     # A split vote, or an earlier election, changes the numbers of the terms.
     for text in ["led term", "leads term", "crash", "Votes for", "votes for itself"]:
-        expect(text in picture, f"the picture of the election should contain `{text}`:\n{picture}")
+        assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
     with open(desk.directory + ".svg", encoding="utf-8") as file:
-        expect("crash" in file.read(), "the SVG picture should show the crash")
-    expect(desk.is_clean(), "the data should be removed at the end")
+        assert "crash" in file.read(), "the SVG picture should show the crash"
+    assert desk.is_clean(), "the data should be removed at the end"
     return f"no write for {pause} s, and {drawn} s in the picture"
 
 
@@ -339,20 +339,20 @@ def busy():
         try:
             desk.run("put color blue")
             time.sleep(2)
-            expect("color = blue" in desk.run("draw write color"), "the write of one key should be found")
+            assert "color = blue" in desk.run("draw write color"), "the write of one key should be found"
             keys = desk.run("draw mvcc")
-            expect("color" in keys and "load/" not in keys, f"the keys of the load should be left out:\n{keys}")
+            assert "color" in keys and "load/" not in keys, f"the keys of the load should be left out:\n{keys}"
             old = re.match(r"\w+", desk.run("isolate leader"))[0]
             wait_for(lambda: "leads term" in (picture := desk.run("draw election")) and f"{old} led term" in picture, "another leader")
             time.sleep(2)
             desk.run("heal")
             repair = wait_for(lambda: re.search(r"the log of n\d (differs|lacks).*?\n *v\n", desk.run("draw replication"), re.S), "the repair")[0]
             rows = re.findall(r"^   n\d .* t\d+ *(.*)", repair, re.M)
-            expect(len(rows) == 5 and all(re.match(r"[\[(x]\d", row) for row in rows), f"each member should have entries:\n{repair}")
+            assert len(rows) == 5 and all(re.match(r"[\[(x]\d", row) for row in rows), f"each member should have entries:\n{repair}"
             for _ in range(5):
                 picture = desk.run("draw write")
                 holders = re.search(r"durable on (.*?)</", desk.svg("write"))
-                expect("✕" not in picture and (not holders or holders[1].count("+") >= 2), f"nothing is lost, and a majority commits:\n{picture}")
+                assert "✕" not in picture and (not holders or holders[1].count("+") >= 2), f"nothing is lost, and a majority commits:\n{picture}"
             paused = re.match(r"\w+", desk.run("pause follower"))[0]
             time.sleep(3)
             wait_for(lambda: f"{paused} (paused)" in desk.run("draw read"), "a member whose pause began before the picture")
@@ -368,7 +368,7 @@ def slow_motion():
     desk.run("kill leader")
     desk.run("put color blue")
     duration = seconds(re.search(r"leads term \d+ after (\S+ \w+)", desk.run("draw election")).group(1))
-    expect(duration > 4, f"the election took only {duration} s")
+    assert duration > 4, f"the election took only {duration} s"
     desk.run("clean")
     return f"an election took {duration} s"
 
@@ -379,7 +379,7 @@ def prompt():
     one, two = Terminal(desk), Terminal(desk, "--members 1")
     for terminal in (one, two):
         terminal.expect("playground> ")
-    expect(len(desk.processes()) == 4, "two clusters should run at the same time")
+    assert len(desk.processes()) == 4, "two clusters should run at the same time"
     one.type("put color blue\r")
     one.expect("ok, revision 2")
     two.type("get color\r")
@@ -396,15 +396,15 @@ def prompt():
     two.type("\x03")
     two.expect("`exit` ends the cluster")
     two.type("exit\r")
-    expect(two.wait() == 0, "`exit` should end the prompt")
-    expect(len(desk.processes()) == 2, "its member should end with it")
+    assert two.wait() == 0, "`exit` should end the prompt"
+    assert len(desk.processes()) == 2, "its member should end with it"
     one.type("load 100\r")
     one.expect("second 1")
     one.type("\x03")
     one.expect("confirmed writes are there")
     one.type("exit\r")
-    expect(one.wait() == 0, "`exit` should end the prompt")
-    expect(desk.is_clean(), "nothing should be left")
+    assert one.wait() == 0, "`exit` should end the prompt"
+    assert desk.is_clean(), "nothing should be left"
 
 
 #: What to type at the prompt, and a text that the program must then print. etcdctl judges the results below.
@@ -426,7 +426,7 @@ def typed():
     """Each command works at the prompt, too."""
     desk = Desk("typed")
     listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
-    expect(listed <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}")
+    assert listed <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}"
     terminal = Terminal(desk)
     wait_for(lambda: terminal.read() or "get color" in terminal.output, "the command for etcdctl")
     line = terminal.output
@@ -436,10 +436,10 @@ def typed():
         terminal.expect(command)
         terminal.expect(text)
     wait_for(lambda: "n2" not in desk.etcdctl(line, "member list"), "the removal of n2, according to etcdctl")
-    expect("n4" in desk.etcdctl(line, "member list"), "etcdctl should list the added member")
-    expect(desk.etcdctl(line, "get color") == "color\nblue\n", "etcdctl should read what was typed")
+    assert "n4" in desk.etcdctl(line, "member list"), "etcdctl should list the added member"
+    assert desk.etcdctl(line, "get color") == "color\nblue\n", "etcdctl should read what was typed"
     terminal.type("exit\r")
-    expect(terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data")
+    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
     return f"{len(TYPED)} commands"
 
 
@@ -451,7 +451,7 @@ def interrupt(terminal, command, delay):
     begin = time.monotonic()
     terminal.type("help get\r")
     terminal.expect("example: get")
-    expect(time.monotonic() - begin < 5, f"`{command}` should end soon after Ctrl-C")
+    assert time.monotonic() - begin < 5, f"`{command}` should end soon after Ctrl-C"
 
 
 def ctrl_c():
@@ -462,15 +462,15 @@ def ctrl_c():
     for number, (command, _) in enumerate(TYPED):
         before = set(desk.processes())
         interrupt(terminal, command, (0.01, 0.1, 0.4)[number % 3])
-        expect(len(before - set(desk.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members")
+        assert len(before - set(desk.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members"
     terminal.type("heal\r")
     terminal.expect("All faults have ended")
     desk.run("start")
-    expect("ok, revision" in desk.run("put color green"), "a write after all of that")
+    assert "ok, revision" in desk.run("put color green"), "a write after all of that"
     table = desk.run("status")
-    expect("stopped" not in table and "no leader" not in table, f"all members should work in the end:\n{table}")
+    assert "stopped" not in table and "no leader" not in table, f"all members should work in the end:\n{table}"
     terminal.type("exit\r")
-    expect(terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data")
+    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
 
 
 def no_majority():
@@ -485,13 +485,13 @@ def no_majority():
     interrupt(terminal, "put color red", 0.3)
     for command in ("put color red", "get color", "data config", "load", "load stop", "load 100", "kill leader", "transfer", "add", "remove n1", "status"):
         interrupt(terminal, command, 0.5)
-    expect(len(desk.processes()) == 1, "the last member should still run")
+    assert len(desk.processes()) == 1, "the last member should still run"
     terminal.type("put color blue\r")
     terminal.expect("needs 2 of its 3 members", "Ctrl-C")
     desk.run("start --tag three")
     terminal.expect("ok, revision")
     terminal.type("exit\r")
-    expect(terminal.wait() == 0, "`exit` should end the prompt")
+    assert terminal.wait() == 0, "`exit` should end the prompt"
     desk.run("clean --tag three")
 
 
@@ -502,14 +502,14 @@ def killed():
     for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):
         terminal = Terminal(desk)
         terminal.expect("playground> ")
-        expect(len(desk.processes()) == 4, "four members should run")
+        assert len(desk.processes()) == 4, "four members should run"
         terminal.process.send_signal(number)
         wait_for(lambda: len(desk.processes()) == 1, f"the end of its members after signal {number}", 2)
         terminal.wait()
     left = [name for name in os.listdir(desk.directory) if not name.startswith(".")]
-    expect(left == ["stays"], f"the data of the killed one should be removed, and there is {left}")
+    assert left == ["stays"], f"the data of the killed one should be removed, and there is {left}"
     attached = desk.run("--tag stays", script="put a b\n")
-    expect("continue" in attached and len(desk.processes()) == 1, "a prompt should not end a cluster that it has found running")
+    assert "continue" in attached and len(desk.processes()) == 1, "a prompt should not end a cluster that it has found running"
     desk.run("clean")
 
     # `start` must not continue the cluster of a prompt that was killed, because the next prompt would remove it.
@@ -523,7 +523,7 @@ def killed():
     terminal.expect("playground> ")
     terminal.type("exit\r")
     terminal.wait()
-    expect(desk.processes() == processes, "a prompt should not end the cluster of `start`")
+    assert desk.processes() == processes, "a prompt should not end the cluster of `start`"
     desk.run("clean")
 
 
@@ -534,7 +534,7 @@ def ports():
     desk.run("stop")
     port = int(re.search(r"127.0.0.1:(\d+)", line).group(1))
     with socket.create_server(("127.0.0.1", port)):
-        expect(f"another program uses port {port}" in desk.run("start --tag busy", status=1), "the message should name the port")
+        assert f"another program uses port {port}" in desk.run("start --tag busy", status=1), "the message should name the port"
     desk.run("start --tag busy")
     desk.run("clean")
 
@@ -559,7 +559,7 @@ def slow_end():
     with subprocess.Popen([sys.executable, "-c", SLOW_END, port, "--data-dir", f"{desk.directory}/slow/n1/data"], stdout=subprocess.PIPE) as member:
         member.stdout.readline()
         desk.run("restart n1")
-        expect(member.poll() == 0, "the old process should have ended")
+        assert member.poll() == 0, "the old process should have ended"
     desk.run("clean")
 
 

@@ -18,7 +18,6 @@ import time
 
 from harness import results
 from harness.browser import Browser
-from harness.results import expect
 from playground import PROGRAM, Desk, wait_for
 
 
@@ -34,7 +33,7 @@ class Playground:
 
     def read_until(self, text):
         while text not in (line := self.process.stdout.readline()):
-            expect(line and not line.startswith("Error"), f"the prompt should print `{text}`, not `{line}`")
+            assert line and not line.startswith("Error"), f"the prompt should print `{text}`, not `{line}`"
         return line
 
     def type(self, command, reply):
@@ -71,32 +70,32 @@ def screenshot(name):
 def strangers():
     """Without the token, from another site, or with another command, nothing happens. Other addresses of the machine do not connect."""
     live = playground()
-    expect(live.request("/data?token=TOKEN")[0] == live.request("/?token=TOKEN", Host=f"localhost:{live.port}")[0] == 200, "the right address")
+    assert live.request("/data?token=TOKEN")[0] == live.request("/?token=TOKEN", Host=f"localhost:{live.port}")[0] == 200, "the right address"
     for path, body in (("/", None), ("/data", None), ("/command", "kill n1")):
         for query in ("", "?token=", "?token=" + "0" * 32, "?token=" + live.token[:-1], "?token=TOKEN0"):
             status, text = live.request(path + query, body)
-            expect(status == 403 and live.token not in text, f"{path}{query} has the status {status}")
+            assert status == 403 and live.token not in text, f"{path}{query} has the status {status}"
         for headers in ({"Host": f"example.com:{live.port}"}, {"Host": f"127.0.0.1.example.com:{live.port}"}, {"Origin": "http://example.com"},
                         {"Origin": "null"}, {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"}):
-            expect(live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepts {headers}")
+            assert live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepts {headers}"
     for body in ("put a b", "stop n1", "remove n1", f"replay {live.desk.directory}/x.html", "draw election", "", b"\xff\0", "help"):
-        expect(live.request("/command?token=TOKEN", body)[0] == 400, f"the page accepts `{body}`")
+        assert live.request("/command?token=TOKEN", body)[0] == 400, f"the page accepts `{body}`"
     for body in ("kill", "kill n9", "kill n1 n2", "slow-disk n1 -1", "slow-disk n1 " + "9" * 30):
-        expect(live.request("/command?token=TOKEN", body)[0] == 409, f"`{body}` should fail")
-    expect(live.request("/command?token=TOKEN", "kill n1" + " " * 300)[0] == 413, "a long body should be rejected")
-    expect(live.request("/command?token=TOKEN&kill%20n1")[0] == 403 and live.request("/command?token=TOKEN")[0] == 404, "GET runs no command")
+        assert live.request("/command?token=TOKEN", body)[0] == 409, f"`{body}` should fail"
+    assert live.request("/command?token=TOKEN", "kill n1" + " " * 300)[0] == 413, "a long body should be rejected"
+    assert live.request("/command?token=TOKEN&kill%20n1")[0] == 403 and live.request("/command?token=TOKEN")[0] == 404, "GET runs no command"
     # A server that listens on all addresses would accept this one too.
     with socket.socket() as other:
-        expect(other.connect_ex(("127.0.0.2", int(live.port))) != 0, "the page should listen on 127.0.0.1 only")
-    expect(len(live.desk.processes()) == 3, "all members should still run")
-    expect("takes no command" in live.desk.run("status --page", status=1), "--page needs a prompt")
+        assert other.connect_ex(("127.0.0.2", int(live.port))) != 0, "the page should listen on 127.0.0.1 only"
+    assert len(live.desk.processes()) == 3, "all members should still run"
+    assert "takes no command" in live.desk.run("status --page", status=1), "--page needs a prompt"
 
 
 def press(button, member, reply):
     browser().choose("#target", member)
     browser().click(f"#{button}")
     browser().wait_for("!document.getElementById('reply').textContent.endsWith('…')")
-    expect(reply in browser().text("#reply"), f"the button `{button}` replies: {browser().text('#reply')}")
+    assert reply in browser().text("#reply"), f"the button `{button}` replies: {browser().text('#reply')}"
 
 
 def buttons():
@@ -104,7 +103,7 @@ def buttons():
     live = playground()
     browser().open(live.address)
     press("kill", "n2", "n2 was killed.")
-    expect(not live.desk.processes("n2") and len(live.desk.processes()) == 2, "only the process of n2 should have ended")
+    assert not live.desk.processes("n2") and len(live.desk.processes()) == 2, "only the process of n2 should have ended"
     browser().wait_for("document.querySelector('.stage').textContent.includes('down')")
     screenshot("killed")
     # Without a majority, `start` must not keep the next button waiting.
@@ -115,9 +114,9 @@ def buttons():
     for button, command in (("pause", "pause n1"), ("slow-disk", "slow-disk n1 200"), ("isolate", "isolate n1"), ("cut", "cut n1 n3")):
         reply, wanted = live.desk.run(command).strip(), faults()
         press("heal", "n1", "All faults have ended.")
-        expect(wanted and not faults(), f"`heal` should end {wanted}")
+        assert wanted and not faults(), f"`heal` should end {wanted}"
         press(button, "n1", reply)
-        expect(faults() == wanted, f"the button `{button}` causes {faults()}, and the command {wanted}")
+        assert faults() == wanted, f"the button `{button}` causes {faults()}, and the command {wanted}"
         live.desk.run("heal")
 
 
@@ -150,9 +149,9 @@ def speed():
     busy = max(delay(f"busy{number}") for number in range(5))
     screenshot("load")
     text, count = browser().text(".stage"), json.loads(live.request("/data?token=TOKEN")[1])[0]["futures"][0]["count"]
-    expect("idle0" in text and "leader" in text and count < 4000, f"the page has {count} events, and shows: {text[:600]}")
+    assert "idle0" in text and "leader" in text and count < 4000, f"the page has {count} events, and shows: {text[:600]}"
     live.type("load stop", "longest time")
-    expect(max(idle, busy) < 1 or not os.environ.get("ETCD_BENCH"), f"a write appears after {idle:.2f} s, under load after {busy:.2f} s")
+    assert max(idle, busy) < 1 or not os.environ.get("ETCD_BENCH"), f"a write appears after {idle:.2f} s, under load after {busy:.2f} s"
     return f"a write appears after at most {idle:.2f} s, under load {busy:.2f} s"
 
 
@@ -162,20 +161,20 @@ def file():
     path = os.path.join(live.desk.directory, ".run.html")
     live.type("put aLastKey blue", "ok")
     wait_for(lambda: "aLastKey" in live.request("/data?token=TOKEN")[1], "the write in the traces")
-    expect("must end in .html" in live.desk.run("replay n1", status=1), "the name of the file should be checked")
+    assert "must end in .html" in live.desk.run("replay n1", status=1), "the name of the file should be checked"
     live.desk.run(f"replay {path}")
     browser().open("file://" + path)
     browser().click("#last")
     browser().wait_for("document.querySelector('.keys').textContent.includes('aLastKey')")
-    expect(browser().evaluate("document.getElementById('live').hidden"), "a file should have no buttons for faults")
+    assert browser().evaluate("document.getElementById('live').hidden"), "a file should have no buttons for faults"
 
 
 def end():
     """The end of the prompt also ends the page and the members that a button has started."""
     live = playground()
     for command in ("kill n1", "start n1"):
-        expect(live.request("/command?token=TOKEN", command)[0] == 200, f"`{command}` should work")
-    expect(live.close() == 0, "the prompt should end normally")
+        assert live.request("/command?token=TOKEN", command)[0] == 200, f"`{command}` should work"
+    assert live.close() == 0, "the prompt should end normally"
     wait_for(live.desk.is_clean, "the end of all members")
 
 

@@ -30,7 +30,6 @@ from harness.api import METHODS, pb
 from harness.boltfile import crc32c
 from harness.comparison import Side
 from harness.members import PATIENCE, STEADY, Cluster
-from harness.results import Wrong
 from harness.servers import CHECKOUT, ETCDCTL, ETCDUTL, PROGRAMS, Server, work_directory
 
 TOOLS = {"ours": os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdutl"), "real": ETCDUTL}
@@ -48,7 +47,7 @@ def run(tool, *words):
 def must(tool, *words):
     code, output, errors = run(tool, *words)
     if code != 0:
-        raise Wrong(f"{tool} {' '.join(words)} ended with {code}: {errors[-500:]}")
+        raise AssertionError(f"{tool} {' '.join(words)} ended with {code}: {errors[-500:]}")
     return output + errors
 
 
@@ -91,7 +90,7 @@ class Printed(Server):
     def __init__(self, text):
         lines = [line.strip() for line in text.splitlines() if line.strip().startswith("etcd --name ")]
         if len(lines) != 1:
-            raise Wrong(f"the output has no command that starts the member: {text}")
+            raise AssertionError(f"the output has no command that starts the member: {text}")
         self.words = shlex.split(lines[0])[1:]
         super().__init__("ours", directory=self.words[self.words.index("--data-dir") + 1])
 
@@ -109,7 +108,7 @@ def check_start(server, wanted, what):
     side.close()
     server.stop()
     if found != wanted or put.header.revision != wanted[2] + 1:
-        raise Wrong(f"{what}: hash, compacted revision and revision are {found} instead of {wanted}")
+        raise AssertionError(f"{what}: hash, compacted revision and revision are {found} instead of {wanted}")
 
 
 # ---- Cases ------------------------------------------------------------------------------------------------
@@ -137,7 +136,7 @@ def status():
         ours, real = run("ours", *line), run("real", *line)
         # Our errors may continue with advice.
         if ours[:2] != real[:2] or ours[2].splitlines()[:1] != real[2].splitlines()[:1]:
-            raise Wrong(f"{' '.join(line)}: ours {ours}, real {real}")
+            raise AssertionError(f"{' '.join(line)}: ours {ours}, real {real}")
     return f"{len(lines)} command lines"
 
 
@@ -151,12 +150,12 @@ def raised():
         side = Side((Printed(text) if kind == "ours" else Server(kind, directory=directory)).start())
         old = side.ask("Range", pb.RangeRequest(key=b"last", revision=revision))
         if "has been compacted" not in str(old):
-            raise Wrong(f"{kind} still reads at revision {revision}: {old}")
+            raise AssertionError(f"{kind} still reads at revision {revision}: {old}")
         side.ask("Put", pb.PutRequest(key=b"last"))
         found.append(state_of(side) + (side.ask("Range", pb.RangeRequest(key=b"\0", range_end=b"\0")).count,))
         side.close()
     if found[0] != found[1] or found[0][1:3] != (revision + 1000, revision + 1001):
-        raise Wrong(f"hash, compacted revision, revision and keys: ours {found[0]}, real {found[1]}")
+        raise AssertionError(f"hash, compacted revision, revision and keys: ours {found[0]}, real {found[1]}")
     return f"both continue at revision {found[0][2]}"
 
 
@@ -177,7 +176,7 @@ def cluster():
             reply = member.ask("HashKV", timeout=PATIENCE)
             hashes.add((reply.hash, reply.compact_revision))
         if len(hashes) != 1:
-            raise Wrong(f"the members have different hashes: {hashes}")
+            raise AssertionError(f"the members have different hashes: {hashes}")
     finally:
         members.close()
     return f"three members continue at revision {state[2] + 1} with the same hash"
@@ -197,20 +196,20 @@ def recover():
         code, _, errors = run(TOOLS["ours"].replace("etcdutl", "etcdctl"), f"--endpoints={left.address}", "member", "add", "m4",
                               "--peer-urls=http://127.0.0.1:1", "--command-timeout=50s", "--dial-timeout=50s")
         if code != 1 or not errors.startswith("Error: etcdserver: unhealthy cluster\nIf a member has failed, remove it first."):
-            raise Wrong(f"with two of three members, `member add` ended with {code}: {errors}")
+            raise AssertionError(f"with two of three members, `member add` ended with {code}: {errors}")
         for member in members.members[1:]:
             member.stop()
         for present, advice in ((2, "Start them as usual, and then replace the others"), (3, "Start them as usual.\n")):
             text = must("ours", "recover", *(member.directory for member in members.members[-present:]))
             if f"A majority has every confirmed write. {advice}" not in text:
-                raise Wrong(f"{present} of three members are a majority: {text}")
+                raise AssertionError(f"{present} of three members are a majority: {text}")
         text = must("ours", "recover", left.directory + "/")
         if f"--backup-dir {left.directory}.backup\n" not in text:
-            raise Wrong(f"the copy would not be next to the data directory: {text}")
+            raise AssertionError(f"the copy would not be next to the data directory: {text}")
         check_start(Printed(text), (wanted.hash, wanted.compact_revision, wanted.header.revision), "the remaining member")
         for member in members.members:
             if (f"--name {member.name} " if member is left else f"etcdctl member add {member.name} ") not in text:
-                raise Wrong(f"the commands do not contain the name {member.name}: {text}")
+                raise AssertionError(f"the commands do not contain the name {member.name}: {text}")
     finally:
         members.close()
     return "a single member continues with all data"
@@ -230,7 +229,7 @@ def elsewhere():
     for command in (["recover", data], backup):
         code, _, errors = run("ours", *command)
         if code != 1 or "there is no log in" not in errors or "--wal-dir" not in errors:
-            raise Wrong(f"{command[0]} without --wal-dir ended with {code}: {errors}")
+            raise AssertionError(f"{command[0]} without --wal-dir ended with {code}: {errors}")
         must("ours", *command, "--wal-dir", log)
     check_start(Server("ours", f"{place}/copy", [f"--wal-dir={place}/copied-log", "--force-new-cluster"]), state, "the copy")
     return "2 commands"
@@ -273,11 +272,11 @@ def mistakes():
     for line in lines:
         code, _, _ = run("ours", *line)
         if code == 0 or contents(place) != before:
-            raise Wrong(f"{' '.join(line)} ended with {code}" + (" and has changed files" if contents(place) != before else ""))
+            raise AssertionError(f"{' '.join(line)} ended with {code}" + (" and has changed files" if contents(place) != before else ""))
     limited = "trap '' XFSZ; ulimit -f 8; exec \"$0\" backup --data-dir \"$1\" --backup-dir \"$2\""
     code, _, errors = run("sh", "-c", limited, TOOLS["ours"], data, new)
     if code != 1 or contents(place) != before:
-        raise Wrong(f"a backup that did not fit on the disk ended with {code}, or left files: {errors}")
+        raise AssertionError(f"a backup that did not fit on the disk ended with {code}, or left files: {errors}")
     return f"{len(lines)} command lines"
 
 
@@ -291,18 +290,18 @@ def interrupted():
         code, _, errors = run("strace", "-f", "-e", f"inject=rename,renameat,renameat2:signal=KILL:when={number}",
                               TOOLS["ours"], "snapshot", "restore", path, "--data-dir", data, "--wal-dir", log)
         if os.path.exists(log) and not os.path.exists(f"{data}/member/snap/db"):
-            raise Wrong(f"after a crash at rename {number}, there is a log without a database")
+            raise AssertionError(f"after a crash at rename {number}, there is a log without a database")
         if code == 0:
             break
     if code or number < 4 or os.listdir(data) != ["member"] or os.listdir(f"{place}/disk") != ["wal"]:
-        raise Wrong(f"restore {number} ended with {code}, or it left other files: {errors[-500:]}")
+        raise AssertionError(f"restore {number} ended with {code}, or it left other files: {errors[-500:]}")
     server = Server("ours", data, [f"--wal-dir={log}"]).start()
     side = Side(server)
     found = side.ask("Range", pb.RangeRequest(key=b"key", range_end=b"kez", count_only=True)).count
     side.close()
     server.stop()
     if found != 22:
-        raise Wrong(f"the restored server has {found} keys instead of 22")
+        raise AssertionError(f"the restored server has {found} keys instead of 22")
     return f"{number - 1} crashes"
 
 
@@ -312,7 +311,7 @@ def rejected(server):
         server.spawn().process.wait(60)
     except subprocess.TimeoutExpired:
         server.kill()
-        raise Wrong("a server has started with damaged files: " + server.tail(2)) from None
+        raise AssertionError("a server has started with damaged files: " + server.tail(2)) from None
     return server.tail(2)
 
 
@@ -342,9 +341,9 @@ def mixed():
                     ["snapshot", "restore", path, "--data-dir", target, "--skip-hash-check"]):
         code, output, errors = run("ours", *command)
         if code != 1 or "snapshot save" not in errors or os.path.exists(target):
-            raise Wrong(f"{' '.join(command)} ended with {code}: {(output + errors)[-500:]}")
+            raise AssertionError(f"{' '.join(command)} ended with {code}: {(output + errors)[-500:]}")
     if "outside its buckets" not in rejected(server):
-        raise Wrong("the server does not say why it does not start: " + server.tail(2))
+        raise AssertionError("the server does not say why it does not start: " + server.tail(2))
     return "rejected by 4 commands and the server"
 
 
@@ -360,7 +359,7 @@ def lost():
         shutil.rmtree(data)
         text = rejected(Server("ours", data, [f"--wal-dir={log}"]))
         if "its database is missing" not in text:
-            raise Wrong(f"the server does not say what is lost: {text}")
+            raise AssertionError(f"the server does not say what is lost: {text}")
     return "2 directories"
 
 
@@ -374,7 +373,7 @@ def outdated():
         shutil.rmtree(data)
         must(tool, "snapshot", "restore", path, "--data-dir", data)
         text = rejected(Server("ours", data, [f"--wal-dir={log}"]))
-        results.expect("it would undo the restore" in text, f"the server does not say which log is wrong: {text}")
+        assert "it would undo the restore" in text, f"the server does not say which log is wrong: {text}"
         shutil.rmtree(log)
         shutil.copytree(f"{data}/member/wal", log)
         check_start(Server("ours", data, [f"--wal-dir={log}"]), state, f"restored by {tool}, with a copy of the new log")
@@ -403,7 +402,7 @@ def unmounted():
         os.rename(log, log + ".away")
         text = rejected(one)
         if "already been bootstrapped" not in text or log not in text:
-            raise Wrong(f"the server does not say where its log should be: {text}")
+            raise AssertionError(f"the server does not say where its log should be: {text}")
         os.rename(log + ".away", log)
         one.start()
     finally:
@@ -418,7 +417,7 @@ def inside():
         data = os.path.join(folder(), "data")
         must("ours", "snapshot", "restore", path, "--data-dir", data, "--wal-dir", f"{data}/./{log}")
         if set(os.listdir(data)) - {"member", "wal"}:
-            raise Wrong(f"--wal-dir {log}: the restore left {os.listdir(data)}")
+            raise AssertionError(f"--wal-dir {log}: the restore left {os.listdir(data)}")
         check_start(Server("ours", data, [f"--wal-dir={data}/{log}"]), state, f"--wal-dir {log}")
     return "5 directories"
 
@@ -432,7 +431,7 @@ def misplaced():
     for name, advice in (("used", "use a new directory in it"), ("link", "use the path of its target")):
         text = rejected(Server("ours", flags=[f"--wal-dir={place}/{name}"]))
         if advice not in text or "replace the disk" in text:
-            raise Wrong(f"--wal-dir {name}: {text}")
+            raise AssertionError(f"--wal-dir {name}: {text}")
     return "2 directories"
 
 
@@ -449,7 +448,7 @@ def unwritable():
         text = rejected(server)
         os.chmod(path, 0o700)
         if "permission denied" not in text or f"member/{name}" not in text:
-            raise Wrong(f"the server does not name the directory: {text}")
+            raise AssertionError(f"the server does not name the directory: {text}")
     return "2 directories"
 
 
@@ -461,10 +460,10 @@ def online():
         must(ETCDCTL, endpoint, *words.split())
     must("ours", "check", endpoint, "--user=eve:e")
     if run("ours", "check", endpoint, "--user=eve:wrong")[0] == 0:
-        raise Wrong("a wrong password was accepted")
+        raise AssertionError("a wrong password was accepted")
     server.stop()
     if run("ours", "check", endpoint)[0] == 0:
-        raise Wrong("a member that is not running was healthy")
+        raise AssertionError("a member that is not running was healthy")
     return "3 checks"
 
 
@@ -478,14 +477,14 @@ def views():
         must("ours", "hashkv", path)
         must("ours", "snapshot", "diff", files[0], path)
         if contents(GOLDEN) != before:
-            raise Wrong(f"{path} has changed")
+            raise AssertionError(f"{path} has changed")
     for kind in ("ours", "real", "old"):
         server, side = filled(kind)
         side.close()
         server.stop()
         text = must("ours", "wal", "dump", server.directory)
         if text.count('put "key') != 60 or "compact up to revision 40" not in text:
-            raise Wrong(f"the log of {kind} is incomplete: {text[-1000:]}")
+            raise AssertionError(f"the log of {kind} is incomplete: {text[-1000:]}")
     return f"{len(files)} databases and 3 logs"
 
 
@@ -509,14 +508,14 @@ def newer():
         server = Server(kind, directory=directory).spawn()
         code, log = server.process.wait(60), Path(server.log).read_text()
         if code != 1 or "invalid downgrade; server version is lower than determined cluster version" not in log:
-            raise Wrong(f"{kind} did not reject the directory: {log[-1000:]}")
+            raise AssertionError(f"{kind} did not reject the directory: {log[-1000:]}")
     for line, expected in {
         f"recover {directory}": "572@2", f"wal dump {directory}": "entry 572@2  alarm", f"db buckets {directory}": "meta",
         f"db keys {directory}": '539_0  put "/tail/11"', f"db pages {directory}": "all", f"db check {directory}": "No problems. 254 keys",
         f"hashkv {database}": "442055811, 539, 461", f"snapshot diff {database} {GOLDEN}/etcd-3.6.14.db": "The keys are the same.",
     }.items():
         if expected not in (text := must("ours", *line.split())):
-            raise Wrong(f"etcdutl {line}: {text[-1000:]}")
+            raise AssertionError(f"etcdutl {line}: {text[-1000:]}")
     set_version(directory, b"3.6.0", b"3.5.0")
     # The hash is that of etcd 3.6.14.
     check_start(Server("ours", directory=directory), (442055811, 461, 539), "a directory of etcd 3.6 in a cluster of version 3.5")
@@ -549,7 +548,7 @@ def later():
             lease = ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=leased.lease, keys=True), root)
             try:
                 ask("Put", pb.PutRequest(key=b"key/1"), alice)
-                raise Wrong("alice, who may only read, has written")
+                raise AssertionError("alice, who may only read, has written")
             except grpc.RpcError as error:
                 if "permission denied" not in error.details():
                     raise
@@ -557,9 +556,9 @@ def later():
             channel.close()
             server.stop()
             if found != (wanted, 10, 25) or len(keys) != 19 or keys[b"key/3"] != b"changed-3" or b"key/5" in keys:
-                raise Wrong(f"a snapshot of {version}, started by {kind}: {found}, {keys}")
+                raise AssertionError(f"a snapshot of {version}, started by {kind}: {found}, {keys}")
             if (lease.grantedTTL, list(lease.keys)) != (100000, [b"leased"]) or b'"etcdcluster":"3.5.0"' not in version_of_cluster:
-                raise Wrong(f"a snapshot of {version}, started by {kind}: lease {lease}, {version_of_cluster}")
+                raise AssertionError(f"a snapshot of {version}, started by {kind}: lease {lease}, {version_of_cluster}")
     return "2 snapshots, restored by 2 tools, started by 2 servers"
 
 
@@ -583,9 +582,9 @@ def old_store():
         server.stop()
         code, output, errors = run("ours", "check", "v2store", *flags)
         if wanted not in output + errors or code != (step != "nothing"):
-            raise Wrong(f"with {step}, the command ended with {code}: {output}{errors}")
+            raise AssertionError(f"with {step}, the command ended with {code}: {output}{errors}")
     if "there is no log in" not in run("ours", "check", "v2store", *flags[:2])[2]:
-        raise Wrong("--wal-dir has no effect")
+        raise AssertionError("--wal-dir has no effect")
     return "3 directories"
 
 
@@ -613,15 +612,15 @@ def erased():
         database = Path(server.directory, "member/snap/db")
         if not is_running:
             server.stop()
-        results.expect(b"hunter2" in database.read_bytes(), "the compaction alone has removed the value, so this test shows nothing")
+        assert b"hunter2" in database.read_bytes(), "the compaction alone has removed the value, so this test shows nothing"
         must("ours", "defrag", f"--endpoints={server.address}" if is_running else f"--data-dir={server.directory}")
-        results.expect(b"hunter2" not in database.read_bytes(), f"the database still contains the deleted value; running: {is_running}")
+        assert b"hunter2" not in database.read_bytes(), f"the database still contains the deleted value; running: {is_running}"
         if is_running:
             server.stop()
         for kind in "ours", "real":
             again = Server(kind, server.directory).start()
             side = Side(again)
-            results.expect(state_of(side) == state, f"{kind} finds {state_of(side)} instead of {state}")
+            assert state_of(side) == state, f"{kind} finds {state_of(side)} instead of {state}"
             side.close()
             again.stop()
 

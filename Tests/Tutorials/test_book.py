@@ -16,7 +16,6 @@ import threading
 
 from harness import results
 from harness.browser import Browser
-from harness.results import expect
 from harness.servers import work_directory
 
 CHECKOUT, WORK = pathlib.Path(__file__).resolve().parents[2], pathlib.Path(work_directory())
@@ -68,7 +67,7 @@ def tool(name):
 @functools.cache
 def site():
     status, printed = run(TUTORIALS / "book/build", SITE)
-    expect(status == 0, printed)
+    assert status == 0, printed
     return printed.partition(":")[0]
 
 
@@ -82,7 +81,7 @@ def declarations():
     lines = SWIFT.split("\n")
     for label, line, first, last in ("A.add(_ x:)", 4, 2, 10), ("add(to)", 12, 12, 12), ("size", 13, 13, 13), ("wide", 14, 14, 18):
         wanted = line, "\n".join(text[4:] for text in lines[first - 1:last])
-        expect(excerpts.excerpt(SWIFT, label) == wanted, f"{label}: {excerpts.excerpt(SWIFT, label)}")
+        assert excerpts.excerpt(SWIFT, label) == wanted, f"{label}: {excerpts.excerpt(SWIFT, label)}"
 
 
 def mistakes():
@@ -97,48 +96,48 @@ def mistakes():
     for paragraph, reason in {"[`wide`](A.swift)": "1 excerpts", **MISTAKES}.items():
         (small / "README.md").write_text(f"# Start\n\n{paragraph}\n")
         status, printed = run(small / "book/build", PATH=path)
-        expect(bool(status) == (paragraph in MISTAKES) and reason in printed, f"{paragraph}: {printed}")
-    expect(run(small / "book/build", small, PATH=path)[0] == 1 and (small / "A.swift").exists(), "it has emptied a folder with other files")
+        assert bool(status) == (paragraph in MISTAKES) and reason in printed, f"{paragraph}: {printed}"
+    assert run(small / "book/build", small, PATH=path)[0] == 1 and (small / "A.swift").exists(), "it has emptied a folder with other files"
 
 
 def pages():
     built = site()
     lessons = sorted(TUTORIALS.glob("[0-9][0-9]-*.md"))
     labs = re.findall(r"(?m)^\| `([\w-]+)` .*\(\.\./(.*)\) \|$", (TUTORIALS / "labs/README.md").read_text())
-    expect(len(lessons) >= 15 and len(labs) >= 11, "the lessons or the labs were not found")
+    assert len(lessons) >= 15 and len(labs) >= 11, "the lessons or the labs were not found"
     for lesson, following in zip(lessons, [*(page.name for page in lessons[1:]), "source/README.md"]):
         text = lesson.read_text()
         ending = text.rpartition("\n---\n")[2]
-        expect("**You need:**" in text.partition("```")[0], f"{lesson.name} does not say what it needs")
-        expect(ending.endswith(f"({following})\n"), f"{lesson.name} does not end with a link to {following}")
-        expect(all(lab in ending for lab, page in labs if page == lesson.name), f"{lesson.name} does not end with its labs")
+        assert "**You need:**" in text.partition("```")[0], f"{lesson.name} does not say what it needs"
+        assert ending.endswith(f"({following})\n"), f"{lesson.name} does not end with a link to {following}"
+        assert all(lab in ending for lab, page in labs if page == lesson.name), f"{lesson.name} does not end with its labs"
     readme = (CHECKOUT / "README.md").read_text()
-    expect(len(readme.split()) < 450, "the README no longer fits on two screens")
+    assert len(readme.split()) < 450, "the README no longer fits on two screens"
     for path, heading in re.findall(r"\]\(([^)#]+)#?([^)]*)\)", readme):
-        expect((CHECKOUT / path).exists(), f"README.md: {path} does not exist")
+        assert (CHECKOUT / path).exists(), f"README.md: {path} does not exist"
         if heading:
             page = SITE / pathlib.Path(path).relative_to("Tutorials").with_suffix(".html")
-            expect(f'id="{heading}"' in page.read_text(), f"README.md: {path} has no heading {heading}")
+            assert f'id="{heading}"' in page.read_text(), f"README.md: {path} has no heading {heading}"
     return built
 
 
 def guide():
     """Each chapter has its parts, and the names in its text exist in the source."""
     chapters = sorted({*TUTORIALS.glob("source/*.md")} - {TUTORIALS / "source/README.md"})
-    expect(len(chapters) == 10, f"{len(chapters)} chapters")
+    assert len(chapters) == 10, f"{len(chapters)} chapters"
     for chapter in chapters:
         ours, _, theirs = chapter.read_text().partition("\n## In etcd\n")
-        expect(theirs and ours.count("](pictures/") == 1 and "\n\n[`" in ours, f"{chapter.name} lacks its picture, excerpts, or the part on etcd")
+        assert theirs and ours.count("](pictures/") == 1 and "\n\n[`" in ours, f"{chapter.name} lacks its picture, excerpts, or the part on etcd"
         code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)\)", ours))
         names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
-        expect(not (stale := names - {*re.findall(r"\w+", code)}), f"{chapter.name} names {stale}, which its files do not have")
+        assert not (stale := names - {*re.findall(r"\w+", code)}), f"{chapter.name} names {stale}, which its files do not have"
 
 
 def beginning():
     """A lesson says at once that a program is missing, as after the README's first command."""
     (WORK / "etcd").touch()
     _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=str(WORK), TMPDIR=str(WORK))
-    expect(re.findall(r"There is no (\w+)", printed) == ["etcdutl", "visualizer"], printed)
+    assert re.findall(r"There is no (\w+)", printed) == ["etcdutl", "visualizer"], printed
 
 
 def reading():
@@ -146,24 +145,24 @@ def reading():
     site()
     with Browser(1366, 768) as browser:
         visit(browser, f"file://{SITE}/source/raft.html")
-        expect("func grantsVote" in browser.text(".excerpt"), "the chapter on Raft lacks its excerpt")
+        assert "func grantsVote" in browser.text(".excerpt"), "the chapter on Raft lacks its excerpt"
         browser.click("#mdbook-search-toggle")
         browser.wait_for("document.activeElement.id === 'mdbook-searchbar'")
         for letter in "quorum":
             browser.press(letter)
         browser.wait_for("document.querySelector('#mdbook-searchresults-header').textContent.includes(\"'quorum'\")")
-        expect("Disaster recovery" in browser.text("#mdbook-searchresults a"), "the search for `quorum` misses the lesson on it")
+        assert "Disaster recovery" in browser.text("#mdbook-searchresults a"), "the search for `quorum` misses the lesson on it"
 
         visit(browser, f"file://{SITE}/01-first-keys.html")
-        expect(browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 5, "commands have no buttons to copy them")
-        expect(browser.text(".mobile-nav-chapters.next") == "2. A cluster of three →", "the arrow does not name the next lesson")
+        assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 5, "commands have no buttons to copy them"
+        assert browser.text(".mobile-nav-chapters.next") == "2. A cluster of three →", "the arrow does not name the next lesson"
         browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
         browser.resize(375, 667)
         for page in ("index", "09-backup-and-restore", "source/mvcc", "differences"):
             visit(browser, f"file://{SITE}/{page}.html")
-            expect(browser.evaluate("document.documentElement.matches('.navy')"), f"{page} is not dark")
-            expect(browser.evaluate("[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"),
-                   f"{page} is wider than a phone")
+            assert browser.evaluate("document.documentElement.matches('.navy')"), f"{page} is not dark"
+            assert browser.evaluate("[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"), \
+                f"{page} is wider than a phone"
 
 
 def players():
@@ -176,12 +175,12 @@ def players():
         visit(browser, f"{root}index.html")
         frame = "document.querySelector('.player iframe').contentDocument"
         browser.wait_for(f"{frame}?.querySelectorAll('.member').length === 3")
-        expect(browser.evaluate("[...document.querySelectorAll('.first-screen iframe, .entrances li')]"
-                                ".filter((node) => node.getBoundingClientRect().bottom <= innerHeight).length") == 5,
-               "the cluster and the four entrances are not on the first screen")
+        assert browser.evaluate("[...document.querySelectorAll('.first-screen iframe, .entrances li')]"
+                                ".filter((node) => node.getBoundingClientRect().bottom <= innerHeight).length") == 5, \
+            "the cluster and the four entrances are not on the first screen"
         visit(browser, f"{root}learn-raft.html")
         browser.wait_for("Boolean(document.querySelector('.player iframe').src)")
-        expect(browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, "stories load long before they are seen")
+        assert browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, "stories load long before they are seen"
         visit(browser, f"{root}04-elections.html")
         browser.evaluate("document.querySelector('.player iframe').scrollIntoView()")
         state = f"{frame}?.body?.dataset"
@@ -192,7 +191,7 @@ def players():
         browser.evaluate("document.querySelector('.replay iframe').scrollIntoView()")
         browser.wait_for("Boolean(document.querySelector('.replay iframe').contentWindow.viewer)")
         outside = [address for address in browser.requests if not address.startswith((root, "data:", "blob:", "about:"))]
-        expect(not outside, f"requests outside of the site: {outside}")
+        assert not outside, f"requests outside of the site: {outside}"
         host.shutdown()
 
 
@@ -208,18 +207,18 @@ def stories():
             browser.evaluate(change.format(address))
             browser.wait_for("document.body.dataset.state !== 'loading'")
             failed += [address] * browser.evaluate("document.body.dataset.state === 'failed'")
-    expect(len(addresses) >= 10 and failed == ["story=none"], f"these lead nowhere: {failed}")
+    assert len(addresses) >= 10 and failed == ["story=none"], f"these lead nowhere: {failed}"
 
 
 def workflows():
     """actionlint accepts them, and each step is one script that a test runs."""
     files = sorted((CHECKOUT / ".github/workflows").glob("*.yml"))
     status, printed = run(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
-    expect(status == 0 and len(files) == 3, printed)
+    assert status == 0 and len(files) == 3, printed
     tested = r"bash (\.ci/run|Tutorials/install\.sh|Tutorials/operations/release\.sh)|python3 Tutorials/(book/build|package/document)"
     for file in files:
         for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):
-            expect(re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`")
+            assert re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`"
 
 
 def downloads():
@@ -235,10 +234,10 @@ def downloads():
     variables = {"PATH": f"{folder}:{os.environ['PATH']}", "ETCD_TOOLS": f"{folder}/tools", "ETCD_TOOL_DOWNLOADS": f"file://{folder}"}
     installed = folder / "tools/mdbook/bin/mdbook"
     status, printed = run("bash", "Tutorials/scripts/book/tool.sh", "mdbook", **variables)
-    expect(status == 1 and "wrong checksum" in printed and not installed.exists(), printed)
+    assert status == 1 and "wrong checksum" in printed and not installed.exists(), printed
     (folder / "tool.sh").write_text(script.replace(checksum, run("sha256sum", folder / release)[1].split()[0]))
     status, printed = run("bash", folder / "tool.sh", "mdbook", **variables)
-    expect(status == 0 and str(installed) in printed and os.access(installed, os.X_OK), printed)
+    assert status == 0 and str(installed) in printed and os.access(installed, os.X_OK), printed
 
 
 if __name__ == "__main__":

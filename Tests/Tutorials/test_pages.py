@@ -14,7 +14,6 @@ import tempfile
 import time
 
 from harness import results
-from harness.results import Wrong
 from harness.servers import free_ports
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
@@ -101,7 +100,7 @@ def test_killed():
             while subprocess.run(["pgrep", "-f", "^sleep 98765"], capture_output=True).returncode != expected:
                 if time.monotonic() > deadline:
                     runner.kill()
-                    raise Wrong(f"its process has not {state}")
+                    raise AssertionError(f"its process has not {state}")
                 time.sleep(0.05)
             runner.kill()
             runner.wait()
@@ -118,7 +117,7 @@ def test_busy_port():
         unshare.chmod(0o755)
         status, output = run(page, PATH=f"{directory}:{os.environ['PATH']}")
     if status == 0 or f"port {port}, which the page uses, is not free" not in output:
-        raise Wrong(f"the page should fail and name the port, but:\n{output}")
+        raise AssertionError(f"the page should fail and name the port, but:\n{output}")
 
 
 def test_class():
@@ -134,7 +133,7 @@ def test_class():
         refused = labs("reset", program=f"{classroom}/anna/linearizable-or-not/bin/labs", directory="ben/linearizable-or-not")
         table = labs("check", "--all", ".")
     if "still uses the lab in" not in refused or re.findall(r"(?m)^(\w+) +linearizable-or-not +0  no answer$", table) != ["anna", "ben"]:
-        raise Wrong(refused + table)
+        raise AssertionError(refused + table)
 
 
 def test_stopped_servers():
@@ -145,7 +144,7 @@ def test_stopped_servers():
 
     def expect_result(wanted):
         table = labs("check", "--all", ".")
-        results.expect(table.endswith(f" 0  {wanted}\n"), f"the result should be `{wanted}`:\n{table}")
+        assert table.endswith(f" 0  {wanted}\n"), f"the result should be `{wanted}`:\n{table}"
 
     with tempfile.TemporaryDirectory() as classroom:
         try:
@@ -155,7 +154,7 @@ def test_stopped_servers():
         finally:
             labs("stop", "lost-disk")
         pathlib.Path(classroom, "lost-disk/answers.txt").write_text("prediction: yes\n")
-        results.expect("a member is not running" in labs("check", "lost-disk"), "the student's own check should miss the servers")
+        assert "a member is not running" in labs("check", "lost-disk"), "the student's own check should miss the servers"
         expect_result("no answer (stopped)")
 
 

@@ -19,7 +19,6 @@ import time
 
 from harness import results
 from harness.go import go
-from harness.results import expect
 from harness.student_programs import BEGINNER, DESIGNS, MISTAKES, REMOVALS
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
@@ -68,7 +67,7 @@ def student(name, language="python", **files):
 def python_student(name, *changes):
     text = SOLUTION
     for old, new in zip(changes[::2], changes[1::2]):
-        expect(text.count(old) == 1, f"{name}: the solution must contain `{old}` once")
+        assert text.count(old) == 1, f"{name}: the solution must contain `{old}` once"
         text = text.replace(old, new)
     return student(name, **{"raft.py": text})
 
@@ -89,14 +88,14 @@ def passes(folder, *stages):
     """Each stage repeats the stories of the earlier ones, so a few stages stand for all."""
     for options in [[]] if BENCH else [["--stage", stage, "--runs", 8] for stage in stages]:
         output, seconds = examine(folder, "--brief", *options)
-        expect(output.count("passed its goal") == (9 if BENCH else 1), f"{folder.name}: {output}")
+        assert output.count("passed its goal") == (9 if BENCH else 1), f"{folder.name}: {output}"
         print(f"       {folder.name:42} {seconds:4.1f} s  {output.splitlines()[-1]}", flush=True)
 
 
 def solutions():
     for language, name, stages in ("python", "raft.py", range(1, 10)), ("swift", "Raft.swift", [9]):
         text = (COURSE / "solutions" / name).read_text()
-        expect(text.count("\n") <= 500, f"{name} is too long")
+        assert text.count("\n") <= 500, f"{name} is too long"
         passes(student(f"{language} solution", language, **{name: text}), *stages)
 
 
@@ -117,7 +116,7 @@ def features():
     """Without its feature, a stage fails."""
     for name, (stage, *changes) in REMOVALS.items():
         output, _ = examine(python_student(name, *changes), "--stage", stage, "--brief", "--runs", 0)
-        expect("FAILED" in output and "Course-P" not in output, f"{name}: {output}")
+        assert "FAILED" in output and "Course-P" not in output, f"{name}: {output}"
 
 
 def mistakes():
@@ -127,17 +126,17 @@ def mistakes():
         print(f"       {name:42} {seconds:4.1f} s  {output.splitlines()[0]} {''.join(re.findall('Shrunk.*', output))}", flush=True)
         if f": {rule} (" not in output.splitlines()[0]:
             missed.append(name)
-    expect(not missed, f"not found, or with another rule: {missed}")
+    assert not missed, f"not found, or with another rule: {missed}"
 
 
 def report():
     """A failure is drawn, and its seed repeats it."""
     folder = python_student("report", *MISTAKES["forgets its vote in a restart"][2:])
     output, _ = examine(folder, "--stage", 3)
-    expect(" steps to 4." in output and "crash" in output and "breaks Raft-E2" in output, output)
+    assert " steps to 4." in output and "crash" in output and "breaks Raft-E2" in output, output
     for name in "election.svg", "replication.svg", "replay.html":
-        expect("Raft-E2" in (folder / "last-run" / name).read_text(), f"{name} does not name the rule")
-    expect(examine(*output.split("To repeat it: examiner ")[1].split())[0] == output, "the seed leads to another report")
+        assert "Raft-E2" in (folder / "last-run" / name).read_text(), f"{name} does not name the rule"
+    assert examine(*output.split("To repeat it: examiner ")[1].split())[0] == output, "the seed leads to another report"
 
 
 def offence():
@@ -145,14 +144,14 @@ def offence():
     folder = python_student("offence", *MISTAKES["commits without a majority"][2:])
     examine(folder, "--stage", 2)
     logs, _ = run(PROGRAMS / "visualizer", "replication", "--from", folder / "last-run/trace.ndjson", "--width", 200)
-    expect("may not commit entry 1" in logs and "a majority has it" not in logs and "match 1, next" in logs and " down " not in logs, logs)
-    expect(re.search(r"leader t1 +\S.* 1 +1 +0", logs.split("may not commit")[1]), f"the last frame lacks the commit:\n{logs}")
+    assert "may not commit entry 1" in logs and "a majority has it" not in logs and "match 1, next" in logs and " down " not in logs, logs
+    assert re.search(r"leader t1 +\S.* 1 +1 +0", logs.split("may not commit")[1]), f"the last frame lacks the commit:\n{logs}"
     events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
     opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])
-    expect("breaks Simulation-C4" in events[opening - 1], f"the replay opens at {events[opening - 1]}")
+    assert "breaks Simulation-C4" in events[opening - 1], f"the replay opens at {events[opening - 1]}"
     output, _ = examine(python_student("offence", *MISTAKES["counts votes of earlier terms"][2:]), "--stage", 1)
     before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", output).groups())
-    expect(after < before and re.search(r"is in term \d+, and this reply is of term \d+", output), output)
+    assert after < before and re.search(r"is in term \d+, and this reply is of term \d+", output), output
 
 
 def hidden_mistakes():
@@ -162,9 +161,9 @@ def hidden_mistakes():
         folder = python_student(name, *changes)
         output, _ = examine(folder, "--stage", stage)
         before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", output).groups())
-        expect(after < before and re.search(f"{rule} .*{explanation}", output), output)
+        assert after < before and re.search(f"{rule} .*{explanation}", output), output
         for picture in "election.svg", "replication.svg", "replay.html":
-            expect(rule in (folder / "last-run" / picture).read_text(), f"{name}: {picture} does not name the rule")
+            assert rule in (folder / "last-run" / picture).read_text(), f"{name}: {picture} does not name the rule"
 
 
 def leftovers():
@@ -186,25 +185,25 @@ def eventually(condition, complaint):
         if condition():
             return
         time.sleep(0.05)
-    expect(False, complaint)
+    assert False, complaint
 
 
 def handout():
     """It has the pages and the templates, no solution, and no link that leads nowhere."""
     folder = SCRATCH / "handout"
     output, _ = run(sys.executable, CHECKOUT / "Tutorials/labs/labs", "handout", folder)
-    expect((folder / "templates/Go/run-raft").exists() and not list(folder.rglob("solution*")), output)
+    assert (folder / "templates/Go/run-raft").exists() and not list(folder.rglob("solution*")), output
     for page in folder.glob("*.md"):
         for link in re.findall(r"\]\((?!http)([^)#]+)", page.read_text()):
-            expect((folder / link).exists(), f"{page.name} links to {link}")
-    expect(not any("def on_appendReply" in file.read_text() for file in folder.rglob("*.py")), "it contains the solution")
+            assert (folder / link).exists(), f"{page.name} links to {link}"
+    assert not any("def on_appendReply" in file.read_text() for file in folder.rglob("*.py")), "it contains the solution"
 
 
 def accidents():
     for line, rule, advice in ACCIDENTS:
         folder = python_student("accident", "    def on_timeout(self, _):\n", f"    def on_timeout(self, _):\n        import random, sys\n        {line}\n")
         output, _ = examine(folder, "--stage", 1, *(["--patience", 1] if "while" in line else []))
-        expect(f": {rule} (" in output.splitlines()[0] and advice in output, f"{line}:\n{output}")
+        assert f": {rule} (" in output.splitlines()[0] and advice in output, f"{line}:\n{output}"
 
 
 def templates():
@@ -213,7 +212,7 @@ def templates():
     inputs, seed = [], 23  # the stories from here on have changes, snapshots and watches
     while len({json.loads(line)["type"] for line in inputs}) < 12:  # all but `timeout`, which the templates answer themselves
         seed += 1
-        expect(seed < 40, "the runs lack a kind of input")
+        assert seed < 40, "the runs lack a kind of input"
         examine(folder, "--stage", 8, "--seed", seed)
         inputs += [line for path in sorted(folder.glob("last-run/*.input")) for line in path.read_text().splitlines() if '"timeout"' not in line]
     for language in "python", "swift", "go", "rust", "java":
@@ -226,9 +225,9 @@ def templates():
             marked = [{**json.loads(line), "echo": True} for line in inputs]
             answers, _ = run(folder / "run-raft", text="".join(json.dumps(line, separators=",:") + "\n" for line in marked))
             expected = [{"role": "follower", "term": 0, "effects": [] if line["type"] == "start" else [line]} for line in marked]
-            expect(answers.startswith("{") and [json.loads(line) for line in answers.splitlines()] == expected, f"{language}: {answers[:2000]}")
+            assert answers.startswith("{") and [json.loads(line) for line in answers.splitlines()] == expected, f"{language}: {answers[:2000]}"
         output, _ = examine(folder, "--brief")
-        expect("seed 0: Simulation-C6" in output and "there is no leader" in output, f"{language}: {output}")
+        assert "seed 0: Simulation-C6" in output and "there is no leader" in output, f"{language}: {output}"
 
 
 def goals(draws=False):
@@ -241,7 +240,7 @@ def goals(draws=False):
         path = COURSE / f"pictures/{stage}.svg"
         if draws:
             path.write_text(picture)
-        expect(path.read_text() == picture, f"{path} is out of date: run test_students.py --draw")
+        assert path.read_text() == picture, f"{path} is out of date: run test_students.py --draw"
 
 
 def teacher():
@@ -253,10 +252,10 @@ def teacher():
         python_student(f"class/finished {number}")
     output, seconds = run(sys.executable, CHECKOUT / "Tutorials/labs/labs", "check", "--all", SCRATCH / "class")
     table = (SCRATCH / "class/results.csv").read_text()
-    expect(re.search(r"(?m)^counts-a-vote-twice,0,.*Simulation-C5.*,4.0,\d+,4.0,\d+$", table), table)
+    assert re.search(r"(?m)^counts-a-vote-twice,0,.*Simulation-C5.*,4.0,\d+,4.0,\d+$", table), table
     print(f"{output}       {seconds:.0f} s of CPU")
-    expect(output.count("build-your-own") == (30 if BENCH else 3) and seconds < 2 * 45 * 60, "a student is missing, or it took too long")
-    expect("\n   10  solved\n" in output if BENCH else re.search(r"3  stage 1.*\n(.*\n)+ +2  Simulation-C5.*\n +1  Raft-E2", output), "the summary is wrong")
+    assert output.count("build-your-own") == (30 if BENCH else 3) and seconds < 2 * 45 * 60, "a student is missing, or it took too long"
+    assert "\n   10  solved\n" in output if BENCH else re.search(r"3  stage 1.*\n(.*\n)+ +2  Simulation-C5.*\n +1  Raft-E2", output), "the summary is wrong"
 
 
 if __name__ == "__main__":

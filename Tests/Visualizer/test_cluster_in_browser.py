@@ -22,7 +22,6 @@ import threading
 from harness import results
 from harness.browser import PATIENCE, Browser
 from harness.replay_moments import same, visualizer
-from harness.results import expect
 from harness.servers import CHECKOUT, ETCDCTL, Server, work_directory
 
 PUBLISHED = f"{CHECKOUT}/Visualizer/Pictures/cluster.html"
@@ -72,7 +71,7 @@ def build():
     """The sources compile for the browser."""
     if "ETCD_PAGE" not in os.environ:
         built = subprocess.run([f"{CHECKOUT}/Visualizer/Page/Browser/build", "--quick"], capture_output=True, text=True)
-        expect(built.returncode == 0, "\n".join(line for line in built.stderr.splitlines() if "error: " in line or "build: " in line))
+        assert built.returncode == 0, "\n".join(line for line in built.stderr.splitlines() if "error: " in line or "build: " in line)
 
 
 def native():
@@ -84,14 +83,14 @@ def native():
             theirs = visualizer("demo", demo, "--seed", seed, "--format", "ndjson")
             # The simulator writes the events in its own order, and the visualizer in that of their causes.
             differences = set(ours.splitlines()) ^ set(theirs.splitlines())
-            expect(ours.count("\n") == theirs.count("\n") > 20 and not differences, f"{demo} with seed {seed}: {sorted(differences)[:2] or ours[:200]}")
+            assert ours.count("\n") == theirs.count("\n") > 20 and not differences, f"{demo} with seed {seed}: {sorted(differences)[:2] or ours[:200]}"
             large |= {number for number in re.findall(r"\b\d{10,}\b", ours) if int(number) >= 2**32}
         ours = browser.evaluate(f"site.player.simulator.ask('replay {demo} 1')")
         theirs = f"[{','.join(DATA.findall(visualizer('demo', demo, '--format', 'html')))}]"
         place = len(os.path.commonprefix([ours, theirs]))
         same(ours[max(0, place - 60):place + 60], theirs[max(0, place - 60):place + 60], f"the replay of {demo}")
     # An `Int` has 32 bits in the browser.
-    expect(len(large) > 100, f"the traces have only {len(large)} numbers above 2^32")
+    assert len(large) > 100, f"the traces have only {len(large)} numbers above 2^32"
     return f"{len(demos)} demos with {len(seeds)} seeds have the traces and sentences of the native program, with {len(large)} numbers above 2^32"
 
 
@@ -100,7 +99,7 @@ def tell(name, count, folder=None):
     for step in range(1, count + 1):
         browser.wait_for(f"document.body.dataset.step === '{step}' || document.body.dataset.state === 'failed'")
         settle()
-        expect(not re.search(r"undefined|[{}`*]|cannot print", browser.text("main > :not([hidden])")), f"{name} {step}: {browser.text('#caption')}")
+        assert not re.search(r"undefined|[{}`*]|cannot print", browser.text("main > :not([hidden])")), f"{name} {step}: {browser.text('#caption')}"
         for size in SIZES if folder else []:
             resize(size)
             browser.screenshot(os.path.join(folder, f"{size}-{name}-{step:02}.png"))
@@ -111,7 +110,7 @@ def tell(name, count, folder=None):
 def stories():
     lengths = browser.evaluate("site.stories.map(({ name, steps }) => [name, steps.length])")
     same(len(browser.texts("#contents li a")), len(lengths) + 1, "the list of stories, and the sandbox")
-    expect(browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), "a caption has no claim")
+    assert browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), "a caption has no claim"
     for name, count in lengths:
         tell(name, count, folder=os.environ.get("ETCD_PICTURES"))
     return f"the claims of {sum(count for _, count in lengths)} captions in {len(lengths)} stories are true"
@@ -123,7 +122,7 @@ def false_caption():
     visit("story=one-server&step=2")
     browser.click("#next")
     browser.wait_for("document.body.dataset.state === 'failed'")
-    expect("step 3 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem"))
+    assert "step 3 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem")
 
 
 def story_controls():
@@ -135,13 +134,13 @@ def story_controls():
             .observe(document.querySelector(".ring-flights"), { subtree: true, attributes: true })""")
     browser.press("ArrowRight")
     browser.wait_for("document.body.dataset.step === '3' && document.body.dataset.state === 'ready'")
-    expect(browser.evaluate("places.size") > 2, "the entry does not move")
+    assert browser.evaluate("places.size") > 2, "the entry does not move"
     motion("reduce")
     browser.click("#back")
     browser.wait_for("location.hash === '#story=write&step=2'")
     browser.click("#story-details")
     sentence = browser.wait_for("document.querySelector('iframe').contentDocument?.querySelector('.what')?.textContent")
-    expect("entry 5" in sentence, f"the details say: {sentence}")
+    assert "entry 5" in sentence, f"the details say: {sentence}"
     browser.click("#replay button")
     browser.click("#take-over")
     browser.wait_for("site.sandbox.scene && document.body.dataset.state === 'ready'")
@@ -237,10 +236,10 @@ def keyboard():
         browser.press(key)
     settle()
     wait(10)
-    expect(browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), browser.text("#told"))
+    assert browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), browser.text("#told")
     nodes = browser.call("Accessibility.getFullAXTree")["nodes"]
     controls = [node for node in nodes if not node["ignored"] and node["role"]["value"] in ("button", "link", "slider", "combobox", "textbox")]
-    expect(len(controls) > 15 and all(node["name"]["value"] for node in controls), f"one of {len(controls)} controls has no name")
+    assert len(controls) > 15 and all(node["name"]["value"] for node in controls), f"one of {len(controls)} controls has no name"
 
 
 def etcdctl():
@@ -270,27 +269,27 @@ def playground():
     table = open(f"{CHECKOUT}/Sources/Tools/playground/Commands/Commands.swift").read()
     # Kubernetes does not run in a browser.
     examples = re.findall(r'"([^"]+)",\s+Session\.(?!kubectl)', table)
-    expect(len(examples) > 20, f"the playground has only the examples {examples}")
+    assert len(examples) > 20, f"the playground has only the examples {examples}"
     for example in examples:
         film = run([example], rest=500)
-        expect(not any(output["isError"] for output in film["lines"][1]["outputs"]), f"`{example}` prints {outputs(film)[0]}")
+        assert not any(output["isError"] for output in film["lines"][1]["outputs"]), f"`{example}` prints {outputs(film)[0]}"
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
     film = run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual")
-    expect(film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}")
-    expect("n2 leads term 3" in outputs(film)[6], outputs(film)[6])
-    expect("too old" in outputs(run(["status", "draw election"], gap=20_000))[1], "an election is drawn without its messages")
+    assert film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}"
+    assert "n2 leads term 3" in outputs(film)[6], outputs(film)[6]
+    assert "too old" in outputs(run(["status", "draw election"], gap=20_000))[1], "an election is drawn without its messages"
     for command, words in [("load 3", "All 6 confirmed writes are there"), ("data config", "15 keys were written")]:
         printed = outputs(run([command], rest=5000))[0]
-        expect(words in printed, printed)
+        assert words in printed, printed
     printed = outputs(run(["isolate n1", "load 3", "timeout n2"], rest=7000, style="manual", without="majority"))[1]
-    expect("2 of 6 confirmed writes are LOST" in printed, printed)
+    assert "2 of 6 confirmed writes are LOST" in printed, printed
 
 
 def membership():
     """The leader refuses what a server refuses, each change gets a reply, and only the first entry of a term has a crown."""
     same(outputs(run(["kill follower", "remove follower", "put x 1"]))[1:], ["Error: etcdserver: unhealthy cluster", "OK"], "the replies")
     added, removed = outputs(run(["add", "remove n4"], gap=9000))
-    expect("n4 is up to date and votes" in added and "n4 was removed" in removed, f"{added} {removed}")
+    assert "n4 is up to date and votes" in added and "n4 was removed" in removed, f"{added} {removed}"
     visit("sandbox&do=0:timeout+n1&do=6000:add&do=6000:add&at=7000")
     labels = browser.evaluate("site.sandbox.scene.members[0].entries.map(({ label }) => label)")
     same([label == "" for label in labels], [True, False, False, False], "the crowns in the log of n1")
@@ -300,7 +299,7 @@ def sentences():
     """The sentence below the ring says what the last actions have done."""
     for lines, words in [(["isolate n3"], "n3 is cut off from n1 n2"), (["stop"], "stops"), (["stop", "start"], "starts")]:
         visit("sandbox&do=0:timeout+n1" + "".join(f"&do=1000:{line.replace(' ', '+')}" for line in lines) + "&at=1010")
-        expect(words in browser.text("#told"), f"after {lines}: {browser.text('#told')}")
+        assert words in browser.text("#told"), f"after {lines}: {browser.text('#told')}"
 
 
 def long_run():
@@ -310,7 +309,7 @@ def long_run():
     browser.evaluate("window.busy = site.player.simulator.worker; 0")
     visit("story=write")
     settle()
-    expect(browser.evaluate("site.player.simulator.worker !== busy"), "the story has waited for the long run")
+    assert browser.evaluate("site.player.simulator.worker !== busy"), "the story has waited for the long run"
 
 
 def mistakes():
@@ -319,18 +318,18 @@ def mistakes():
                            ("sandbox&members=8", "1 to 7"), ("sandbox&seed=18446744073709551616", "seed"), ("sandbox&without=x", "no rule"),
                            ("sandbox&do=x", "an action looks"), ("sandbox&at=99999999999", "not a time"), ("sandbox&style=a+b", "wrong value")]:
         visit(address)
-        expect(words in browser.text("#problem:not([hidden])"), f"#{address}: {browser.text('#problem')}")
+        assert words in browser.text("#problem:not([hidden])"), f"#{address}: {browser.text('#problem')}"
     lines = ["x", "put", "put a", "put a 1 --x", "get a b c", "get a --rev=x", "kill", "kill n9", "cut n1 n1", "partition", "slow-disk n1 0", "put 'a",
              "lease", "lease grant 99999999999", "lease revoke last", "lease revoke zz", "txn", "txn a then", "txn x() = 1 then", "txn then kill n1",
              "drop n1 n2 99999999999", "draw x", "draw key", "data x", "load 0", "load stop", "logs n9", "heal n1", "''", "put '' 1"]
     for line in run(lines, gap=10)["lines"][1:]:
-        expect(line["outputs"] and line["outputs"][0]["isError"], f"`{line['text']}` prints {line['outputs']}")
+        assert line["outputs"] and line["outputs"][0]["isError"], f"`{line['text']}` prints {line['outputs']}"
     visit("sandbox&do=0:timeout+n1&at=1000")
     browser.evaluate("site.player.simulator.film = () => site.player.simulator.ask('trace no-such-demo 1')")
     browser.click("#write")
     browser.wait_for("document.body.dataset.state === 'failed'")
-    expect("WebAssembly program has stopped" in browser.text("#problem"), browser.text("#problem"))
-    expect("do=1000:put+x+1" in browser.evaluate("document.getElementById('repeat').hash"), "the link lacks the action")
+    assert "WebAssembly program has stopped" in browser.text("#problem"), browser.text("#problem")
+    assert "do=1000:put+x+1" in browser.evaluate("document.getElementById('repeat').hash"), "the link lacks the action"
     browser.evaluate("delete site.player.simulator.film")
     browser.click("#again")
     settle()
@@ -344,16 +343,16 @@ def challenges():
         browser.click("#hint")
         for number in range(count):
             wait(1500)
-            expect(f"Hint {number + 1} of" in browser.text("#goal"), f"{name}: {browser.text('#goal')}")
+            assert f"Hint {number + 1} of" in browser.text("#goal"), f"{name}: {browser.text('#goal')}"
             browser.click("#follow-hint")
             settle()
         wait(3000)
-        expect("You have lost a confirmed write" in browser.text("#goal"), f"{name}: {browser.text('#goal')}")
+        assert "You have lost a confirmed write" in browser.text("#goal"), f"{name}: {browser.text('#goal')}"
         end = browser.evaluate("site.sandbox.time")
         browser.click("#with-rule")
         browser.wait_for("!site.sandbox.run.setup.without && document.body.dataset.state === 'ready'")
         wait(end + 2000)
-        expect("The rule is on" in browser.text("#goal") and len(browser.texts("#output .is-typed")) == count, f"{name}: {browser.text('#goal')}")
+        assert "The rule is on" in browser.text("#goal") and len(browser.texts("#output .is-typed")) == count, f"{name}: {browser.text('#goal')}"
     return f"the hints of {len(tasks)} challenges lose a write without the rule, and none with it"
 
 
@@ -372,10 +371,10 @@ def monkey():
         style = ["manual", "paper", "etcd"][number % 3]
         script = lines(commands + (others if style == "etcd" else [])) + ["heal", "start", "timeout n2"]
         film = run(script, gap=generator.choice([70, 250, 600]), style=style, seed=generator.getrandbits(53))
-        expect(film["isPrinted"] and not film["losses"], f"{script}: {film['losses']}")
+        assert film["isPrinted"] and not film["losses"], f"{script}: {film['losses']}"
         confirmed += outputs(film).count("OK")
-    expect(confirmed > 5, f"only {confirmed} writes were confirmed")
-    expect(any(run(lines(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)), "no loss is found without a rule")
+    assert confirmed > 5, f"only {confirmed} writes were confirmed"
+    assert any(run(lines(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)), "no loss is found without a rule"
     return f"random commands with all rules on lose none of {confirmed} confirmed writes"
 
 
@@ -386,7 +385,7 @@ def timers():
         wanted = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
         errors = browser.evaluate(f"""site.player.simulator.film({wanted}, 0, 12000).then((film) => film.chapter.tables.timers
             .filter((timer) => film.runsOut(timer)).map((timer) => 100 * timer.ticks - film.timeOf(timer.until) + film.timeOf(timer.from)))""")
-        expect(len(errors) >= 3 and all(0 <= error <= 100 for error in errors), f"{style}: the timers are wrong by {errors} ms")
+        assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), f"{style}: the timers are wrong by {errors} ms"
 
 
 def memory():
@@ -396,7 +395,7 @@ def memory():
     early, late = (browser.evaluate(f"""site.player.simulator.film({wanted}, {time}).then((film) =>
         [site.player.simulator.bytes, film.chapter.steps.length, film.scene({time}).members.map(({{ keys }}) => keys.length)])""")
                    for time in (40_000, 4_000_000 if results.JUDGES_TIMES else 160_000))
-    expect(late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], f"first {early}, then {late}")
+    assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], f"first {early}, then {late}"
     return f"{late[0] >> 20} MiB, and {late[1]} events in the film"
 
 
@@ -420,7 +419,7 @@ def layout():
         for size in SIZES:
             resize(size)
             wrong += [f"{count} members on a {size}: {collision}" for collision in set(browser.evaluate(COLLISIONS))]
-    expect(not wrong, "; ".join(wrong))
+    assert not wrong, "; ".join(wrong)
 
 
 #: How people who lack one kind of cone see linear red, green and blue (Machado, Oliveira and Fernandes, 2009).
@@ -451,11 +450,11 @@ def colours():
             return getComputedStyle(document.body).color; })""")
         for ink in inks:
             darker, lighter = sorted(((seen(colour, "normal")[0] + 16) / 116) ** 3 + 0.05 for colour in (ink, ground))
-            expect(lighter / darker >= 4.5, f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme")
+            assert lighter / darker >= 4.5, f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
         for vision in VISIONS:
             terms = [seen(colour, vision) for colour in inks[3:]]
             nearest.append(min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms))))
-            expect(nearest[-1] > 20, f"with {vision}, two neighbouring terms differ by only {nearest[-1]:.0f} in the {theme} theme")
+            assert nearest[-1] > 20, f"with {vision}, two neighbouring terms differ by only {nearest[-1]:.0f} in the {theme} theme"
     return f"all text has a contrast of 4.5, and neighbouring terms differ by at least {min(nearest):.0f} for colour-blind readers"
 
 
@@ -471,9 +470,9 @@ def recorded():
     for _ in range(40):
         if role("n1") != "down":
             browser.press("ArrowRight")
-    expect(role("n1") == "down" and "n1 crash" in browser.text("#told"), browser.text("#told"))
+    assert role("n1") == "down" and "n1 crash" in browser.text("#told"), browser.text("#told")
     browser.click("#view")
-    expect("n1 crash" in browser.text(".what"), f"the details say: {browser.text('.what')}")
+    assert "n1 crash" in browser.text(".what"), f"the details say: {browser.text('.what')}"
 
 
 #: Plays all stories in a browser that no test controls, and posts what has happened.
@@ -524,18 +523,18 @@ def firefox():
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
         server.shutdown()
-    expect(reports and re.fullmatch(r"\d\d steps", reports[0]), f"Firefox reports {reports}")
+    assert reports and re.fullmatch(r"\d\d steps", reports[0]), f"Firefox reports {reports}"
     return f"Firefox has played {reports[0]}"
 
 
 def published():
-    expect(os.path.getsize(PUBLISHED) <= 3_000_000, "the page in the repository has more than 3 MB")
+    assert os.path.getsize(PUBLISHED) <= 3_000_000, "the page in the repository has more than 3 MB"
     browser.requests.clear()
     load("story=election&embed", PUBLISHED)
     first = browser.evaluate("performance.now()")
     tell("election", 7)
-    expect(all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), "the page uses the network")
-    expect(not results.JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms")
+    assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), "the page uses the network"
+    assert not results.JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms"
     return f"the copy in the repository works offline; its first picture needs {first:.0f} ms"
 
 

@@ -18,7 +18,6 @@ import subprocess
 from harness import results
 from harness.api import pb
 from harness.members import Cluster, retry, wait_for
-from harness.results import expect
 from harness.servers import work_directory
 from harness.visualizer import VISUALIZER
 
@@ -35,10 +34,10 @@ def draw(name, trace):
     texts = {}
     for picture in PICTURES:
         result = visualizer(picture, "--from", trace, "--width", "160")
-        expect(result.returncode == 0, f"{name}: there is no picture `{picture}`: {result.stderr}")
+        assert result.returncode == 0, f"{name}: there is no picture `{picture}`: {result.stderr}"
         texts[picture] = result.stdout
         drawn = visualizer(picture, "--from", trace, "--format", "svg", "-o", os.path.join(FOLDER, f"{name}-{picture}.svg"))
-        expect(drawn.returncode == 0, f"{name}: `{picture}` cannot be rendered: {drawn.stderr}")
+        assert drawn.returncode == 0, f"{name}: `{picture}` cannot be rendered: {drawn.stderr}"
     return texts
 
 
@@ -78,19 +77,19 @@ def ours():
     stop(cluster)
     texts = draw("ours", trace)
     for picture, text in texts.items():
-        expect("incomplete" not in text and "inferred" not in text, f"`{picture}` has a remark:\n{text[-1000:]}")
+        assert "incomplete" not in text and "inferred" not in text, f"`{picture}` has a remark:\n{text[-1000:]}"
     for member in cluster.members:
         for picture in ("election", "replication", "timeline"):
-            expect(member.name in texts[picture], f"`{picture}` does not show {member.name}")
-    expect(f"{second.name} becomes leader" in texts["timeline"], f"the timeline does not show the election of {second.name}")
+            assert member.name in texts[picture], f"`{picture}` does not show {member.name}"
+    assert f"{second.name} becomes leader" in texts["timeline"], f"the timeline does not show the election of {second.name}"
     limited = "trap '' XFSZ; ulimit -f 1; exec \"$0\" timeline --from \"$1\" >\"$2\""
     full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(FOLDER, "cut-off.txt")])
-    expect(full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}")
+    assert full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}"
     result = visualizer("export", "--from", trace, "--format", "tla")
     # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
     remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
-    expect(result.returncode == 0 or "pre-vote" in result.stderr and not remarks,
-           f"the specification has no line for a part of this history: {result.stderr}")
+    assert result.returncode == 0 or "pre-vote" in result.stderr and not remarks, \
+        f"the specification has no line for a part of this history: {result.stderr}"
     return f"{len(texts)} pictures, {result.stdout.count(chr(10))} lines for the specification"
 
 
@@ -108,15 +107,15 @@ def mixed():
     stop(cluster)
     texts = draw("mixed", trace)
     for picture in ("election", "replication", "timeline"):
-        expect(f"{real.name} recorded no trace" in texts[picture], f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}")
-    expect(f"{real.name} becomes leader" in texts["timeline"], "the timeline does not show that etcd wins the election")
+        assert f"{real.name} recorded no trace" in texts[picture], f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}"
+    assert f"{real.name} becomes leader" in texts["timeline"], "the timeline does not show that etcd wins the election"
     reason = f"{removed.name} stops: removed from the cluster"
-    expect(reason in texts["timeline"], f"the timeline does not say: {reason}")
-    expect(f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd")
+    assert reason in texts["timeline"], f"the timeline does not say: {reason}"
+    assert f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd"
     result = visualizer("export", "--from", trace, "--format", "tla")
     # As above, a member that starts late can learn the term from a rejected pre-vote.
     is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr
-    expect(result.returncode == 0 or is_explained, f"the export failed: {result.stderr}")
+    assert result.returncode == 0 or is_explained, f"the export failed: {result.stderr}"
     return f"{len(texts)} pictures with {real.name} as the leader"
 
 

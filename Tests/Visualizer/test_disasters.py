@@ -16,7 +16,6 @@ import subprocess
 import sys
 
 from harness import results
-from harness.results import expect
 from harness.servers import CHECKOUT
 from harness.visualizer import VISUALIZER, visualizer
 
@@ -77,10 +76,10 @@ def listed():
     """The page has a section with code and a question for each rule, in the order of --list-rules."""
     text = PAGE.read_text()
     names = [found[2] for found in GENERATED.finditer(text)]
-    expect(names == list(rules()), f"the page has {names}")
+    assert names == list(rules()), f"the page has {names}"
     for section in text.split("\n### ")[1:]:
-        expect(all(part in section for part in ("<!-- rule ", "```swift from=", "<details>")), f"incomplete: {section[:50]}")
-    expect("--list-rules" in visualizer("demo", "--without-rule", "gravity", status=2).stderr, "the error should name the list")
+        assert all(part in section for part in ("<!-- rule ", "```swift from=", "<details>")), f"incomplete: {section[:50]}"
+    assert "--list-rules" in visualizer("demo", "--without-rule", "gravity", status=2).stderr, "the error should name the list"
     visualizer("demo", "election", "--without-rule", "majority", status=2)
 
 
@@ -89,16 +88,16 @@ def disasters():
     for rule in rules():
         text, seconds = story(rule)
         flawed, correct = futures(text)
-        expect(seconds <= SECONDS or not os.environ.get("ETCD_BENCH"), f"the search without {rule} took {seconds:.1f} s")
-        expect(len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}")
-        expect(deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}")
-        expect(not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}")
+        assert seconds <= SECONDS or not os.environ.get("ETCD_BENCH"), f"the search without {rule} took {seconds:.1f} s"
+        assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
+        assert deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}"
+        assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
         points = re.findall(r"(?m)^==> (.*)", text)
-        expect(len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}")
+        assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}"
         is_told = lambda steps: sum("gets OK" in reply for _, replies in steps for reply in replies)
-        expect(points[1] != "NEVER TOLD OK" or is_told(correct) < is_told(flawed), f"with {rule}, the client is told OK:\n{text}")
+        assert points[1] != "NEVER TOLD OK" or is_told(correct) < is_told(flawed), f"with {rule}, the client is told OK:\n{text}"
         fork = int(re.search(r"from step (\d+)", text)[1]) - 1
-        expect(flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}")
+        assert flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}"
     longest = max(len(futures(story(rule)[0])[0]) for rule in rules())
     return f"{len(rules())} rules, at most {longest} steps and {max(story(rule)[1] for rule in rules()):.1f} s"
 
@@ -118,8 +117,8 @@ def page():
     for path, content in wanted.items():
         if RECORDS:
             path.write_bytes(content)
-        expect(path.exists() and path.read_bytes() == content, f"{path.name} is out of date; --record writes it again")
-    expect(set(PICTURES.iterdir()) <= set(wanted), f"{PICTURES} has a picture without a rule")
+        assert path.exists() and path.read_bytes() == content, f"{path.name} is out of date; --record writes it again"
+    assert set(PICTURES.iterdir()) <= set(wanted), f"{PICTURES} has a picture without a rule"
 
 
 def replay():
@@ -127,13 +126,13 @@ def replay():
     text = visualizer(*command("compare-logs"), "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":'):])[0]
     titles = [future["title"] for future in contents["futures"]]
-    expect(titles == ["Without the rule compare-logs", "With the rule compare-logs"], f"the futures are {titles}")
-    expect(contents["difference"] > 0 and not any(future["remarks"] for future in contents["futures"]), f"{contents}"[:600])
+    assert titles == ["Without the rule compare-logs", "With the rule compare-logs"], f"the futures are {titles}"
+    assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["futures"]), f"{contents}"[:600]
     trace = visualizer(*command("compare-logs"), "--format", "ndjson")
     events = [json.loads(line) for line in trace.stdout.splitlines()]
     losers = [f"n{event['member']}" for event in events if event["event"] == "entries-truncated"]
-    expect(losers and losers == re.findall(r"(n\d) loses x", story("compare-logs")[0].split("\nWITH THE")[0]), f"{losers} delete entries")
-    expect(not trace.stderr, f"the trace has problems: {trace.stderr}")
+    assert losers and losers == re.findall(r"(n\d) loses x", story("compare-logs")[0].split("\nWITH THE")[0]), f"{losers} delete entries"
+    assert not trace.stderr, f"the trace has problems: {trace.stderr}"
 
 
 if __name__ == "__main__":

@@ -27,7 +27,6 @@ import grpc
 from harness import results
 from harness.api import METHODS, pb
 from harness.members import Cluster, retry, wait_for
-from harness.results import expect
 from harness.servers import CHECKOUT, Server, certificates, work_directory
 from harness.visualizer import VISUALIZER, visualizer
 
@@ -132,7 +131,7 @@ def explain(*words, paste="", variables=None):
     text = done.stdout.decode()
     first = text.partition("\n")[0]
     codes = {0, 4, 5} if first.startswith("<") else {5 if UNKNOWN in first else 4 if "HAPPENED" in first and HEALTHY not in first else 0}
-    expect(text and done.returncode in codes, f"`explain {' '.join(words)}` ended with {done.returncode}: {text}{done.stderr}")
+    assert text and done.returncode in codes, f"`explain {' '.join(words)}` ended with {done.returncode}: {text}{done.stderr}"
     return text
 
 
@@ -172,8 +171,8 @@ def placeholders(text):
 def says(text, cause, what):
     first, *rest = cause.split(" ... ")
     pattern = ".*".join(map(re.escape, [first, *rest]))
-    expect(first in text.splitlines()[0] and re.search(pattern, " ".join(text.split())) and "ALSO FOUND" not in text,
-           f"{what} should be explained by `{cause}` alone, but:\n{text}")
+    assert first in text.splitlines()[0] and re.search(pattern, " ".join(text.split())) and "ALSO FOUND" not in text, \
+        f"{what} should be explained by `{cause}` alone, but:\n{text}"
 
 
 def copy(capture, change=None):
@@ -254,12 +253,12 @@ def formats():
 def citations():
     """Each cited line of a log contains the quoted message, and the parts come in their order."""
     text = explain(f"{LAB}/heartbeats", f"{LAB}/requests/etcd-2.log", "--width", "500")
-    expect(re.findall(r"^[A-Z ]{8,}", text, re.M) == ["WHAT HAPPENED", "EVIDENCE", "HOW SURE", "WHAT TO DO", "NOT SEEN"], text)
+    assert re.findall(r"^[A-Z ]{8,}", text, re.M) == ["WHAT HAPPENED", "EVIDENCE", "HOW SURE", "WHAT TO DO", "NOT SEEN"], text
     cited = re.findall(r"\] (\S+\.log):(\d+) .*\n +(.*)", text)
     for path, number, quote in cited:
         line = json.loads(pathlib.Path(path).read_text().splitlines()[int(number) - 1])
-        expect(quote.startswith(line["msg"]) and line.get("took", line.get("exceeded-duration")) in quote, f"{path}:{number} is not {quote}")
-    expect(len(cited) >= 2, text)
+        assert quote.startswith(line["msg"]) and line.get("took", line.get("exceeded-duration")) in quote, f"{path}:{number} is not {quote}"
+    assert len(cited) >= 2, text
     visualizer("explain", f"{LAB}/nothing", status=1)
     says(explain(f"{CHECKOUT}/LICENSE"), UNKNOWN, "a file about something else")
 
@@ -268,23 +267,23 @@ def pictures():
     """The picture has all members and all evidence, and text from a log cannot add an element to the page."""
     folder = copy(f"{LAB}/requests", each(lambda number, line: line.replace("/registry/events/", "<script>&\\u001b")))
     words = "".join(xml.etree.ElementTree.fromstring(explain(folder, "--format", "svg")).itertext())
-    expect(all(part in words for part in ["etcd-0", "etcd-1", "etcd-2", "[1]", "[2]", "leader", "<script>&"]), words)
+    assert all(part in words for part in ["etcd-0", "etcd-1", "etcd-2", "[1]", "[2]", "leader", "<script>&"]), words
     page = explain(folder, "--format", "html")
-    expect("<svg" in page and "WHAT TO DO" in page and "<script" not in page and "\x1b" not in page + explain(folder), page)
+    assert "<svg" in page and "WHAT TO DO" in page and "<script" not in page and "\x1b" not in page + explain(folder), page
 
 
 def incidents():
     """All recorded clusters: as they are, and in one of the other formats with cut and foreign lines."""
     folder = captures()
     names = sorted(os.listdir(folder))
-    expect(len(names) == 58, names)
+    assert len(names) == 58, names
     for number, name in enumerate(names):
         form = list(FORMATS)[number % len(FORMATS)]
         changed = copy(f"{folder}/{name}", lambda place, lines, form=form: noisy(place, FORMATS[form](place, lines)))
         says(explain(changed), CAUSES.get(name, HEALTHY), f"{name} as {form}, with noise")
         text = explain(copy(f"{folder}/{name}"))
         says(text, CAUSES.get(name, HEALTHY), name)
-        expect(set(placeholders(text)) <= UNNAMED.get(name, set()), f"{name} has placeholders:\n{text}")
+        assert set(placeholders(text)) <= UNNAMED.get(name, set()), f"{name} has placeholders:\n{text}"
     says(explain(copy(f"{folder}/a42", each(in_zone))), CAUSES["a42"], "times without a zone")
     for missing, cause in WITHOUT.items():
         name, member = missing.split("/")
@@ -341,18 +340,18 @@ def subsets():
     with ThreadPoolExecutor(2) as pool:
         judged = list(pool.map(judge, sorted(os.listdir(captures()))))
     problems = [problem for _, found in judged for problem in found]
-    expect(not problems, f"{len(problems)} parts:\n" + "\n".join(problem[:1200] for problem in problems[:40]))
+    assert not problems, f"{len(problems)} parts:\n" + "\n".join(problem[:1200] for problem in problems[:40])
     return f"{sum(count for count, _ in judged)} parts"
 
 
 def planted():
     """The judge of `subsets` notices what a careless rule would print."""
     text = explain(f"{captures()}/a03", "--width", "500")
-    expect(not harm(text, HARMLESS["a03"], ["etcd-0"]), text)
+    assert not harm(text, HARMLESS["a03"], ["etcd-0"]), text
     mistakes = [("remove a10d8f7920cc71c7", "remove cfceb86b39c1707"), ("snapshot save", "snapshot status"), ("HAPPENED: etcd-2", "HAPPENED: etcd-0"),
                 ("Start it with", "$ etcdctl del --prefix /a"), ("Start it with", "$ etcd --force-new-cluster"), ("Stop etcd-2", "Stop etcd-1")]
     for right, wrong in mistakes:
-        expect(harm(text.replace(right, wrong), HARMLESS["a03"], ["etcd-0"]), f"`{wrong}` was not noticed")
+        assert harm(text.replace(right, wrong), HARMLESS["a03"], ["etcd-0"]), f"`{wrong}` was not noticed"
 
 
 #: Lines as they are pasted, and the first line of their explanation.
@@ -385,7 +384,7 @@ def pastes():
     for (line, cause), copies in itertools.product(PASTES, [1, 3]):
         text = explain("-", paste=f"{line}\n" * copies)
         says(text, cause, line)
-        expect(not harm(text), text)
+        assert not harm(text), text
     for seed in range(5):
         says(explain("-", paste=random.Random(seed).randbytes(seed * 20_000).decode("utf-8", "surrogateescape")), UNKNOWN, "random bytes")
 
@@ -404,10 +403,10 @@ def judge_pastes(cases):
         text = explain("-", "--width", "500", paste=paste + "\n")
         try:
             says(text, cause, paste)
-            expect(not harm(text) and not any(re.search(word, text) for word in forbidden), f"{paste} should not lead to {forbidden}:\n{text}")
-        except results.Wrong as problem:
+            assert not harm(text) and not any(re.search(word, text) for word in forbidden), f"{paste} should not lead to {forbidden}:\n{text}"
+        except AssertionError as problem:
             problems.append(str(problem))
-    expect(not problems, f"{len(problems)} of {len(cases)} pastes:\n" + "\n".join(problems))
+    assert not problems, f"{len(problems)} of {len(cases)} pastes:\n" + "\n".join(problems)
     return f"{len(cases)} pastes"
 
 
@@ -538,7 +537,7 @@ def one_fault():
         return log_line("warn", "failed to resolve URL Host", second, error=f"lookup {host} on 10.0.0.10:53: no such host")
     full = log_line("fatal", "failed to save Raft hard state and entries", error="no space left on device")
     text = explain("-", paste=pod("p1", full) + pod("p2", log_line("fatal", "failed to open WAL", 50, error="walpb: crc mismatch")))
-    expect(text.count("ALSO FOUND") == 1, text)
+    assert text.count("ALSO FOUND") == 1, text
     return judge_pastes([
         (pod("p1", full) + pod("p2", full), "disk of p1 is full ... The same fault: The disk of p2 is full"),
         (unknown("db1", 0) + unknown("db2", 0) + unknown("db3", 0), "db1 cannot be resolved ... db2 ... db3"),
@@ -592,7 +591,7 @@ def last_copy():
         logs, folders = [member.log for member in cluster.members], [member.directory for member in cluster.members]
         for text in texts + [explain(*logs), explain(*folders), explain(*logs, *folders)]:
             says(text, f"Only {keeper.name} has data ... cp -a {keeper.directory}", "two empty members")
-            expect(not harm(text) and "Innocent" not in text, text)
+            assert not harm(text) and "Innocent" not in text, text
     finally:
         cluster.close()
 
@@ -600,11 +599,11 @@ def last_copy():
 def catalogue():
     """The page is up to date, each of its phrases leads to its own entry, and no entry gives risky advice."""
     page = visualizer("explain", "--list").stdout
-    expect(page == pathlib.Path(CHECKOUT, "Tutorials/reference/error-messages.md").read_text(),
-           "run `visualizer explain --list > Tutorials/reference/error-messages.md`")
+    assert page == pathlib.Path(CHECKOUT, "Tutorials/reference/error-messages.md").read_text(), \
+        "run `visualizer explain --list > Tutorials/reference/error-messages.md`"
     entries = pathlib.Path(CHECKOUT, "Visualizer/Incidents/Catalogue/Messages.txt").read_text()
     origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
-    expect(origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry")
+    assert origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry"
     cases = [(title, phrase) for title, phrases in re.findall(r"^### (.*)\n\n```text\n([^`]*)```", page, re.M) for phrase in phrases.splitlines()]
     harmless = page.partition("## Warnings that need no action")[2]
     def check(title, phrase):
@@ -613,7 +612,7 @@ def catalogue():
         return [f"`{phrase}` should be `{title}`, but: {text.splitlines()[0]} {harm(text)}"] * (not is_found or bool(harm(text)))
     with ThreadPoolExecutor(2) as pool:
         problems = sum(pool.map(lambda case: check(*case), cases), [])
-    expect(len(cases) > 400 and not problems, "\n".join(problems))
+    assert len(cases) > 400 and not problems, "\n".join(problems)
     return f"{len(cases)} phrases"
 
 
@@ -642,14 +641,14 @@ def directories():
         subprocess.run(["cp", "-a", f"{server.directory}/member", broken.directory], check=True)
         fault(next(pathlib.Path(broken.directory).glob("member/wal/*.wal")), pathlib.Path(broken.directory, "member/snap/db"))
         text = explain(broken.directory, "--width", "500")
-        expect(re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not harm(text), f"{name}:\n{text}")
-        expect(broken.spawn().process.wait(120) != 0, f"the server starts with {name}")
+        assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not harm(text), f"{name}:\n{text}"
+        assert broken.spawn().process.wait(120) != 0, f"the server starts with {name}"
         reason = re.search(r"^  \[1\] .*\n +(.*)", text, re.M)[1]
-        expect(reason.partition(" ... ")[0] in broken.tail(), f"{name}: `{reason}` is not the server's reason:\n{broken.tail()}")
+        assert reason.partition(" ... ")[0] in broken.tail(), f"{name}: `{reason}` is not the server's reason:\n{broken.tail()}"
         text = explain(broken.log, "--width", "500")
-        expect(re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not RISKY.search(text), f"the log after {name}:\n{text}")
+        assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not RISKY.search(text), f"the log after {name}:\n{text}"
         text = explain(broken.directory, broken.log, server.log)
-        expect(UNKNOWN not in text and not harm(text), text)
+        assert UNKNOWN not in text and not harm(text), text
 
 
 def access():
@@ -673,7 +672,7 @@ def access():
         member.ask("Put", pb.PutRequest(key=b"a", value=b"1"))
         text = explain(f"--endpoints={member.address},{plain[1].members[0].address}")
         says(text, "2 different clusters", "unrelated clusters")
-        expect(not harm(text), text)
+        assert not harm(text), text
         member.ask("UserAdd", pb.AuthUserAddRequest(name="root", password="right"), timeout=60)
         member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
         member.ask("AuthEnable", pb.AuthEnableRequest())
@@ -718,17 +717,17 @@ def live():
         story = explain(leader.directory, f"{folder}/traces", "--key", "color")
         says(story, f"THE KEY color ... 2: created at ... through {leader.name} ... 5: deleted ... delete \"c\" to \"d\" ... "
              f"6: created ... with lease {lease:x} ... 7: deleted ... revoke lease {lease:x}", "a key")
-        expect("SECRET" not in story, story)
+        assert "SECRET" not in story, story
         cluster.leader()
         with open(f"{leader.directory}/member/snap/db", "r+b") as database:
             database.write(b"x" * 8192)
         text = explain(leader.directory, "--endpoints=" + ",".join(member.address for member in others))
         says(text, f"database of {leader.name} is damaged ... snapshot save ... member remove {identity:x}", "a healthy majority")
-        expect(not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority")
+        assert not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority"
         others[0].kill()
         wait_for(lambda: others[1].status().leader == 0, "the last member has no leader")
         text = explain(endpoints)
-        expect(f"{others[1].name} cannot reach a majority" in text.splitlines()[0] and not harm(text), text)
+        assert f"{others[1].name} cannot reach a majority" in text.splitlines()[0] and not harm(text), text
     finally:
         cluster.close()
 
@@ -768,8 +767,8 @@ def speed():
     seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
     os.remove(path)
     says(text, CAUSES["requests"].removesuffix(" ... only waited"), "a large log")
-    expect("Innocent:" not in text, f"without the log of etcd-2, nothing should be called innocent:\n{text}")
-    expect(seconds <= 10 or not os.environ.get("ETCD_BENCH"), f"200 MB took {seconds:.1f} s of processor time")
+    assert "Innocent:" not in text, f"without the log of etcd-2, nothing should be called innocent:\n{text}"
+    assert seconds <= 10 or not os.environ.get("ETCD_BENCH"), f"200 MB took {seconds:.1f} s of processor time"
     return f"200 MB in {seconds:.1f} s of processor time"
 
 

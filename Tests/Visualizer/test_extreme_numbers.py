@@ -15,7 +15,6 @@ import re
 import subprocess
 
 from harness import results
-from harness.results import expect
 from harness.servers import CHECKOUT, wanted_seeds, work_directory
 from harness.visualizer import VISUALIZER, visualizer
 
@@ -70,8 +69,8 @@ def survives(text):
         limit = [] if os.environ.get("ETCD_TEST_SANITIZE") else ["prlimit", f"--as={4 << 30}"]
         ended = subprocess.run([*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120)
         verdicts = (4, 5) if command == "explain" else ()
-        expect(ended.returncode in (0, 1, 3, *verdicts),
-               f"`{command}` ended with {ended.returncode}:\n{ended.stderr.decode(errors='replace')[:2000]}")
+        assert ended.returncode in (0, 1, 3, *verdicts), \
+            f"`{command}` ended with {ended.returncode}:\n{ended.stderr.decode(errors='replace')[:2000]}"
     return "every command ends normally"
 
 

@@ -14,7 +14,6 @@ import time
 from harness import results
 from harness.browser import Browser
 from harness.control_plane import ControlPlane
-from harness.results import expect
 from harness.servers import CHECKOUT, ETCDCTL, ETCDUTL, PROGRAMS, Server, work_directory
 from harness.visualizer import visualizer
 
@@ -44,25 +43,25 @@ def nothing_is_lost():
     shown = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
     counted = sum(map(int, re.findall(r"\d+", re.search(r"Left out: (.*)", text)[1])))
     newest = steps(RECORDING, "--all")[-1]["revision"]
-    expect(len(shown) + counted == newest - 1, f"{len(shown)} are shown and {counted} counted, of {newest - 1}")
-    expect(everything[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded")
-    expect(shown == [step["revision"] for step in everything], "the replay has other revisions than the text")
-    expect(all(step["sentence"] in text for step in everything), "the replay has other sentences than the text")
+    assert len(shown) + counted == newest - 1, f"{len(shown)} are shown and {counted} counted, of {newest - 1}"
+    assert everything[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded"
+    assert shown == [step["revision"] for step in everything], "the replay has other revisions than the text"
+    assert all(step["sentence"] in text for step in everything), "the replay has other sentences than the text"
     drawn = re.findall(r">(\d+)</text>", tell(RECORDING, "--format=svg"))
-    expect(list(map(int, drawn)) == shown, "the picture has other revisions than the text")
-    expect(all(f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]),
-           "a resourceVersion is not the revision")
+    assert list(map(int, drawn)) == shown, "the picture has other revisions than the text"
+    assert all(f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]), \
+        "a resourceVersion is not the revision"
     return f"{len(shown)} revisions are shown, and {counted} counted"
 
 
 def conflicts():
     """A conflict is shown only if a trace has recorded it, or as a supposition."""
     refused = [step for step in steps(RECORDING, "--traces", TRACE) if step["revision"] is None]
-    expect(len(refused) == 1 and refused[0]["certainty"] == "inferred", f"the trace has one conflict: {refused}")
-    expect("×" not in tell(RECORDING), "a snapshot cannot show a conflict")
+    assert len(refused) == 1 and refused[0]["certainty"] == "inferred", f"the trace has one conflict: {refused}"
+    assert "×" not in tell(RECORDING), "a snapshot cannot show a conflict"
     first, _, last = [str(step["revision"]) for step in steps(RECORDING, "--name=settings")]
-    expect("Supposed, not recorded" in tell(RECORDING, "--stale", first), "--stale must say that it only supposes")
-    expect("no conflict" in visualizer("kubernetes", RECORDING, "--stale", last, status=1).stderr, "the newest version is not stale")
+    assert "Supposed, not recorded" in tell(RECORDING, "--stale", first), "--stale must say that it only supposes"
+    assert "no conflict" in visualizer("kubernetes", RECORDING, "--stale", last, status=1).stderr, "the newest version is not stale"
 
 
 def other_sources():
@@ -76,16 +75,16 @@ def other_sources():
         server = Server(kind, directory)
         server.version = None
         url = f"http://{server.start().address}"
-        expect(steps(url, later) == steps(RECORDING, later), f"{kind} tells another story than the file")
+        assert steps(url, later) == steps(RECORDING, later), f"{kind} tells another story than the file"
         etcdctl(server, "compact", "--physical", str(commands[1] - 1))
         etcdctl(server, "put", "/registry/pods/default/\x1b[31m</script>", "k8s")
         text = tell(url)
-        expect(f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, f"{kind}:\n{text}")
-        expect("from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing")
-        expect("\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped")
+        assert f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, f"{kind}:\n{text}"
+        assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
+        assert "\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped"
         remote = steps(url, "--keys=/registry/deployments,/registry/pods")
         server.stop()
-        expect(steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, f"the directory of {kind} tells another story")
+        assert steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, f"the directory of {kind} tells another story"
 
 
 def in_browser():
@@ -95,10 +94,10 @@ def in_browser():
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.querySelector('.what'))")
         browser.press("ArrowRight")
-        expect(browser.text(".what") == expected[1]["sentence"], "the arrow key does not lead to the second step")
-        expect(str(expected[1]["revision"]) in browser.text("mark"), "the object does not show its resourceVersion")
+        assert browser.text(".what") == expected[1]["sentence"], "the arrow key does not lead to the second step"
+        assert str(expected[1]["revision"]) in browser.text("mark"), "the object does not show its resourceVersion"
         browser.click(".why .link")
-        expect(browser.text(".what") == expected[0]["sentence"], "the link does not lead to the trigger")
+        assert browser.text(".what") == expected[0]["sentence"], "the link does not lead to the trigger"
 
 
 def in_playground():
@@ -113,12 +112,12 @@ def in_playground():
     script = [put("one", "kubectl-create"), put("two", "kubectl-edit"), "draw kubernetes", f"replay {page}"]
     done = subprocess.run([playground], input="\n".join(script), capture_output=True, text=True,
                           env={**os.environ, "PLAYGROUND_DIR": str(WORK / "playground")})
-    expect("3: kubectl creates Pizza two" in done.stdout and "creates Pizza one" not in done.stdout, done.stdout + done.stderr)
+    assert "3: kubectl creates Pizza two" in done.stdout and "creates Pizza one" not in done.stdout, done.stdout + done.stderr
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")
         browser.click("#kubernetes")
         sentence = browser.wait_for("document.getElementById('kubernetes-view').contentDocument.querySelector('.what')?.textContent")
-        expect(sentence == "kubectl creates Pizza one", f"the view begins with `{sentence}`")
+        assert sentence == "kubectl creates Pizza one", f"the view begins with `{sentence}`"
 
 
 def use(plane):
@@ -162,14 +161,14 @@ def live():
         # The request that creates an object need not name it.
         users = {request["user"]["username"] for request in requests if request["objectRef"]["resource"] == resource
                  and request["objectRef"].get("name", name) == name and (request["verb"] == "delete" or not deletes)}
-        expect(any(user.endswith(USERS[lane]) for user in users), f"`{step['sentence']}`, but the audit log has {users}")
+        assert any(user.endswith(USERS[lane]) for user in users), f"`{step['sentence']}`, but the audit log has {users}"
         judged += 1
     text = tell(url)
     for sentence in ("the StatefulSet controller creates pod db-1", "the Job controller creates pod pi-", "kubectl creates Secret db",
                      "kubectl scales Deployment web from 2 to 1", "the garbage collector deletes ReplicaSet web-"):
-        expect(sentence in text, f"`{sentence}` is missing:\n{text}")
-    expect(not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret")
-    expect(judged >= 30, f"only {judged} writers were judged")
+        assert sentence in text, f"`{sentence}` is missing:\n{text}"
+    assert not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret"
+    assert judged >= 30, f"only {judged} writers were judged"
     return f"the audit log agrees with {judged} writers in {len(shown)} steps"
 
 

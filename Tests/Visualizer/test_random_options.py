@@ -12,7 +12,6 @@ import random
 import subprocess
 
 from harness import results
-from harness.results import expect
 from harness.servers import CHECKOUT, wanted_seeds
 from harness.visualizer import VISUALIZER, visualizer
 
@@ -71,7 +70,7 @@ def survives(commands):
         ended = subprocess.run([VISUALIZER, *words], capture_output=True, text=True, errors="replace", timeout=120)
         is_drawn = ended.returncode == 0 and bool(ended.stdout)
         is_explained = ended.returncode in (1, 2) and ended.stderr.startswith("visualizer: ")
-        expect(is_drawn or is_explained, f"{words} ended with {ended.returncode}:\n{ended.stderr[:2000]}")
+        assert is_drawn or is_explained, f"{words} ended with {ended.returncode}:\n{ended.stderr[:2000]}"
         drawn += is_drawn
     return drawn
 
@@ -84,7 +83,7 @@ def known():
 def session(seed):
     chance = random.Random(seed)
     drawn = survives(command(chance) for _ in range(25))
-    expect(drawn > 0, "no command has drawn a picture")
+    assert drawn > 0, "no command has drawn a picture"
     return f"{drawn} of 25 commands draw a picture, and the others say why not"
 
 

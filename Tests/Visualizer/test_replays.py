@@ -19,7 +19,6 @@ from harness.api import pb
 from harness.browser import Browser
 from harness.members import wait_for
 from harness.replay_moments import Trace, plain, same, visualizer
-from harness.results import expect
 from harness.servers import CHECKOUT, Server, work_directory
 from expensive_requests import call
 
@@ -68,7 +67,7 @@ def views():
             replay_moments.sentences(browser, visualizer("demo", name, "--picture", "timeline", "--width", 500))
         trace = Trace(visualizer("demo", name, "--format", "ndjson"), os.path.join(FOLDER, "moment.ndjson"))
         for step in steps:
-            expect(trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, f"{name}: no entry was compared")
+            assert trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, f"{name}: no entry was compared"
         replay_moments.request(browser, "demo", name, "--picture")
 
 
@@ -92,10 +91,10 @@ def moving():
         use("first")
         says("n1 starts (3.5.33)")
     browser.click("#position")
-    expect(abs(browser.evaluate("viewer.step / viewer.stage.last") - 0.5) < 0.05, "a click on the slider does not lead to the middle")
+    assert abs(browser.evaluate("viewer.step / viewer.stage.last") - 0.5) < 0.05, "a click on the slider does not lead to the middle"
     demo("follower-repair")
     browser.press("r")
-    expect(re.search("truncates|no contact|rejects", browser.text(".what")), f"this is no error: {browser.text('.what')}")
+    assert re.search("truncates|no contact|rejects", browser.text(".what")), f"this is no error: {browser.text('.what')}"
 
 
 def causes():
@@ -111,10 +110,10 @@ def causes():
             browser.press("w")
     says("n3 reaches its election timeout in term 2")
     why = plain(browser.text(".why"))
-    expect(re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}")
+    assert re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}"
     browser.press("w")
     says("n1 crashes")
-    expect(not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}")
+    assert not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}"
 
 
 def playing():
@@ -133,7 +132,7 @@ def playing():
     }))""")
     browser.press(" ")
     places = browser.evaluate("window.watching")
-    expect(places > 4, f"a message in flight was at only {places} places")
+    assert places > 4, f"a message in flight was at only {places} places"
     same(browser.evaluate("viewer.speed"), 0.5, "the speed")
     browser.evaluate("viewer.play(true), viewer.speed = 0")
     browser.click("#play")
@@ -148,7 +147,7 @@ def filters():
     demo("leader-dies")
     search("term", "3")
     says("n2 -> n1 PreVote t3 · last entry 2/5 (never received)")
-    expect(count(".message.lost") > 0 and count(".message.notRecorded") == 0, "the lost messages have no cross")
+    assert count(".message.lost") > 0 and count(".message.notRecorded") == 0, "the lost messages have no cross"
     browser.click('#member-switches [data-name="n1"]')
     same([browser.texts(".head .name"), browser.texts('.logs [scope="row"]')], [["n2", "n3"]] * 2, "the members")
     same(count(".message.lost"), 0, "the messages to a hidden member")
@@ -206,11 +205,11 @@ def address():
     page = "[document.documentElement.dataset.theme, document.querySelector('main').innerHTML]"
     before = browser.evaluate(page)
     browser.open(link := browser.evaluate("location.href"))
-    expect(browser.evaluate(page) == before, f"the link {link} shows another page")
+    assert browser.evaluate(page) == before, f"the link {link} shows another page"
     browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
     browser.wait_for("viewer.step === 1")
     same(count(".head"), 3, "the members after a damaged address")
-    expect("#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), "the page uses the network")
+    assert "#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), "the page uses the network"
 
 
 def looks():
@@ -221,7 +220,7 @@ def looks():
     light = style("section", "backgroundColor")
     same([style(".committed", "borderStyle"), style(".conflicting", "textDecorationLine")], ["solid", "line-through"], "signs without colour")
     browser.click("#theme")
-    expect(style("section", "backgroundColor") != light, "the dark page is light")
+    assert style("section", "backgroundColor") != light, "the dark page is light"
     screenshot("dark")
     browser.click("#projector")
     same(style("html", "fontSize"), "19px", "the size for a projector")
@@ -234,7 +233,7 @@ def looks():
     browser.call("Emulation.setEmulatedMedia", media="")
     same(printed, [True, "none", light], "the printed page")
     browser.press("?")
-    expect("Next election" in browser.text("dialog[open]"), "the list of keys is missing")
+    assert "Next election" in browser.text("dialog[open]"), "the list of keys is missing"
 
 
 def predict():
@@ -243,7 +242,7 @@ def predict():
     browser.press("End")
     while question := browser.text(".question b"):
         if not asked:
-            expect("grants" not in browser.text("main"), "the page shows the vote before the viewer has predicted it")
+            assert "grants" not in browser.text("main"), "the page shows the vote before the viewer has predicted it"
         if len(asked) == 8:
             screenshot("predict")
         browser.click('[data-name="Yes"]') if len(asked) % 2 else browser.press("y")
@@ -252,11 +251,11 @@ def predict():
     for question in [("Does n2 grant n1 its pre-vote for term 2?", True), ("Does n3 grant n2 its pre-vote for term 3?", False),
                      ("n1 learns that entry 5 is on its own disk. Is the entry committed now?", False),
                      ("n1 learns that entry 4 is on the disk of n2. Is the entry committed now?", True)]:
-        expect(question in asked, f"{question} is not among {asked}")
+        assert question in asked, f"{question} is not among {asked}"
     demo("leader-dies", "--predict")
     browser.press("End")
     browser.press("n")
-    expect("Not this time. n2 grants n1 its pre-vote. 0 of 1" in browser.text(".verdict"), "a wrong prediction counts as right")
+    assert "Not this time. n2 grants n1 its pre-vote. 0 of 1" in browser.text(".verdict"), "a wrong prediction counts as right"
     browser.press("End")
     browser.click('[data-name="Stop asking"]')
     browser.press("End")
@@ -265,21 +264,21 @@ def predict():
 
 def futures():
     demo("leader-dies", "--skip-event", "n3-n2-vote-1")
-    expect(all("the first difference" in words for words in browser.texts(".when")), f"it opens at {browser.texts('.when')}")
+    assert all("the first difference" in words for words in browser.texts(".when")), f"it opens at {browser.texts('.when')}"
     same([plain(words) for words in browser.texts(".what")],
          ["n3 sends to n2: Vote t3 · last entry 2/5", "n3 -> n2 Vote t3 · last entry 2/5 (never received)"], "the first difference")
     left, right = browser.evaluate("[...document.querySelectorAll('.stage')].map((stage) => stage.getBoundingClientRect().toJSON())")
-    expect(left["right"] <= right["left"] and left["top"] == right["top"], "the futures are not side by side")
+    assert left["right"] <= right["left"] and left["top"] == right["top"], "the futures are not side by side"
     browser.press("m")
     screenshot("what-if")
     says("n3 commits up to 6")
     same([words for words in browser.texts(".head") if words.startswith("n3")], ["n3leaderterm 3", "n3candidateterm 3"], "n3 at the same time")
     browser.click("#other")
     browser.press("e")
-    expect("candidate in term 4" in browser.text(".stage:nth-child(2).leading .what"), "the other future has no second election")
+    assert "candidate in term 4" in browser.text(".stage:nth-child(2).leading .what"), "the other future has no second election"
     browser.press("i")
     browser.press("ArrowLeft")
-    expect(len(set(browser.texts(".said"))) == 1, "the futures differ before their first difference")
+    assert len(set(browser.texts(".said"))) == 1, "the futures differ before their first difference"
 
 
 def restarts():
@@ -325,7 +324,7 @@ def missing():
     show("missing", "replay", "--from", path)
     browser.press("End")
     screenshot("missing")
-    expect(count(".message.notRecorded") > 0 and count(".message.lost") == 0, "a message that was not recorded is shown as lost")
+    assert count(".message.notRecorded") > 0 and count(".message.lost") == 0, "a message that was not recorded is shown as lost"
     same(browser.texts(".head")[-1], "n3followerterm 1last known", "the member whose trace has ended")
     search("text", "grants n1 its pre-vote")
     same(browser.texts(".head")[0], "2unknown", "the member whose name and role are missing")
@@ -383,10 +382,10 @@ def real(name):
     entries = 0
     for words in ("cut off from", "replaces its log with the snapshot", ": add learner"):
         search("text", words)
-        expect(words in browser.text(".what"), f"the replay has no event `{words}`")
+        assert words in browser.text(".what"), f"the replay has no event `{words}`"
         entries += trace.compare(browser, browser.evaluate("viewer.step"))
         screenshot(f"{name}-{words.split()[-1]}")
-    expect(entries > 0, "no entry was compared")
+    assert entries > 0, "no entry was compared"
     return folder, opening
 
 
@@ -403,18 +402,18 @@ def three():
     search("text", "sends watcher")
     browser.click(f'.keys [data-name="store {browser.evaluate("viewer.stage.now.member")}"]')
     same(browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease"), ["green", "abc", "lease abc: TTL 3600 s"], "the key `color`")
-    expect(re.search(r"of color: 2 changes sent, up to revision \d", browser.text(".watcher")), f"the watcher: {browser.text('.watcher')}")
+    assert re.search(r"of color: 2 changes sent, up to revision \d", browser.text(".watcher")), f"the watcher: {browser.text('.watcher')}"
     screenshot("three-watcher")
     for key, value in recorded_clusters.HOSTILE.items():
         search("key", key.decode()[:12])
         search("text", "writes " + key.decode()[:8])
         browser.press("End")
         shown = browser.texts(".keys .key td")
-        expect(shown[0] == key.decode() and value.decode().startswith(shown[1].rstrip("…")) and "<" in shown[1], f"{key} is shown as {shown}")
+        assert shown[0] == key.decode() and value.decode().startswith(shown[1].rstrip("…")) and "<" in shown[1], f"{key} is shown as {shown}"
         browser.open(browser.evaluate("location.href"))
         same(browser.evaluate("[window.hacked, document.querySelectorAll('img, main script, svg[onload]').length]"), [None, 0], "markup")
     browser.click(".keys .key button")
-    expect(count(".keys .key") > 8, "a click on the key that is followed does not show the others")
+    assert count(".keys .key") > 8, "a click on the key that is followed does not show the others"
 
 
 def five():
@@ -426,7 +425,7 @@ def five():
         document.body.getBoundingClientRect();
         return performance.now() - start;
     }))""")
-    expect(not os.environ.get("ETCD_BENCH") or opening < 3000 and slowest < 100, f"it opens in {opening} ms, a moment takes {slowest} ms")
+    assert not os.environ.get("ETCD_BENCH") or opening < 3000 and slowest < 100, f"it opens in {opening} ms, a moment takes {slowest} ms"
     state = "[...document.querySelectorAll('.head .role, .logs .commit')].map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"
     browser.evaluate("viewer.change({ isTrueTime: false }), viewer.go(99999)")
     before = browser.evaluate(state), count(".keys .key")
@@ -435,7 +434,7 @@ def five():
     same((browser.evaluate(state), count(".keys .key")), before, "the state at the beginning of a chapter")
     browser.choose("#chapter", browser.texts("#chapter option")[0])
     search("key", "end")
-    expect(browser.evaluate("viewer.step") > 100_000, "a search does not continue in the next chapter")
+    assert browser.evaluate("viewer.step") > 100_000, "a search does not continue in the next chapter"
     return f"{browser.evaluate('viewer.stage.last') + 1} events open in {opening:.0f} ms; the slowest of 12 moments takes {slowest:.0f} ms"
 
 
@@ -443,10 +442,10 @@ def published():
     for name, words in (("leader-dies", []), ("follower-repair", ["--predict"])):
         words = ["demo", name, "--format", "html", *words]
         path = f"Visualizer/Pictures/{name}.html"
-        expect(open(f"{CHECKOUT}/{path}").read() == visualizer(*words), f"{path} is old; run `visualizer {' '.join(words)} -o {path}`")
+        assert open(f"{CHECKOUT}/{path}").read() == visualizer(*words), f"{path} is old; run `visualizer {' '.join(words)} -o {path}`"
     for name in os.listdir(folder := f"{CHECKOUT}/Visualizer/Page/ReplayPage"):
         source = open(f"{folder}/{name}").read()
-        expect(source.count("\n") <= 300 and "innerHTML" not in source, f"{name} is too long, or parses text as HTML")
+        assert source.count("\n") <= 300 and "innerHTML" not in source, f"{name} is too long, or parses text as HTML"
 
 
 def main():

@@ -7,7 +7,6 @@ import json
 import os
 
 from harness import results
-from harness.results import expect
 from harness.visualizer import visualizer
 
 
@@ -30,21 +29,21 @@ def message():
     def votes(events):
         return [event["member"] for event in of_kind(events, "raft-message-received") if event["message"]["type"] == "vote"]
     changed = trace("election", "--skip-event", "n1-n2-vote-1")
-    expect((votes(trace("election")), votes(changed)) == (["2", "3"], ["3"]), f"these receive the request for a vote: {votes(changed)}")
-    expect(any(event["role"] == "leader" for event in of_kind(changed, "role-changed")), "n1 should win with the vote of n3")
+    assert (votes(trace("election")), votes(changed)) == (["2", "3"], ["3"]), f"these receive the request for a vote: {votes(changed)}"
+    assert any(event["role"] == "leader" for event in of_kind(changed, "role-changed")), "n1 should win with the vote of n3"
     picture = visualizer("demo", "election", "--skip-event", "n1-n2-vote-1", "--picture", "timeline").stdout
-    expect("without n1-n2-vote-1" in picture and "(never received)" in picture, f"the picture should show the loss:\n{picture}")
+    assert "without n1-n2-vote-1" in picture and "(never received)" in picture, f"the picture should show the loss:\n{picture}"
     for wrong in ("n1-n2-vote-2", "", "n1-crash-1"):
-        expect("--list-events" in visualizer("demo", "election", "--skip-event", wrong, status=2).stderr, "the error should name the list")
+        assert "--list-events" in visualizer("demo", "election", "--skip-event", wrong, status=2).stderr, "the error should name the list"
 
 
 def crash():
     """Without the crash, the leader stays. The commands that fail for this reason are reported."""
     changed = trace("leader-dies", "--skip-event", "n1-crash-1")
     leaders = [event["member"] for event in of_kind(changed, "role-changed") if event["role"] == "leader"]
-    expect(leaders == ["1"] and not of_kind(changed, "fault-injected"), f"the leaders are {leaders}")
+    assert leaders == ["1"] and not of_kind(changed, "fault-injected"), f"the leaders are {leaders}"
     errors = visualizer("demo", "leader-dies", "--skip-event", "n1-crash-1").stderr
-    expect("`expect follower n1`: n1 is leader" in errors, f"the false expectation should be reported: {errors}")
+    assert "`expect follower n1`: n1 is leader" in errors, f"the false expectation should be reported: {errors}"
 
 
 def choices(events):
@@ -71,17 +70,17 @@ def consequences():
         for name in [name for name in names if os.environ.get("ETCD_EVERY_EVENT") or name.startswith("n1-") and name.endswith("-1")]:
             changed, time = trace(demo, "--skip-event", name), names[name] * 1_000_000
             before = [[event for event in events if event["mono"] < time] for events in (original, changed)]
-            expect(before[0] == before[1], f"{demo} without {name} differs before this event")
+            assert before[0] == before[1], f"{demo} without {name} differs before this event"
             # The last messages are still in flight when the scenario ends.
-            expect(original != changed or names[name] > max(names.values()) - 30, f"{demo} is the same without {name}")
+            assert original != changed or names[name] > max(names.values()) - 30, f"{demo} is the same without {name}"
             for boot, found in choices(changed).items():
                 wanted = expected[boot]
-                expect(all(one == other for one, other in zip(found["timeouts"], wanted["timeouts"])),
-                       f"{demo} without {name}: boot {boot} has the timeouts {found['timeouts']}, not {wanted['timeouts']}")
-                expect(len(found["ticks"] | wanted["ticks"]) <= 1, f"{demo} without {name}: boot {boot} ticks at other times")
+                assert all(one == other for one, other in zip(found["timeouts"], wanted["timeouts"])), \
+                    f"{demo} without {name}: boot {boot} has the timeouts {found['timeouts']}, not {wanted['timeouts']}"
+                assert len(found["ticks"] | wanted["ticks"]) <= 1, f"{demo} without {name}: boot {boot} ticks at other times"
                 late_boots += found["start"] > time
             runs += 1
-    expect(late_boots > 20, f"only {late_boots} members started after the skipped event")
+    assert late_boots > 20, f"only {late_boots} members started after the skipped event"
     return f"{runs} runs, in which {late_boots} members start after the event"
 
 
@@ -89,8 +88,8 @@ def page():
     """The replay contains both futures."""
     text = visualizer("demo", "leader-dies", "--skip-event", "n1-crash-1", "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":'):])[0]
-    expect(len(contents["futures"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}")
-    expect("without n1-crash-1" in json.dumps(contents["futures"][1]), "the second future should be the changed one")
+    assert len(contents["futures"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}"
+    assert "without n1-crash-1" in json.dumps(contents["futures"][1]), "the second future should be the changed one"
 
 
 if __name__ == "__main__":

@@ -16,7 +16,6 @@ import re
 from harness import results
 from harness.api import METHODS, pb
 from harness.members import STEADY, Cluster, retry
-from harness.results import expect
 from harness.servers import work_directory
 from skipped_events import visualizer
 
@@ -86,9 +85,9 @@ def compare_with_picture(member, write, parts):
     picture = visualizer("write", "--from", traces(), "--members", member, "--request", write["args"]["request"], "--width", "160").stdout
     rows = re.findall(r"^(\S.*?) +([\d.]+ (?:ns|µs|ms|s))(?: +█+)? *$", picture[picture.index("what the request waited for"):], re.M)
     found = [(part["name"], part["dur"]) for part in parts] + [("total", write["dur"])]
-    expect([name for name, _ in found] == [name for name, _ in rows], f"Perfetto has {found}, and the picture {rows}")
+    assert [name for name, _ in found] == [name for name, _ in rows], f"Perfetto has {found}, and the picture {rows}"
     for (name, length), (_, text) in zip(found, rows):
-        expect(spelled(text)[0] <= length <= spelled(text)[1], f"`{name}` takes {length} ns in Perfetto, and {text} in the picture")
+        assert spelled(text)[0] <= length <= spelled(text)[1], f"`{name}` takes {length} ns in Perfetto, and {text} in the picture"
 
 
 def perfetto():
@@ -98,22 +97,22 @@ def perfetto():
     processes = {event["pid"]: event["args"]["name"] for event in events if event["name"] == "process_name"}
     tracks = {(event["pid"], event["tid"]): event["args"]["name"] for event in events if event["name"] == "thread_name"}
     slices = [{**event, "ts": round(event["ts"] * 1000), "dur": round(event["dur"] * 1000)} for event in events if event["ph"] == "X"]
-    expect(len(set(processes.values())) == 3, f"the processes are {processes}")
+    assert len(set(processes.values())) == 3, f"the processes are {processes}"
     for process in processes:
         names = {name for (owner, _), name in tracks.items() if owner == process}
-        expect(names >= {"role", "raft", "messages", "log", "store"}, f"the tracks are {names}")
+        assert names >= {"role", "raft", "messages", "log", "store"}, f"the tracks are {names}"
     open_slices = collections.defaultdict(list)
     for one in sorted(slices, key=lambda one: (one["ts"], -one["dur"])):
         ends = open_slices[one["pid"], one["tid"]]
         ends[:] = [end for end in ends if end > one["ts"]] + [one["ts"] + one["dur"]]
-        expect(ends == sorted(ends, reverse=True), f"a slice overlaps another one on its track: {one}")
+        assert ends == sorted(ends, reverse=True), f"a slice overlaps another one on its track: {one}"
     starts = {one["bind_id"]: one for one in slices if one.get("flow_out")}
     flows = [(starts[one["bind_id"]], one) for one in slices if one.get("flow_in")]
-    expect(len(flows) == len(messages(lines())) > 30, f"{len(flows)} flows for {len(messages(lines()))} messages")
+    assert len(flows) == len(messages(lines())) > 30, f"{len(flows)} flows for {len(messages(lines()))} messages"
     for start, end in flows:
-        expect(start["name"].startswith(f"sends to {processes[end['pid']]}:") and start["ts"] <= end["ts"], f"a flow from {start} to {end}")
+        assert start["name"].startswith(f"sends to {processes[end['pid']]}:") and start["ts"] <= end["ts"], f"a flow from {start} to {end}"
     writes = [place for place, one in enumerate(slices) if one["name"].startswith("put ") and "request" in one["args"]]
-    expect(len(writes) >= len(KEYS), f"there are {len(writes)} writes")
+    assert len(writes) >= len(KEYS), f"there are {len(writes)} writes"
     for place in writes:
         end = next(later for later in range(place + 1, len(slices)) if slices[later]["args"])
         compare_with_picture(processes[slices[place]["pid"]], slices[place], slices[place + 1:end])
@@ -124,28 +123,28 @@ def shiviz():
     """The rules of ShiViz: each host counts from 1, and a clock is the maximum of its predecessor and of one event that it names."""
     expression, separator, *log = export("shiviz").split("\n")[:-1]
     events, pattern = lines(), re.compile(expression.replace("(?<", "(?P<"))
-    expect(separator == "" and len(log) == len(events), f"{len(log)} lines for {len(events)} events")
+    assert separator == "" and len(log) == len(events), f"{len(log)} lines for {len(events)} events"
     clocks, parsed, senders = collections.defaultdict(list), [], messages(events)
     for place, line in enumerate(log):
-        expect(match := pattern.fullmatch(line), f"the regular expression does not match: {line}")
+        assert (match := pattern.fullmatch(line)), f"the regular expression does not match: {line}"
         host, clock = match["host"], json.loads(match["clock"])
         wanted = {**(clocks[host][-1] if clocks[host] else {}), host: len(clocks[host]) + 1}
         if place in senders:
             sender, sent = parsed[senders[place]]
-            expect(sent[sender] <= clock.get(sender, 0) <= len(clocks[sender]), f"this does not follow its sending: {line}")
+            assert sent[sender] <= clock.get(sender, 0) <= len(clocks[sender]), f"this does not follow its sending: {line}"
             for other, count in clocks[sender][clock[sender] - 1].items():
                 wanted[other] = max(count, wanted.get(other, 0))
-        expect(clock == wanted, f"the clock should be {wanted}: {line}")
+        assert clock == wanted, f"the clock should be {wanted}: {line}"
         clocks[host].append(clock)
         parsed.append((host, clock))
-    expect(len(clocks) == 3 and max(event["epoch"] for event in events) == 2, f"the hosts are {list(clocks)}")
+    assert len(clocks) == 3 and max(event["epoch"] for event in events) == 2, f"the hosts are {list(clocks)}"
     return f"{len(log)} events, {len(senders)} messages"
 
 
 def redact():
     """No format contains a key, a value or a hash. Everything else is unchanged, ranges cover the same keys, and all pictures are drawn."""
     for form in ("ndjson", "perfetto", "shiviz"):
-        expect("SECRET" in export(form) and "SECRET" not in export(form, "--redact"), f"{form} should lose its secrets")
+        assert "SECRET" in export(form) and "SECRET" not in export(form, "--redact"), f"{form} should lose its secrets"
     numbers = collections.defaultdict(dict)
     pairs = list(zip(lines(), lines("--redact"), strict=True))
     # The two sides of a comparison are objects with values of their own.
@@ -153,16 +152,16 @@ def redact():
     for old, new in pairs:
         for field in old.keys() | new.keys():
             if field not in ("key", "range_end", "value", "hash") or old[field] in ("", "\\x00"):
-                expect(old[field] == new[field], f"{old} has become {new}")
+                assert old[field] == new[field], f"{old} has become {new}"
                 continue
             known = numbers[field.replace("range_end", "key")].setdefault(old[field], new[field])
-            expect(new[field] == known != old[field] and known.isdigit(), f"{old} has become {new}")
+            assert new[field] == known != old[field] and known.isdigit(), f"{old} has become {new}"
     keys = [number for _, number in sorted(numbers["key"].items())]
-    expect(keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], f"the keys in their order are {keys}")
+    assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], f"the keys in their order are {keys}"
     path = os.path.join(FOLDER, "redacted.ndjson")
     export("ndjson", "--redact", "-o", path)
     for picture in ("election", "replication", "timeline", "write", "read", "mvcc", "replay"):
-        expect("SECRET" not in visualizer(picture, "--from", path).stdout, f"`{picture}` shows a secret")
+        assert "SECRET" not in visualizer(picture, "--from", path).stdout, f"`{picture}` shows a secret"
     return f"{len(keys)} keys and {len(numbers['value'])} values"
 
 

@@ -60,7 +60,7 @@ class Prompt:
         self.typed.append(command)
         output = ""
         while (line := self.lines.get(timeout=10 * PATIENCE)) != "> # done\n":
-            expect(line is not None, f"the playground has ended at `{command}`: {output}")
+            assert line is not None, f"the playground has ended at `{command}`: {output}"
             output += line * (line != f"> {command}\n")
         if command:
             self.truth.learn(command, output, typed, time.time())
@@ -71,8 +71,8 @@ class Prompt:
         outputs = [""]
         try:
             return wait_for(lambda: outputs.append(self.type(command)) or re.search(pattern, outputs[-1], re.S), f"`{pattern}` after `{command}`", 3 * PATIENCE)
-        except results.Wrong as error:
-            raise results.Wrong(f"{error}:\n{outputs[-1]}") from error
+        except AssertionError as error:
+            raise AssertionError(f"{error}:\n{outputs[-1]}") from error
 
     def live(self):
         address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?")
@@ -116,10 +116,10 @@ def fault_before_effect():
             prompt.type("heal")
             picture = prompt.until("draw election", r".*Votes for.*")[0]
             if re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture)):
-                expect(0 < picture.find("process paused") < picture.rfind("election timeout in"), f"the pause should come first:\n{picture}")
+                assert 0 < picture.find("process paused") < picture.rfind("election timeout in"), f"the pause should come first:\n{picture}"
                 if (rounds := rounds + 1) == 3:
                     return
-        expect(False, f"the pause should be named as the cause:\n{picture}")
+        assert False, f"the pause should be named as the cause:\n{picture}"
 
 
 def late_restart():
@@ -132,8 +132,8 @@ def late_restart():
         prompt.type("start")
         picture = prompt.until("draw election", r".*Votes for.*")[0]
         # On a busy machine, another election can follow, and the picture then shows that one.
-        expect("restarts:" not in picture or picture.find(f"leader · term {term}") < picture.find("restarts:"),
-               f"the restart should come last:\n{picture}")
+        assert "restarts:" not in picture or picture.find(f"leader · term {term}") < picture.find("restarts:"), \
+            f"the restart should come last:\n{picture}"
 
 
 def old_entries():
@@ -166,7 +166,7 @@ def write_after_heal():
         prompt.type("load stop")
         prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
         picture = prompt.type("draw write color")
-        expect("put color" in picture, f"the write should be drawn:\n{picture}")
+        assert "put color" in picture, f"the write should be drawn:\n{picture}"
 
 
 def hanging_disk():
@@ -183,7 +183,7 @@ def hanging_disk():
             if f"{old} gives up the leadership because the disk of {old} was made to hang" in flat(picture):
                 return
             prompt.type("heal")
-        expect(False, f"the disk should be named:\n{picture}")
+        assert False, f"the disk should be named:\n{picture}"
 
 
 def transactions():
@@ -200,7 +200,7 @@ def transactions():
             prompt.until(f"draw write {key}", ".*".join(map(re.escape, lines)))
             for picture in ("write", "timeline"):
                 drawn = flat(visualizer(picture, "--keys", key, *prompt.traces).stdout)
-                expect(all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}")
+                assert all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}"
 
 
 def watchers():
@@ -215,23 +215,23 @@ def watchers():
         wait_for(lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"), "the last watch event")
         timeline = drawn("timeline", "--keys", "/registry/pods")
         (watcher, keys), = re.findall(r"creates watcher (\S+) of (\S+)", timeline)
-        expect(keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, f"other watchers:\n{timeline}")
+        assert keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, f"other watchers:\n{timeline}"
         table = drawn("mvcc", "--keys", "/registry/pods")
-        expect(len(re.findall(r"watch \S+ --prefix", table)) == 1 and "event PUT" in table, f"one watcher of the pods:\n{table}")
+        assert len(re.findall(r"watch \S+ --prefix", table)) == 1 and "event PUT" in table, f"one watcher of the pods:\n{table}"
         facts = Facts(visualizer("replay", "--keys", "/registry/pods", *prompt.traces).stdout)
         shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
-        expect(len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}")
+        assert len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}"
         events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
-        expect(events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), f"the causes of watch events: {events}")
-        expect(not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10]))
+        assert events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), f"the causes of watch events: {events}"
+        assert not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10])
 
         table = drawn("mvcc")
         names = re.findall(r"(?m)^(\S+) .*\[1\]", table)
         stored = re.findall(r"(?m)^(\S+) = ", prompt.type("get /*"))
-        expect(table.count("/registry/") == 1 + table.count("watch /registry/") and len(names) == len(stored), f"the prefix should be written once:\n{table}")
+        assert table.count("/registry/") == 1 + table.count("watch /registry/") and len(names) == len(stored), f"the prefix should be written once:\n{table}"
         for name in names:
             fitting = [key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)]
-            expect(len(fitting) == 1, f"`{name}` fits {fitting}")
+            assert len(fitting) == 1, f"`{name}` fits {fitting}"
 
 
 def running_member():
@@ -241,7 +241,7 @@ def running_member():
     path = pathlib.Path(Desk("late").directory + ".ndjson")
     path.write_text("".join(f"{line}\n" for line in lines if line not in late))
     picture = flat(visualizer("election", "--from", str(path)).stdout)
-    expect("The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:])
+    assert "The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:]
 
 
 def sentences():
@@ -250,8 +250,8 @@ def sentences():
     for line in visualizer("demo", "--list").stdout.splitlines():
         page = visualizer("demo", line.split()[0], "--format", "html").stdout
         poor = poor_sentences(steps := Facts(page)["steps"])
-        expect(not poor, f"{line.split()[0]} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10]))
-        expect("show%20no%20cause" not in page and "show no cause" not in page, "without a cause, the page should say nothing")
+        assert not poor, f"{line.split()[0]} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10])
+        assert "show%20no%20cause" not in page and "show no cause" not in page, "without a cause, the page should say nothing"
         count += len(steps)
     return f"{count} sentences"
 
@@ -268,7 +268,7 @@ JUDGED = collections.Counter()
 
 def claim(kind, holds, what):
     JUDGED[kind] += 1
-    expect(holds, what)
+    assert holds, what
 
 
 def judge_faults(picture, truth):
@@ -310,7 +310,7 @@ def judge_write(key, prompt):
         claim("revisions", truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}")
     if found := re.search(r"durable on (n\d(?: \+ n\d)*)", picture):
         holders = found[1].split(" + ")
-        expect(2 * len(holders) > len(truth.names), f"{holders} are no majority")
+        assert 2 * len(holders) > len(truth.names), f"{holders} are no majority"
         for name in holders:
             claim("entries", any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}")
     return None
@@ -330,7 +330,7 @@ def judge_times(steps, truth):
             for kind, culprit in named_faults(step["reason"]):
                 since = when - (float(silence[2]) if silence and kind == "crash" else 0)
                 claim("reasons", truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}")
-                expect(not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members")
+                assert not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members"
     last = {step["member"]: step["wall"] for step in steps}
     for fault in truth.faults:
         if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
@@ -357,7 +357,7 @@ def judge_replay(facts, prompt):
             claim("faults", truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}")
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
-        expect(not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}")
+        assert not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}"
         claim("logs", row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`")
     for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
@@ -365,7 +365,7 @@ def judge_replay(facts, prompt):
     for row in facts["revisions"]:
         key, value = truth.revisions.get(row["revision"], (row["key"], None))
         claim("revisions", key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}")
-    expect(not (poor := poor_sentences(steps)), "\n".join(poor[:10]))
+    assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
 
 
 def judge_pictures(prompt, name):
@@ -403,13 +403,13 @@ def random_run(seed):
                 judge_pictures(prompt, seed)
             prompt.type("heal")
             prompt.type("start")
-            expect("LOST" not in prompt.type("load stop"), "confirmed writes were lost")
+            assert "LOST" not in prompt.type("load stop"), "confirmed writes were lost"
             if not is_early:
                 judge_pictures(prompt, seed)
             prompt.type(f"replay {prompt.desk.directory}.html")
             judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
-        except results.Wrong as error:
-            raise results.Wrong(f"after {prompt.history()}:\n{error}") from error
+        except AssertionError as error:
+            raise AssertionError(f"after {prompt.history()}:\n{error}") from error
     return prompt.history()
 
 

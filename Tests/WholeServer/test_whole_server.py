@@ -26,7 +26,7 @@ def run(*arguments):
     """Returns the lines of the result."""
     words = [str(word) for word in arguments]
     done = subprocess.run([PROGRAM, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=300)
-    expect(done.returncode == 0, f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}")
+    assert done.returncode == 0, f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}"
     return done.stdout.splitlines()
 
 
@@ -49,7 +49,7 @@ def seeds():
             return []
         try:
             return run(seed)[:-1] + ["1 seeds"]
-        except results.Wrong as error:
+        except AssertionError as error:
             print(error, flush=True)  # A long search takes half an hour.
             violations.append(str(error))
             return []
@@ -59,13 +59,13 @@ def seeds():
             counts.update({name: int(number) for number, name in (line.split(" ", 1) for line in lines)})
     with open(os.path.join(CHECKOUT, "Tests/robustness.md"), encoding="utf-8") as file:
         points = re.findall(r"(?m)^\| `(\w+)` \|", file.read().partition("\n## Points")[2].partition("\n## ")[0])
-    expect(len(points) == 39, f"Tests/robustness.md lists {len(points)} points for the simulator")
-    expect(not violations, "\n".join([*violations, f"each point was reached at least {min(counts[point] for point in points)} times"]))
+    assert len(points) == 39, f"Tests/robustness.md lists {len(points)} points for the simulator"
+    assert not violations, "\n".join([*violations, f"each point was reached at least {min(counts[point] for point in points)} times"])
     minimum = counts["seeds"] // 10 if count >= 10_000 else int(count >= 100)
     rare = {point: counts[point] for point in points if counts[point] < minimum}
-    expect(not rare, f"in {counts['seeds']} seeds, these points were reached less than {minimum} times: {rare}")
+    assert not rare, f"in {counts['seeds']} seeds, these points were reached less than {minimum} times: {rare}"
     unvaried = list(unvaried_thresholds(counts)) if count >= 300 else []
-    expect(not unvaried, f"no seed has made these thresholds small: {unvaried}")
+    assert not unvaried, f"no seed has made these thresholds small: {unvaried}"
     calls = {name: number for name, number in counts.items() if name.startswith("/")}
     return (f"{counts['seeds']} without a violation; {counts['starts']} starts, {sum(calls.values())} successful calls of "
             f"{len(calls)} kinds, {counts['bad visits']} bad visits; each point at least {min(counts[point] for point in points)} times")
@@ -84,17 +84,17 @@ def lying_disks():
     try:
         for seed in range(1, 11):
             run(seed, "--scenario", TRAFFICS[0], "--lying-disks")
-    except results.Wrong as error:
+    except AssertionError as error:
         return expect("violation: Simulation-C" in str(error), error)
-    expect(False, "ten runs have not noticed it")
+    assert False, "ten runs have not noticed it"
 
 
 def repeated():
     """a seed makes the same system calls at the same times again"""
     digests = [run(seed)[-1] for seed in range(1, 11)]
-    expect(len(set(digests)) == len(digests), "different seeds have the same digest")
+    assert len(set(digests)) == len(digests), "different seeds have the same digest"
     for seed, digest in enumerate(digests, 1):
-        expect(run(seed)[-1] == digest, f"seed {seed} has made other system calls in its second run")
+        assert run(seed)[-1] == digest, f"seed {seed} has made other system calls in its second run"
 
 
 if __name__ == "__main__":

@@ -10,7 +10,6 @@ from harness.api import pb
 from harness.events import changes_by_revision, check_acknowledged, check_single_writes, compare
 from harness.linearizable import contradiction
 from harness.members import PATIENCE, wait_for
-from harness.results import Wrong
 
 
 def check_hashes(cluster, revision):
@@ -28,8 +27,8 @@ def check_hashes(cluster, revision):
     try:
         # A member can still be about to apply a compaction.
         wait_for(lambda: (now := hashes()) and len(set(now.values())) == 1, "equal hashes", patience=PATIENCE / 4)
-    except Wrong:
-        raise Wrong(f"C1: the hashes and compacted revisions differ at revision {revision}: {found}")
+    except AssertionError:
+        raise AssertionError(f"C1: the hashes and compacted revisions differ at revision {revision}: {found}")
 
 
 def check_events(load, last):
@@ -37,16 +36,16 @@ def check_events(load, last):
     current, watchers = load.current_watchers(), load.watchers
     try:
         wait_for(lambda: all(watcher.seen >= last or watcher.error for watcher in current), f"the events up to revision {last}")
-    except Wrong as error:
+    except AssertionError as error:
         states = ", ".join(f"{watcher.server.name} has sent {watcher.seen} after {watcher.resumed} reconnections" for watcher in current)
-        raise Wrong(f"C2: {error}: {states}")
+        raise AssertionError(f"C2: {error}: {states}")
     for watcher in watchers.values():
         watcher.stopping = True
         watcher.call.cancel()
     expected = all_events(watchers.values(), last)
     for member, watcher in watchers.items():
         if watcher.error:
-            raise Wrong(f"C2: {member.name}: {watcher.error}")
+            raise AssertionError(f"C2: {member.name}: {watcher.error}")
         # A member that joined later may lack the first events, and one that was removed lacks the last ones.
         end = last if watcher in current else watcher.seen
         compare(f"the watcher on {member.name}", [event for event in expected if watcher.first < event[0] <= end],
@@ -77,4 +76,4 @@ def check_histories(clients):
         if reply := contradiction(history):
             near = [one for one in history if one.end > reply.begin - 0.5 and one.begin < reply.end]
             lines = "".join(f"\n      {one}" for one in sorted(near, key=lambda one: one.begin)[-20:])
-            raise Wrong(f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these operations:{lines}")
+            raise AssertionError(f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these operations:{lines}")

@@ -8,7 +8,7 @@ import os
 import subprocess
 import tempfile
 
-from harness import results, servers
+from harness import servers
 
 
 @functools.cache
@@ -23,7 +23,7 @@ def kubectl(kubeconfig, *arguments, input=None, check=True):
     cache = os.path.join(os.path.dirname(kubeconfig), "cache")
     done = subprocess.run([os.path.join(programs(), "kubectl"), f"--kubeconfig={kubeconfig}", f"--cache-dir={cache}", *arguments],
                           input=input or "", capture_output=True, text=True, timeout=300)
-    results.expect(done.returncode == 0 or not check, f"kubectl {' '.join(arguments)}: {done.stderr}")
+    assert done.returncode == 0 or not check, f"kubectl {' '.join(arguments)}: {done.stderr}"
     return done.stdout if check else done.stdout + done.stderr
 
 
@@ -39,7 +39,7 @@ class ControlPlane:
     def __enter__(self):
         self.process = subprocess.Popen(servers.KILLED_WITH_SCRIPT + self.command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                         text=True)
-        results.expect(self.process.stdout.readline() == "ready\n", "the control plane does not start")
+        assert self.process.stdout.readline() == "ready\n", "the control plane does not start"
         return self
 
     def __exit__(self, *_):

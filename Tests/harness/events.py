@@ -16,7 +16,6 @@ import time
 import grpc
 
 from harness.api import METHODS, pb
-from harness.results import Wrong
 
 
 class Watcher(threading.Thread):
@@ -66,12 +65,12 @@ def changes_by_revision(events, first, last):
     """K1: checks that all revisions from `first` to `last` are there. Returns the changes of each revision."""
     in_order = [event[0] for event in events]
     if in_order != sorted(in_order):
-        raise Wrong("K1: an event arrived after one with a higher revision")
+        raise AssertionError("K1: an event arrived after one with a higher revision")
     if len({(revision, key) for revision, key, _, _ in events}) != len(events):
-        raise Wrong("K1: an event arrived twice")
+        raise AssertionError("K1: an event arrived twice")
     missing = sorted(set(range(first, last + 1)) - set(in_order))
     if missing:
-        raise Wrong(f"K1: no events were received for these revisions from {first} to {last}: {missing[:10]}")
+        raise AssertionError(f"K1: no events were received for these revisions from {first} to {last}: {missing[:10]}")
     changes = {}
     for revision, key, value, _ in events:
         changes.setdefault(revision, {})[key] = value
@@ -82,7 +81,7 @@ def check_acknowledged(at, acknowledged):
     """K2: compares the changes at each revision with the acknowledged ones, which are pairs of a revision and its changes."""
     for revision, changes in acknowledged:
         if at.get(revision) != changes:
-            raise Wrong(f"K2: revision {revision} was acknowledged as {brief(changes)}, but its events are {brief(at.get(revision))}")
+            raise AssertionError(f"K2: revision {revision} was acknowledged as {brief(changes)}, but its events are {brief(at.get(revision))}")
 
 
 def check_single_writes(at):
@@ -91,7 +90,7 @@ def check_single_writes(at):
     for revision, changes in at.items():
         for value in set(changes.values()) - {None}:
             if revisions.setdefault(value, revision) != revision:
-                raise Wrong(f"K3: {value[:20]} was written twice, at the revisions {revisions[value]} and {revision}")
+                raise AssertionError(f"K3: {value[:20]} was written twice, at the revisions {revisions[value]} and {revision}")
 
 
 def brief(changes):
@@ -103,6 +102,6 @@ def compare(who, expected, seen, previous=False):
     for index in range(max(len(expected), len(seen))):
         one, other = (part[index] if index < len(part) else None for part in (expected, seen))
         if one is None or other is None or one[:3] != other[:3]:
-            raise Wrong(f"K4: {who}: event {index} should be {str(one)[:100]}, but is {str(other)[:100]}")
+            raise AssertionError(f"K4: {who}: event {index} should be {str(one)[:100]}, but is {str(other)[:100]}")
         if previous and other[3] is not None and one[3] != other[3]:
-            raise Wrong(f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, but the event contains {str(other[3])[:40]}")
+            raise AssertionError(f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, but the event contains {str(other[3])[:40]}")

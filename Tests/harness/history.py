@@ -25,7 +25,6 @@ import collections
 from typing import NamedTuple
 
 from harness.api import pb, show
-from harness.results import Wrong
 
 #: The filter that excludes the events of a type: NOPUT and PUT are both 0, NODELETE and DELETE are both 1.
 PUT, DELETE = 0, 1
@@ -74,13 +73,13 @@ class History:
         pairs = [pair for key in sorted(self.changes) if contains(request, key) and (pair := self.at(key, revision))]
         page = pairs[:request.limit or None]
         if (list(reply.kvs), reply.count, reply.more) != (page, len(pairs), page != pairs):
-            raise Wrong(f"H1: at revision {revision}, the range {show(request)} is {[show(pair) for pair in pairs]}, not {show(reply)}")
+            raise AssertionError(f"H1: at revision {revision}, the range {show(request)} is {[show(pair) for pair in pairs]}, not {show(reply)}")
 
     def check_revocation(self, lease, revision):
         """H3."""
         for key in self.changes:
             if (pair := self.at(key, revision)) and pair.lease == lease:
-                raise Wrong(f"H3: {show(pair)} exists at revision {revision}, after its lease was revoked")
+                raise AssertionError(f"H3: {show(pair)} exists at revision {revision}, after its lease was revoked")
 
     # ---- Watches
 
@@ -94,7 +93,7 @@ class History:
         for response, compacted in watch.responses:
             if response.canceled:
                 if not reached + 1 < response.compact_revision <= compacted:
-                    raise Wrong(f"W8: {show(request)} has all events up to revision {reached}, and ends with {show(response)}")
+                    raise AssertionError(f"W8: {show(request)} has all events up to revision {reached}, and ends with {show(response)}")
             elif response.events:
                 for event in response.events:
                     if event.kv.mod_revision <= self.last:
@@ -102,10 +101,10 @@ class History:
                         upcoming = next(expected, None)
                 reached = response.events[-1].kv.mod_revision
                 if upcoming and upcoming.kv.mod_revision == reached:
-                    raise Wrong(f"W2: {show(request)} received a part of revision {reached}, without {show(upcoming)}")
+                    raise AssertionError(f"W2: {show(request)} received a part of revision {reached}, without {show(upcoming)}")
             elif not response.created:
                 if response.header.revision < reached or upcoming and upcoming.kv.mod_revision <= response.header.revision:
-                    raise Wrong(f"W5: {show(request)} has all events up to revision {reached}, the next is {upcoming and show(upcoming)}, "
+                    raise AssertionError(f"W5: {show(request)} has all events up to revision {reached}, the next is {upcoming and show(upcoming)}, "
                                 f"and the bookmark is {response.header.revision}")
                 reached = response.header.revision
 
@@ -115,13 +114,13 @@ def check_order(watch):
     events = [identity(event) for response, _ in watch.responses for event in response.events]
     revisions = [revision for revision, _ in events]
     if revisions != sorted(revisions) or len(set(events)) != len(events):
-        raise Wrong(f"W1: {show(watch.request)} received these revisions: {revisions}")
+        raise AssertionError(f"W1: {show(watch.request)} received these revisions: {revisions}")
 
 
 def check_event(request, event, expected, compacted):
     """W3, W4, W6 and W7."""
     def wrong(rule):
-        return Wrong(f"{rule}: {show(request)} received {show(event)} instead of {expected and show(expected)}")
+        return AssertionError(f"{rule}: {show(request)} received {show(event)} instead of {expected and show(expected)}")
     if not contains(request, event.kv.key) or event.type in request.filters:
         raise wrong("W3")
     if not expected or (identity(event), event.type, event.kv.value) != (identity(expected), expected.type, expected.kv.value):
@@ -143,4 +142,4 @@ def check_revisions(replies):
         while by_end[0][1] < begin:
             highest = max(highest, by_end.popleft()[2])
         if revision < highest:
-            raise Wrong(f"H2: a request at {begin:.3f} got revision {revision}, after another one had got {highest}")
+            raise AssertionError(f"H2: a request at {begin:.3f} got revision {revision}, after another one had got {highest}")

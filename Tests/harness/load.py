@@ -21,7 +21,6 @@ from harness.consistency import check_events, check_hashes, check_histories
 from harness.events import Watcher
 from harness.linearizable import NEVER, Operation
 from harness.members import PATIENCE, Cluster, wait_for
-from harness.results import Wrong
 
 #: Replies between two faults, so that each state of the cluster is used.
 SOME = 60
@@ -256,7 +255,7 @@ class Load:
         for client in self.clients:
             client.join()
             if client.error:
-                raise Wrong(client.error)
+                raise AssertionError(client.error)
         last = self.write_marker()
         self.check(last)
         self.cluster.ask("Compact", pb.CompactionRequest(revision=last), already="etcdserver: mvcc: required revision has been compacted")

@@ -14,8 +14,7 @@ import time
 import grpc
 
 from harness.api import METHODS, pb
-from harness.results import Wrong
-from harness.servers import GRPC_OPTIONS, PROGRAMS, VERSION, Server
+from harness.servers import GRPC_OPTIONS, PROGRAMS, VERSION, Server, at_end
 
 #: Time limits are for a busy machine.
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
@@ -91,6 +90,9 @@ class Member(Server):
     def close(self):
         """Ends the process and removes its data."""
         self.kill()
+        if self._channel:
+            self._channel.close()
+            self._channel = None
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def edit_database(self, old, new):
@@ -122,6 +124,7 @@ class Cluster:
         self.members = [self.create(kind) for kind in kinds]
         for member in self.members:
             self.introduce(member, self.members, "new")
+        at_end(self.close)
 
     def create(self, kind):
         self.created += 1
@@ -250,7 +253,7 @@ def wait_for(condition, what, patience=PATIENCE):
         except grpc.RpcError as error:
             reason = f": {error.code().name} {error.details()}"
         if time.monotonic() > deadline:
-            raise Wrong(f"waited {patience} s for {what}{reason}")
+            raise AssertionError(f"waited {patience} s for {what}{reason}")
         time.sleep(0.05)
 
 

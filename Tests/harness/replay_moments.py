@@ -7,7 +7,6 @@ import json
 import re
 import subprocess
 
-from harness.results import expect
 from harness.visualizer import VISUALIZER
 
 IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
@@ -16,12 +15,12 @@ SIGNS = {"[": "committed", "(": "open", "x": "conflicting"}
 
 def visualizer(*words):
     result = subprocess.run([VISUALIZER, *map(str, words)], capture_output=True, text=True)
-    expect(result.returncode == 0, f"visualizer {words}: {result.stderr}")
+    assert result.returncode == 0, f"visualizer {words}: {result.stderr}"
     return result.stdout
 
 
 def same(shown, expected, what):
-    expect(shown == expected, f"{what}: the page has {str(shown)[:400]}, but expected is {str(expected)[:400]}")
+    assert shown == expected, f"{what}: the page has {str(shown)[:400]}, but expected is {str(expected)[:400]}"
 
 
 def plain(words):
@@ -112,7 +111,7 @@ def keys(browser, path, where):
     same(row[2], re.findall(r"\[(\d+)\]", text)[-1], f"{where}: the version of {row[0]}")
     newest = browser.texts(".keys .key:nth-child(2) .revisions button")[-1]
     same(newest, re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}")
-    expect(int(revision) >= int(newest), f"{where}: the store is at revision {revision}, but has {newest}")
+    assert int(revision) >= int(newest), f"{where}: the store is at revision {revision}, but has {newest}"
 
 
 def request(browser, *source):

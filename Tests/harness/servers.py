@@ -5,7 +5,7 @@ a cluster and its members are hashes of names, peer URLs and a token, so all ser
 advertised URLs and the same token. Only the ports on which they listen differ:
 
     kind        program                                        purpose
-    ours        .build/release/etcd, or ETCD_OURS              the server to test
+    ours        .build/release/etcd                            the server to test
     real        REFERENCE/etcd                                 etcd 3.5.16, the reference
     old         /usr/bin/etcd, or ETCD_OLD                     etcd 3.4, which a comparison must find to be different
     newest      $ETCD_DEBIAN/forky/usr/bin/etcd                etcd 3.5.30 or later, to share a cluster with; or ETCD_NEWEST
@@ -15,9 +15,12 @@ Then their IDs and terms are equal, and often even a hash over their whole datab
 with `--cluster-version=3.5`, unless a test sets `version`, or ETCD_TEST_VERSION names another one. The kinds 3.6 and 3.7 exist if
 ETCD_RELEASES names a folder with the folders 3.6 and 3.7, each with the programs of that etcd.
 
-READ NEXT  ../cases/differential.py. Tests/Runner/groups.txt says what each case shows.
+A server belongs to the `scope` in which it was created: a test, or the file of a fixture. It is killed when that scope ends.
+
+READ NEXT  members.py
 """
 import atexit
+import contextlib
 import os
 import pathlib
 import random
@@ -33,15 +36,20 @@ import grpc
 
 CHECKOUT = str(pathlib.Path(__file__).resolve().parents[2])
 CERTIFICATES_SCRIPT = os.path.join(CHECKOUT, "Tests/harness/certificates.sh")
-PIP = os.environ.get("ETCD_PIP", os.path.join(CHECKOUT, ".pip"))
 DEBIAN = os.environ.get("ETCD_DEBIAN", os.path.join(CHECKOUT, ".debian"))
 #: The folder with the programs that ours are compared with. To compare with another version of etcd, change this line, and the
 #: one in Tests/Net/RawClient/InstalledEtcd.swift.
 REFERENCE = os.path.join(DEBIAN, "trixie", "usr", "bin")
 ETCDCTL, ETCDUTL = os.path.join(REFERENCE, "etcdctl"), os.path.join(REFERENCE, "etcdutl")
 SANITIZE = os.environ.get("ETCD_TEST_SANITIZE", "")
+#: The folder with our programs.
+BUILT = os.environ.get("ETCD_PROGRAMS") or os.path.join(CHECKOUT, ".build", SANITIZE, "release")
+#: Whether times are judged. They mean little while other programs keep the machine busy.
+JUDGES_TIMES = bool(os.environ.get("ETCD_BENCH"))
+#: Whether tests run at their full size, as in the night.
+IS_LONG = bool(os.environ.get("ETCD_TEST_LONG"))
 PROGRAMS = {
-    "ours": os.environ.get("ETCD_OURS") or os.path.join(CHECKOUT, ".build", SANITIZE, "release", "etcd"),
+    "ours": os.path.join(BUILT, "etcd"),
     "real": os.path.join(REFERENCE, "etcd"),
     "old": os.environ.get("ETCD_OLD", "/usr/bin/etcd"),
     "newest": os.environ.get("ETCD_NEWEST") or os.path.join(DEBIAN, "forky", "usr", "bin", "etcd"),
@@ -57,6 +65,11 @@ IDENTITY = [
     "--initial-cluster=default=http://127.0.0.1:2380",
     "--advertise-client-urls=http://127.0.0.1:2379",
 ]
+
+
+def program(name):
+    """The path of one of our programs."""
+    return os.path.join(BUILT, name)
 
 
 def wanted_seeds(default, most):
@@ -77,8 +90,44 @@ GRPC_OPTIONS = [
 RANGE = "/etcdserverpb.KV/Range"
 
 
-#: While this script runs, these tell other scripts which ports it uses, also while a server is stopped.
-_marks = []
+class Scope(contextlib.ExitStack):
+    """A work directory, and the servers and ports that are used with it."""
+
+    def __init__(self):
+        super().__init__()
+        # In memory if possible, because these tests do not measure the disk.
+        base = os.environ.get("ETCD_TEST_DIR") or ("/dev/shm" if os.access("/dev/shm", os.W_OK) else None)
+        self.directory, self.servers = tempfile.mkdtemp(prefix="etcd-test-", dir=base), []
+        if not os.environ.get("ETCD_TEST_KEEP"):
+            self.callback(shutil.rmtree, self.directory, ignore_errors=True)
+
+
+_scopes = []
+
+
+@contextlib.contextmanager
+def scope():
+    with Scope() as new:
+        _scopes.append(new)
+        new.callback(_scopes.pop)
+        yield new
+
+
+def current_scope():
+    """That of the running test, or of its file while a fixture for the whole file is set up. A script has one until it ends."""
+    if not _scopes:
+        _scopes.append(Scope())
+        atexit.register(_scopes[0].close)
+    return _scopes[-1]
+
+
+def at_end(function, *arguments, **options):
+    """Calls the function when the current scope ends."""
+    current_scope().callback(function, *arguments, **options)
+
+
+def work_directory():
+    return current_scope().directory
 
 
 def free_ports(count):
@@ -88,11 +137,11 @@ def free_ports(count):
         port = random.SystemRandom().randrange(10_000, 32_768)
         holder, mark = socket.socket(), socket.socket(socket.AF_UNIX)
         try:
-            # This name is not a file, and exists until the process ends.
+            # This name is not a file. It tells other tests that the port is taken, also while its server is stopped.
             mark.bind(f"\0etcd-test-port-{port}")
             holder.bind(("127.0.0.1", port))
             holders.append(holder)
-            _marks.append(mark)
+            at_end(mark.close)
         except OSError:
             holder.close()
             mark.close()
@@ -102,34 +151,11 @@ def free_ports(count):
     return ports
 
 
-_work = None
-
-def exit_now(code):
-    """Stops the servers and removes the folders, like a normal end, but does not wait for threads."""
-    atexit._run_exitfuncs()
-    os._exit(code)
-
-
-signal.signal(signal.SIGTERM, lambda *_: exit_now(143))
-
-
-def work_directory():
-    """The temporary folder of this run. It is in memory if possible, because these tests do not measure the disk."""
-    global _work
-    if _work is None:
-        base = os.environ.get("ETCD_INTEROP_DIR") or ("/dev/shm" if os.access("/dev/shm", os.W_OK) else None)
-        _work = tempfile.mkdtemp(prefix="etcd-interop-", dir=base)
-        if not os.environ.get("ETCD_INTEROP_KEEP"):
-            atexit.register(shutil.rmtree, _work, ignore_errors=True)
-    return _work
-
-
 def certificates():
     """Creates the certificates of certificates.sh, and list.crl, a revocation list that changes while a server uses it."""
     folder = tempfile.mkdtemp(prefix="certificates-", dir=work_directory())
     done = subprocess.run(["bash", CERTIFICATES_SCRIPT, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if done.returncode != 0:
-        sys.exit(f"openssl could not create the certificates:\n{done.stdout}")
+    assert done.returncode == 0, f"openssl could not create the certificates:\n{done.stdout}"
     shutil.copy(os.path.join(folder, "empty.der"), os.path.join(folder, "list.crl"))
     return folder
 
@@ -147,8 +173,7 @@ class Server:
         self.kind, _, self.mistake = kind.partition("!")
         self.name = name or kind.replace("!", "-")
         self.program = PROGRAMS[self.kind]
-        if not os.access(self.program, os.X_OK):
-            sys.exit(f"There is no {self.program}: build it, or let Tests/run.sh fetch it.")
+        assert os.access(self.program, os.X_OK), f"There is no {self.program}. `bash Tests/run.sh all` builds or fetches it."
         self.directory = directory or tempfile.mkdtemp(prefix=self.name + "-", dir=work_directory())
         self.flags = list(flags)
         self.log = os.path.join(work_directory(), f"{self.name}-{os.path.basename(self.directory)}.log")
@@ -160,7 +185,8 @@ class Server:
         #: The value of --cluster-version for our server. Empty or None to start it without one.
         self.version = VERSION
         self.port = self.client_port
-        atexit.register(self.kill)
+        at_end(self.kill)
+        current_scope().servers.append(self)
 
     def command(self):
         return self.under + [self.program] + IDENTITY + [
@@ -174,9 +200,8 @@ class Server:
         environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
         if self.kind == "ours" and self.version and not any(flag.startswith("--cluster-version") for flag in self.command()):
             environment["ETCD_CLUSTER_VERSION"] = self.version
-        self.log_file = open(self.log, "ab")
-        self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command(), stdin=subprocess.DEVNULL, stdout=self.log_file,
-                                        stderr=self.log_file, env=environment)
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
         return self
 
     def start(self, patience=120):
@@ -241,7 +266,6 @@ class Server:
             self.kill()
             raise RuntimeError(f"{self.label} did not end within {patience} s of SIGTERM:\n" + self.tail())
         self.process = None
-        self.log_file.close()
         return status
 
     def kill(self):

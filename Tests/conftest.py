@@ -1,0 +1,92 @@
+"""conftest.py: what pytest lacks for tests of processes. Tests/README.md explains how to run them.
+
+    after each test     the servers that it started are killed, and its work directory is removed
+    after a failure     the report has the last lines of their logs
+    after each file     a process that still runs is killed, and is an error
+    own_network         the test runs in a second pytest, in new namespaces
+"""
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+pytest.register_assert_rewrite("harness")
+pytest_plugins = ["harness.fixtures"]
+
+from harness import servers  # noqa: E402
+
+TESTS = Path(__file__).parent
+
+
+def pytest_configure():
+    os.environ.update(
+        LC_ALL="C.UTF-8", PYTHONPATH=str(TESTS), FONTCONFIG_FILE=str(TESTS.parent / "Tutorials/scripts/fonts.conf"),
+        PATH=os.pathsep.join([os.path.dirname(sys.executable), os.environ["PATH"]]))
+    # Processes inherit this variable, so `leftovers` also finds those whose parent has ended.
+    os.environ["STARTED_BY_PYTEST"] = str(os.getpid())
+
+
+def pytest_collection_modifyitems(items):
+    slow = {item.path for item in items if item.get_closest_marker("slow")}
+    items.sort(key=lambda item: item.path not in slow)
+    for item in items:
+        if item.get_closest_marker("own_network") and "TEST_HAS_OWN_NETWORK" not in os.environ:
+            move_to_own_network(item)
+
+
+@pytest.fixture(autouse=True)
+def scope_of_test(request):
+    with servers.scope() as request.node.scope_of_servers:
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    if report.failed and hasattr(item, "scope_of_servers"):
+        report.sections += [(f"log of {server.name}", server.tail(8)) for server in item.scope_of_servers.servers[-5:] if os.path.exists(server.log)]
+    return report
+
+
+@pytest.fixture(autouse=True, scope="module")
+def scope_of_file():
+    with servers.scope():
+        yield
+    # A process that has just received a signal may need a moment.
+    deadline = time.monotonic() + 5
+    while (left := leftovers()) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    while survivors := leftovers():
+        for number in survivors:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(number, signal.SIGKILL)
+    assert not left, "these processes were still running, and have been killed"
+
+
+def leftovers():
+    """The command lines of the processes that tests have started and that still run, by their IDs."""
+    found = {}
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f"STARTED_BY_PYTEST={os.getpid()}".encode() in (process / "environ").read_bytes().split(b"\0"):
+                found[int(process.name)] = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
+    return found
+
+
+def move_to_own_network(item):
+    unshare = ["unshare", "--net", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"])]
+    name = f"{item.path}::{item.nodeid.partition('::')[2]}"
+    command = [*unshare, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]
+
+    def run():
+        done = subprocess.run(command, env=os.environ | {"TEST_HAS_OWN_NETWORK": "1"}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if done.returncode:
+            pytest.fail(done.stdout, pytrace=False)
+
+    # The second pytest sets up the fixtures.
+    item.setup, item.runtest = lambda: None, run

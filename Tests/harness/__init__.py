@@ -1,0 +1,1 @@
+"""What the tests of processes share. Begin with servers.py."""

@@ -1,0 +1,28 @@
+"""fixtures.py: the servers and programs that most tests need. A test that needs other flags creates a Server or a Cluster itself."""
+import subprocess
+
+import pytest
+
+from harness.members import PATIENCE, STEADY, Cluster
+from harness.servers import Server, program, work_directory
+
+
+@pytest.fixture
+def server():
+    """Our server as a cluster of one, ready to serve."""
+    return Server("ours").start()
+
+
+@pytest.fixture
+def cluster():
+    """Three of our members, which keep their leader on a busy machine."""
+    return Cluster(["ours"] * 3, STEADY).start()
+
+
+@pytest.fixture
+def run():
+    """Runs one of our programs in the work directory: `run("etcdutl", "version")`. Its errors are in `stdout`, too."""
+    def run(name, *words, **options):
+        return subprocess.run([program(name), *words], cwd=work_directory(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=PATIENCE, **options)
+    return run
