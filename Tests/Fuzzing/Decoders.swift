@@ -85,18 +85,8 @@ struct Decoder {
 
     /// A record that is written as a line and read again must be the same.
     private static func traceLine(_ input: ByteView) {
-        let strict = try? TraceRecord(line: input)
-        var quick = CompactWriter()
-        var clock = WallClockMemory()
-        if let head = LineScanner.read(input, into: &quick, &clock) {
-            // Trace-N1: the strict reader must accept every line that the fast one accepts, with the same result.
-            let record = try? TraceRecord(compact: quick.view, from: head.origin, at: head.time)
-            precondition(
-                record != nil && record == strict,
-                "the fast and the strict reader of trace lines have different results")
-        }
         // A line with a cause that follows its effect can be read but not written again.
-        guard let record = strict, record.causes.allSatisfy({ $0 < record.sequence }) else { return }
+        guard let record = try? TraceRecord(line: input), record.causes.allSatisfy({ $0 < record.sequence }) else { return }
         let written = LineTranscoder.lines([record])
         precondition((try? TraceRecord(line: written.view)) == record, "a record changed by being written")
     }

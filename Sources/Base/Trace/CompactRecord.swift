@@ -145,11 +145,11 @@ public struct CompactWriter: ~Copyable {
     /// The last record. Valid until the next call of `write`.
     package var view: ByteView { block.view }
 
-    /// Writes an event that was read from a line of JSON. Its causes must be earlier events.
-    mutating func write<Payload: EventPayload>(_ payload: inout Payload, _ head: TraceHead) {
+    /// `payload` is the event of the record.
+    mutating func write<Payload: EventPayload>(_ payload: inout Payload, of record: TraceRecord) {
         while true {
             var cursor = CompactCursor(block.cursor)
-            cursor.begin(head.sequence, Payload.kind.number, causes: head.causes, message: head.message)
+            cursor.begin(record.sequence, Payload.kind.number, causes: record.causes, message: record.message)
             payload.encode(into: &cursor)
             if block.keep(cursor.fields) { return }
         }
@@ -157,11 +157,7 @@ public struct CompactWriter: ~Copyable {
 
     /// Writes a record without its time, which this format does not contain. The causes must be earlier events.
     package mutating func write(_ record: TraceRecord) {
-        var head = TraceHead()
-        head.sequence = record.sequence
-        head.causes = record.causes
-        head.message = record.message
-        record.event.row.write(record.event, &self, head)
+        record.event.row.write(record, &self)
     }
 }
 

@@ -25,12 +25,10 @@ package final class EventRow: Sendable {
     let decode: @Sendable (inout CompactReader) -> Event
     /// Writes the fields of a compact record as JSON, without creating an event.
     let transcode: @Sendable (inout LineTranscoder) -> Void
-    /// Reads the fields of a line that `LineTranscoder` wrote, and writes them as a compact record.
-    let rewrite: @Sendable (inout LineScanner, inout CompactWriter, TraceHead) -> Void
     /// Reads the fields of any JSON object.
     let read: @Sendable (inout LineReader) -> Event
     /// Writes an event of this kind as a compact record.
-    let write: @Sendable (Event, inout CompactWriter, TraceHead) -> Void
+    let write: @Sendable (TraceRecord, inout CompactWriter) -> Void
     /// Emits an event of this kind again.
     let emit: @Sendable (Event, Tracer) -> Void
     private let blankEvent: Event
@@ -47,18 +45,13 @@ package final class EventRow: Sendable {
             var blank = Payload()
             blank.fields(&transcoder)
         }
-        rewrite = { scanner, writer, head in
-            var payload = Payload()
-            payload.fields(&scanner)
-            if !scanner.isLost { writer.write(&payload, head) }
-        }
         read = { reader in
             var payload = Payload()
             payload.fields(&reader)
             return payload.asEvent
         }
-        write = { event, writer, head in
-            if var payload = Payload.payload(of: event) { writer.write(&payload, head) }
+        write = { record, writer in
+            if var payload = Payload.payload(of: record.event) { writer.write(&payload, of: record) }
         }
         emit = { event, tracer in
             if let payload = Payload.payload(of: event) { tracer.emit(payload) }
@@ -86,33 +79,16 @@ extension Event {
 package struct EventTable: Sendable {
     package let rows: [EventRow]
     private let byNumber: [EventRow?]
-    private let byName: [UInt64: EventRow]
+    private let byName: [String: EventRow]
 
     init(_ rows: [EventRow]) {
         self.rows = rows
         var byNumber = [EventRow?](repeating: nil, count: 256)
         for row in rows { byNumber[Int(row.kind.number)] = row }
         self.byNumber = byNumber
-        byName = Dictionary(
-            uniqueKeysWithValues: rows.map { (ByteView(stringLiteral: $0.kind.name).fingerprint, $0) })
+        byName = Dictionary(uniqueKeysWithValues: rows.map { ("\($0.kind.name)", $0) })
     }
 
     func row(_ number: UInt8) -> EventRow? { byNumber[Int(number)] }
-    func row(named name: ByteView) -> EventRow? {
-        byName[name.fingerprint].flatMap { $0.kind.isCalled(name) ? $0 : nil }
-    }
-}
-
-extension EventKind {
-    fileprivate func isCalled(_ text: ByteView) -> Bool { text == ByteView(stringLiteral: name) }
-}
-
-extension ByteView {
-    /// A hash of a short name. It is faster than Swift's hash, which has to withstand attacks. No two events have names
-    /// with the same hash, but other text may have the hash of a name, so the caller also compares the name itself.
-    fileprivate var fingerprint: UInt64 {
-        var number = UInt64(count)
-        for place in 0..<count { number = (number &* 31) ^ UInt64(self[place]) }
-        return number
-    }
+    func row(named name: String) -> EventRow? { byName[name] }
 }

@@ -12,7 +12,7 @@
 //         v   one line of JSON (LineTranscoder.swift), written by another thread
 //     {"member":"8e9e05c52164694d","epoch":3,"seq":17,"event":"vote-decided","granted":true, ...}
 //         |
-//         v   read by the visualizer (LineScanner.swift, or TraceLine.swift for lines that were reformatted)
+//         v   read by the visualizer (TraceLine.swift)
 //     TraceRecord                                                      Envelope.swift
 //
 // The fields member, epoch and seq identify the event; Envelope.swift explains them.

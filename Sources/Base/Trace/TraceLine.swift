@@ -16,11 +16,9 @@
 //          Trace-L2  a reader accepts the fields in any order and ignores unknown ones.
 //          Trace-L3  reading a line gives exactly the record that was written.
 //
-// LineTranscoder.swift writes these lines. LineScanner.swift is a faster reader, which accepts only lines that are
-// written exactly as LineTranscoder writes them; this file accepts any JSON. Tutorials/reference/trace-format.md describes the
-// format for users.
+// LineTranscoder.swift writes these lines. Tutorials/reference/trace-format.md describes the format for users.
 //
-// READ NEXT  LineScanner.swift
+// READ NEXT  TraceLines.swift
 // SHOWN BY  TraceRoundTripTests
 
 package import Bytes
@@ -73,8 +71,7 @@ extension TraceRecord {
             time = TraceTime(monotonic: monotonic, wall: nanoseconds)
         }
         try reader.finish()
-        let spelled = ByteSlice(utf8: name)
-        let row = withExtendedLifetime(spelled) { Event.table.row(named: spelled.view) }
+        let row = Event.table.row(named: name)
         guard let row else { throw .unknownEvent(name) }
         let event = row.read(&reader)
         try reader.finish()

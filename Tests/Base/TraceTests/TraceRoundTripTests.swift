@@ -233,7 +233,6 @@ struct TraceRoundTripTests {
         arguments: 0..<50)
     func quickAndStrict(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
-        var clock = WallClockMemory()
         for row in Event.table.rows {
             var record = try emitted(row, &filler)
             if seed % 2 == 0 {
@@ -247,27 +246,12 @@ struct TraceRoundTripTests {
             var quick = LineTranscoder(Self.origin)
             #expect(try quick.line(compact.view, at: record.time) == record.sequence)
             #expect(quick.buffer.view == strict.view, "\(row.kind.name)")
-            // The fast reader leaves only lines with escapes or non-ASCII characters to the general one.
-            var again = CompactWriter()
-            let line = strict.view.prefix(strict.view.count - 1)
-            let head = LineScanner.read(line, into: &again, &clock)
-            guard let head else {
-                let isPlain = line.array.allSatisfy { $0 < 0x80 && $0 != UInt8(ascii: "\\") }
-                #expect(!isPlain, "the fast reader rejected: \(line.lossyText)")
-                continue
-            }
-            #expect(again.view == compact.view, "\(row.kind.name)")
-            #expect(head.time == record.time && head.message == record.message && head.causes == record.causes)
-            #expect(head.origin == Self.origin && head.sequence == record.sequence && head.kind == row.kind.number)
         }
     }
 
-    @Test(
-        "Trace-N1, Trace-N2: the fast reader never traps, and accepts a damaged line only if the general one does",
-        arguments: 0..<60)
+    @Test("a damaged line never makes the reader trap", arguments: 0..<60)
     func damagedLines(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
-        var clock = WallClockMemory()
         let odd = Array("\"\\{}[],:0a-x ".utf8)
         for row in Event.table.rows {
             var record = try emitted(row, &filler)
@@ -285,10 +269,7 @@ struct TraceRoundTripTests {
             default: bytes.insert(odd[Int(filler.next() % UInt64(odd.count))], at: place)
             }
             let damaged = ByteSlice(bytes)
-            var quick = CompactWriter()
-            guard let head = LineScanner.read(damaged.view, into: &quick, &clock) else { continue }
-            let strict = try TraceRecord(line: damaged.view)
-            #expect(try TraceRecord(compact: quick.view, from: head.origin, at: head.time) == strict)
+            _ = try? TraceRecord(line: damaged.view)
         }
     }
 

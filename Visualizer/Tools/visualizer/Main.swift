@@ -18,7 +18,6 @@ import Bytes
 import Catalogue
 import Diagrams
 import Disk
-import Exports
 import Files
 import Graphviz
 import Identifiers
@@ -176,11 +175,6 @@ enum Visualizer {
     static func export(_ source: CausalHistory, _ format: OutputFormat, _ options: Options) throws(Failure) {
         let history = options.redacts ? source.redacted() : source
         switch format {
-        case .perfetto, .shiviz:
-            let file =
-                format == .perfetto
-                ? PerfettoExport.file(PictureRequest(history)) : ShiVizExport.file(PictureRequest(history))
-            try write(file.view, options)
         case .ndjson:
             let buffer = LineTranscoder.lines(history.order.lazy.map { history.record(at: Int($0)) })
             try write(buffer.view, options)
@@ -193,7 +187,7 @@ enum Visualizer {
             }
             try write(export.text, options)
         default:
-            throw Failure(reason: "export can write ndjson, tla, perfetto or shiviz, not \(format.rawValue)", code: 2)
+            throw Failure(reason: "export can write ndjson or tla, not \(format.rawValue)", code: 2)
         }
         for problem in source.problems.list.prefix(20) { StandardStream.error.write("visualizer: \(problem)\n") }
     }

@@ -16,10 +16,10 @@ struct UsageError: Error {
 }
 
 enum OutputFormat: String, CaseIterable {
-    case svg, png, pdf, dot, txt, html, ndjson, tla, perfetto, shiviz
+    case svg, png, pdf, dot, txt, html, ndjson, tla
 
     /// Whether the format is a picture and not a trace.
-    var isPicture: Bool { ![.ndjson, .tla, .perfetto, .shiviz].contains(self) }
+    var isPicture: Bool { self != .ndjson && self != .tla }
 }
 
 struct Options {
@@ -245,7 +245,7 @@ struct Options {
           visualizer demo SCENARIO --skip-event E   what if this message is lost, or this crash does not happen?
           visualizer demo --list-rules              list the rules that keep the data safe
           visualizer demo --without-rule RULE       find a short run that goes wrong without it, and draw it
-          visualizer export --from SOURCE... --format ndjson|tla|perfetto|shiviz [--redact]
+          visualizer export --from SOURCE... --format ndjson|tla [--redact]
                                                     merge traces into one history, causes before effects;
                                                     --redact replaces keys and values with numbers
 

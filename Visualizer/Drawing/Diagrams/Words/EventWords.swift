@@ -353,14 +353,3 @@ extension TraceFault {
     /// Whether the fault ends an earlier one.
     var isEnd: Bool { [.resume, .linksHealed, .diskNormal, .messagesNormal].contains(self) }
 }
-
-extension PictureRequest {
-    /// Describes any event, without the name of its member, for programs that draw their own pictures.
-    package func words(for event: Int) -> String {
-        let record = history.record(at: event)
-        guard let message = history.content(event) else { return EventWords(names: names).sentence(record).words }
-        let label = MessageWords.label(message) { _ in nil }
-        let isSending = history.payload(RaftMessageSent.self, at: event) != nil
-        return isSending ? "sends to \(names[message.to]): \(label)" : "receives from \(names[message.from]): \(label)"
-    }
-}

@@ -50,7 +50,6 @@ package struct HistoryLoader: ~Copyable {
     private var kinds: [UInt8] = []
     private var offsets: [Int] = [0]
     private var times: [TraceTime?] = []
-    private var clock = WallClockMemory()
     private var records = ByteBuffer(capacity: 1 << 16)
     private var writer = CompactWriter()
 
@@ -65,57 +64,44 @@ package struct HistoryLoader: ~Copyable {
 
     package var count: Int { kinds.count }
 
-    /// Adds one line of a trace. Lines spelled exactly as our own writer spells them are converted to the compact
-    /// form in one pass, without building a `TraceRecord`. All other lines are parsed as JSON.
-    package mutating func add(line: ByteView) throws(TraceLineError) {
-        if let head = LineScanner.read(line, into: &writer, &clock) {
-            keep(head)
-        } else {
-            add(try TraceRecord(line: line))
-        }
-    }
+    package mutating func add(line: ByteView) throws(TraceLineError) { add(try TraceRecord(line: line)) }
 
     package mutating func add(_ record: TraceRecord) {
         var record = record
         let bad = record.causes.first { $0 >= record.sequence }
         record.causes.removeAll { $0 >= record.sequence }
         writer.write(record)
-        var head = TraceHead()
-        head.origin = TraceOrigin(member: record.member, epoch: record.epoch)
-        head.sequence = record.sequence
-        head.message = record.message
-        head.time = record.time
-        head.kind = record.event.kind.number
-        keep(head)
+        keep(record)
         if let bad {
             note(Int32(kinds.count - 1)) { "the cause of event \($0) is \(bad.rawValue), which is not earlier" }
         }
     }
 
     /// Stores the record that `writer` wrote last.
-    private mutating func keep(_ head: TraceHead) {
+    private mutating func keep(_ record: TraceRecord) {
         guard kinds.count < Int32.max else { return }
         let event = Int32(kinds.count)
-        if head.origin != lastOrigin {
-            lastRow = row(of: head.origin)
-            lastOrigin = head.origin
+        let origin = TraceOrigin(member: record.member, epoch: record.epoch)
+        if origin != lastOrigin {
+            lastRow = row(of: origin)
+            lastOrigin = origin
         }
         records.append(writer.view)
         rowOf.append(lastRow)
-        sequences.append(head.sequence.rawValue)
-        kinds.append(head.kind)
+        sequences.append(record.sequence.rawValue)
+        kinds.append(record.event.kind.number)
         offsets.append(records.count)
-        if head.time != nil, times.isEmpty { times = Array(repeating: nil, count: Int(event)) }
-        if head.time != nil || !times.isEmpty { times.append(head.time) }
-        if Self.traffic.contains(head.kind) { noteTraffic(head, event) }
+        if record.time != nil, times.isEmpty { times = Array(repeating: nil, count: Int(event)) }
+        if record.time != nil || !times.isEmpty { times.append(record.time) }
+        if Self.traffic.contains(record.event.kind.number) { noteTraffic(record, event) }
     }
 
     private static let traffic = EventKinds(
         RaftMessageSent.kind, RaftMessageTransmitted.kind, RaftMessageReceived.kind, WriteDurable.kind)
 
     /// Records which message an event sends or receives, and which log write a sent message waits for.
-    private mutating func noteTraffic(_ head: TraceHead, _ event: Int32) {
-        guard let record = try? TraceRecord(compact: writer.view, from: head.origin) else { return }
+    private mutating func noteTraffic(_ record: TraceRecord, _ event: Int32) {
+        guard let record = try? TraceRecord(compact: writer.view, from: origin) else { return }
         switch record.event {
         case .raftMessageSent(let sent):
             if sent.afterTicket > 0 { tickets.append((event, sent.afterTicket)) }

@@ -12,12 +12,9 @@
 // every such field, also those of events that are added later.
 //
 // WHAT REMAINS: times, sizes, the order of keys, which values begin alike, and the names of members.
-//
-// READ NEXT  PerfettoExport.swift
 
 import Bytes
 import Trace
-package import TraceModel
 
 extension CausalHistory {
     /// The same history with numbers instead of keys and values.
