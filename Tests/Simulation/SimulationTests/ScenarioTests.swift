@@ -4,6 +4,7 @@
 // A scenario NAME.txt has the transcript NAME.transcript. After an intended change, run the tests with
 // ETCD_TEST_REWRITE=1 to write the transcripts again, and read the differences.
 
+import Diagrams
 import Foundation
 import Simulation
 import Testing
@@ -24,6 +25,7 @@ struct ScenarioTests {
     func transcript(name: String) throws {
         let script = try String(contentsOf: Self.folder.appendingPathComponent(name + ".txt"), encoding: .utf8)
         let scenario = Scenario()
+        scenario.describe = { $0.sentence(naming: $1) }
         do { _ = try scenario.run(script) } catch {
             Issue.record("\(name): \(error)\n\(scenario.transcript.joined(separator: "\n"))")
             return

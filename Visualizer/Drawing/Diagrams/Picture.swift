@@ -77,6 +77,12 @@ package struct MemberNames: Sendable {
     /// name.
     private let shared: Set<String>
 
+    init(_ names: [MemberID: String]) {
+        self.names = names
+        members = names.sorted { $0.value < $1.value }.map(\.key)
+        shared = []
+    }
+
     package init(_ history: CausalHistory) {
         var members: [MemberID] = []
         for lane in history.lanes {

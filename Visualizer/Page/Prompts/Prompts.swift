@@ -1,12 +1,12 @@
 // Prompts.swift: what the prompt of `playground` shares with the one in a browser tab. START HERE.
 //
-// One controls real processes and the other a simulated cluster, but both draw the same pictures, write the same
-// example keys, and report a load in the same words.
+// One controls real processes and the other a simulated cluster, but both split lines in the same way, draw the same
+// pictures, write the same example keys, and report a load in the same words.
 //
 // `draw write` and `draw read` show the last request, `draw replication` how a log was last repaired, and `draw mvcc`
 // all keys with their revisions, except those of `load`. The other pictures show the part around the last election.
 //
-// READ NEXT  LastElection.swift
+// READ NEXT  TypedLine.swift
 
 package import Diagrams
 package import TraceModel

@@ -4,26 +4,16 @@
 //
 // READ NEXT  Operating.swift
 
+import Prompts
+
 struct Words {
     var rest: [String] = []
 
-    /// Quotes keep spaces in a word.
     init(_ line: String) throws(Mistake) {
         guard line.utf8.count <= 200 else { throw Mistake("a line has at most 200 bytes here") }
-        var (word, quote): (String?, Character?) = (nil, nil)
-        for character in line + " " {
-            if character == quote {
-                quote = nil
-            } else if quote == nil, character == "\"" || character == "'" {
-                (word, quote) = (word ?? "", character)
-            } else if quote == nil, character == " " {
-                rest += word.map { [$0] } ?? []
-                word = nil
-            } else {
-                word = (word ?? "") + String(character)
-            }
-        }
-        if quote != nil { throw Mistake("a quote is not closed") }
+        let typed = TypedLine(line)
+        if typed.hasOpenQuote { throw Mistake("a quote is not closed") }
+        rest = typed.words
     }
 
     init(_ words: some Sequence<String>) { rest = Array(words) }

@@ -23,7 +23,7 @@
 //
 // READ NEXT  ScenarioCommands.swift
 
-import Identifiers
+package import Identifiers
 import Member
 import Protobuf
 import Raft
@@ -32,6 +32,8 @@ package import Trace
 
 package final class Scenario {
     package private(set) var transcript: [String] = []
+    /// Returns the line of the transcript for an event, given the names of the members.
+    package var describe: (TraceRecord, [MemberID: String]) -> String? = { _, _ in nil }
     /// The cluster, which the command `members` creates.
     private var cluster: Cluster?
     /// The IDs of the members by name. They are numbered in the order in which the script mentions them.
@@ -41,7 +43,7 @@ package final class Scenario {
     private var losses: [Loss] = []
     private let alsoTrace: (any TraceSink)?
     private let whatIf: WhatIf?
-    private var narrator = Narrator()
+    private var wording = TranscriptWords()
 
     private struct Loss {
         var count: Int
@@ -159,13 +161,13 @@ package final class Scenario {
         guard cluster == nil else { throw Failure(reason: "the cluster exists already: add members with `change`") }
         for name in initialMembers { _ = learn(name) }
         settings.size = initialMembers.count
-        settings.names = narrator.names
+        settings.names = wording.names
         let cluster = Cluster(settings, seed: seed, tracingTo: sink(), whatIf: whatIf)
         self.cluster = cluster
         (alsoTrace as? ClusterTrace)?.attach(to: cluster)
-        cluster.onExternalEvent = { [unowned self] event in report(narrator.words(for: event)) }
+        cluster.onExternalEvent = { [unowned self] event in report(wording.words(for: event)) }
         cluster.loses = { [unowned self] message in isLost(message) || isSkipped(message) }
-        narrator.isReporting = true
+        wording.isReporting = true
     }
 
     /// Returns the ID of a member. A name that is new in the script gets the next ID.
@@ -173,7 +175,7 @@ package final class Scenario {
         if let id = names[name] { return id }
         let id = MemberID(rawValue: UInt64(names.count + 1))
         names[name] = id
-        narrator.names[id] = name
+        wording.names[id] = name
         cluster?.settings.names[id] = name
         return id
     }
@@ -209,8 +211,8 @@ package final class Scenario {
         dropPerMille: 100, doublePerMille: 50, delay: 1...50, latePerMille: 50, lateDelay: 100...500)
 
     private func lose(_ count: Int, _ type: String, _ from: String?, _ to: String?) throws(Failure) {
-        guard let type = Narrator.types.first(where: { $0.word == type })?.type else {
-            let known = Narrator.types.map(\.word).joined(separator: ", ")
+        guard let type = TranscriptWords.types.first(where: { $0.word == type })?.type else {
+            let known = TranscriptWords.types.map(\.word).joined(separator: ", ")
             throw Failure(reason: "`\(type)` is not a type of message: \(known)")
         }
         var link: Link?
@@ -232,8 +234,8 @@ package final class Scenario {
         guard let whatIf, let cluster, cluster.members[message.to]?.isUp == true,
             !cluster.network.cutLinks.contains(Link(from: message.from, to: message.to))
         else { return false }
-        let type = Narrator.types.first { $0.type == message.type }?.word ?? "message"
-        return whatIf.skips("\(narrator.name(message.from))-\(narrator.name(message.to))-\(type)", at: cluster.now)
+        let type = TranscriptWords.types.first { $0.type == message.type }?.word ?? "message"
+        return whatIf.skips("\(wording.name(message.from))-\(wording.name(message.to))-\(type)", at: cluster.now)
     }
 
     // MARK: Expectations
@@ -241,11 +243,11 @@ package final class Scenario {
     private func check(_ action: ScenarioCommand.Action, _ cluster: Cluster) throws(Failure) {
         switch action {
         case .expectLeader(let name):
-            let latest = cluster.leader.map { narrator.name($0) }
+            let latest = cluster.leader.map { wording.name($0) }
             if latest != name { throw Failure(reason: "\(latest.map { "\($0) leads" } ?? "there is no leader")") }
         case .expectRole(let role, let list):
             for name in list {
-                let found = narrator.role(of: cluster.member(try id(name)))
+                let found = wording.role(of: cluster.member(try id(name)))
                 if found != role { throw Failure(reason: "\(name) is \(found), not \(role)") }
             }
         case .expectValue(let key, let value, let list):
@@ -270,7 +272,7 @@ package final class Scenario {
                     voters.incoming.members != wanted || voters.isJoint
                 else { continue }
                 throw Failure(
-                    reason: "\(narrator.name(member.id)) says the voters are \(narrator.words(for: voters))")
+                    reason: "\(wording.name(member.id)) says the voters are \(wording.words(for: voters))")
             }
         default: break
         }
@@ -278,19 +280,19 @@ package final class Scenario {
 
     private func show(_ cluster: Cluster) {
         for member in cluster.members.values.sorted(by: { $0.id < $1.id }) {
-            transcript.append("   " + narrator.line(member))
+            transcript.append("   " + wording.line(member))
         }
     }
 
     // MARK: Transcript
 
     private func sink() -> any TraceSink {
-        let narration = TraceSubscriber { [unowned self] record in report(narrator.words(for: record)) }
+        let narration = TraceSubscriber { [unowned self] record in report(describe(record, wording.names)) }
         return alsoTrace.map { TraceFanOut([narration, $0]) } ?? narration
     }
 
     private func report(_ words: String?) {
-        guard let words, narrator.isReporting else { return }
+        guard let words, wording.isReporting else { return }
         let time = String(cluster?.now ?? 0)
         transcript.append(String(repeating: " ", count: max(0, 6 - time.count)) + time + "  " + words)
     }

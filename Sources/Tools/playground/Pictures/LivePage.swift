@@ -25,6 +25,7 @@ import EventLoop
 import Files
 import HTTP
 import HTTP2Session
+import Prompts
 import Replay
 import Synchronization
 import TLS
@@ -106,7 +107,7 @@ final class LivePage: HTTPService {
     }
 
     private func press(_ line: String, for exchange: HTTPExchange) {
-        let words = Prompt.words(of: line)
+        let words = TypedLine(line).words
         guard let command = words.first, Buttons.commands.contains(command) else {
             return respond(exchange, 400, "The page accepts only \(Buttons.commands.joined(separator: ", ")).")
         }

@@ -9,6 +9,7 @@
 // READ NEXT  Panel.swift
 
 import Files
+import Prompts
 import Synchronization
 
 struct Prompt {
@@ -38,7 +39,7 @@ struct Prompt {
             panel?.close()
         }
         while let line = isTerminal ? readLine() : readScript() {
-            let words = Self.words(of: line)
+            let words = TypedLine(line).words
             if words == ["exit"] || words == ["quit"] { break }
             do throws(Problem) { try Command.run(words, in: session) } catch {
                 session.say("Error: \(error)")
@@ -108,25 +109,5 @@ struct Prompt {
             case .end, .interrupted: return nil
             }
         }
-    }
-
-    /// Splits a line at spaces. Quotes keep words together, and `#` begins a comment.
-    static func words(of line: String) -> [String] {
-        var (words, word, quote): ([String], String?, Character?) = ([], nil, nil)
-        for character in line {
-            if character == quote {
-                quote = nil
-            } else if quote == nil, character == "'" || character == "\"" {
-                (quote, word) = (character, word ?? "")
-            } else if quote == nil, character == " " || character == "\t" {
-                if let word { words.append(word) }
-                word = nil
-            } else if quote == nil, character == "#", word == nil {
-                break
-            } else {
-                word = (word ?? "") + String(character)
-            }
-        }
-        return words + (word.map { [$0] } ?? [])
     }
 }

@@ -10,8 +10,8 @@
 // READ NEXT  ReasonWords.swift
 
 import Bytes
-import Identifiers
-import Trace
+package import Identifiers
+package import Trace
 import TraceModel
 
 /// The description of an event.
@@ -352,4 +352,13 @@ extension RaftStarted {
 extension TraceFault {
     /// Whether the fault ends an earlier one.
     var isEnd: Bool { [.resume, .linksHealed, .diskNormal, .messagesNormal].contains(self) }
+}
+
+extension TraceRecord {
+    /// The line of the timeline, for a run that has no history yet. Nil for a minor event.
+    package func sentence(naming names: [MemberID: String]) -> String? {
+        let words = EventWords(names: MemberNames(names))
+        let sentence = words.sentence(self)
+        return sentence.isMajor ? "\(words.names[member]) \(sentence.words)" : nil
+    }
 }
