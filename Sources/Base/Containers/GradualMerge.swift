@@ -7,7 +7,7 @@
 //     a, b, c, d   --->   c, d, a + b   --->   a + b, c + d   --->   all elements in order
 //
 // COST     With k lists, each element is moved about log2(k) times.
-// READ NEXT  InPlace.swift.
+// READ NEXT  PassedByAddress.swift.
 
 /// Sorted lists that are merged into one. Equal elements can come in any order.
 @frozen

@@ -15,7 +15,7 @@
 // share one append and one sync of the log.
 //
 // DURABILITY. The member emits the reply to a write only after the log thread has reported that the entry is synced,
-// even in a cluster of one. Every acknowledged write therefore survives a crash or a fatal error (Ending.swift).
+// even in a cluster of one. Every acknowledged write therefore survives a crash or a fatal error (Shutdown.swift).
 //
 // RULES    EtcdServer-E1  effects are executed in order, in the turn that produced them or in the next.
 //          EtcdServer-E2  bytes read from the mapped database file are not sent if the file has been truncated.
@@ -70,7 +70,7 @@ package final class EtcdServer {
     let grpc: GRPCServer
     /// Calls that are waiting for a reply from the member.
     var calls = Calls()
-    /// The same for requests that the server makes itself (V2/OwnCalls.swift).
+    /// The same for requests that the server makes itself (OwnCalls.swift).
     var ownCalls: [RequestID: OwnCall] = [:]
     /// The objects that serve streams, backups and large replies.
     let handlers: Handlers

@@ -12,7 +12,7 @@
 // As in etcd, `--peer-auto-tls` has no effect if there is a certificate for the peer port. Otherwise,
 // `--peer-client-cert-auth` and `--peer-trusted-ca-file` have no effect, because no CA has signed these certificates.
 //
-// READ NEXT  Ending.swift
+// READ NEXT  Shutdown.swift
 
 internal import Disk
 internal import EventLoop

@@ -1,4 +1,4 @@
-// Ending.swift: how a server shuts down, and how it exits after a fatal error.
+// Shutdown.swift: how a server shuts down, and how it exits after a fatal error.
 //
 // SHUTDOWN (SIGTERM or SIGINT). Open requests are completed, within the time limit of a request, unless the cluster has
 // lost its quorum; open streams, which have no natural end, are closed. Then the database commits everything that was

@@ -1,4 +1,4 @@
-// V2Service.swift: what the requests of the v2 API share, on a server with `--enable-v2`.
+// V2Server.swift: what the requests of the v2 API share, on a server with `--enable-v2`.
 //
 // The module V2API decides what a request means. This folder makes the calls to the member:
 //

@@ -1,4 +1,4 @@
-// InPlace.swift: keeping a large value at one address.
+// PassedByAddress.swift: keeping a large value at one address.
 //
 // A function that only reads a struct receives it by value. For a struct of two numbers this is fast. But a member of a
 // cluster is a struct with hundreds of properties, and some of its properties are such structs, too. Then Swift copies
