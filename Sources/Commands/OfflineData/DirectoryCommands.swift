@@ -2,36 +2,35 @@
 //
 //     defrag     makes the database as small as its content
 //     hashkv     hashes the keys at a revision, to compare the data of two members
-//     migrate    prepares a directory for another version of etcd; also OldStoreImport.swift
-//     backup     copies a directory with its log
+//     migrate    prepares a directory for another version of etcd
 //
 // MIGRATION. The databases of 3.5, 3.6 and 3.7 differ in one key, `meta/storageVersion`. What keeps a program from
 // using a directory is the rest: a higher cluster version, or entries in the log that it cannot read. One member cannot
 // change those on its own, so `migrate` refuses and says how the running cluster does it (Member/Cluster/Downgrades.swift). A
 // directory that has just been restored has no cluster yet, and can be given any version.
 //
-// READ NEXT  OldStore.swift
+// READ NEXT  LogDump.swift
 
 internal import Backend
 internal import BoltFile
 internal import Bytes
 package import CommandTree
-internal import Disk
-internal import Files
+package import Disk
+package import Files
 internal import GoText
 internal import Identifiers
 internal import MVCC
-internal import MemberStorage
+package import MemberStorage
 internal import Membership
 internal import Protobuf
-internal import RaftMessages
+package import RaftMessages
 internal import Work
-internal import WriteAheadLog
+package import WriteAheadLog
 
 /// The data directory of a member that is not running.
-struct StoppedMember {
-    let directory: String
-    let databasePath: String
+package struct StoppedMember {
+    package let directory: String
+    package let databasePath: String
 
     init(_ directory: String) throws(CommandFailure) {
         self.directory = directory
@@ -42,7 +41,7 @@ struct StoppedMember {
     }
 
     /// Opens and locks the database.
-    func openDatabase() throws(CommandFailure) -> DatabaseFile<FileSystem> {
+    package func openDatabase() throws(CommandFailure) -> DatabaseFile<FileSystem> {
         let result = try attempt {
             let size = try FileSystem().status(of: databasePath)?.size ?? 0
             return try DatabaseFile.open(databasePath, on: FileSystem(), reserving: 2 * size + 1 << 30)
@@ -57,7 +56,7 @@ struct StoppedMember {
     }
 
     /// The directory of the log. A server that was started with `--wal-dir` has it elsewhere.
-    static func log(of directory: String, elsewhere: String?) throws(CommandFailure) -> String {
+    package static func log(of directory: String, elsewhere: String?) throws(CommandFailure) -> String {
         let path = elsewhere ?? joinPath(directory, "member/wal")
         if FileSystem().contains(path) { return path }
         throw CommandFailure(
@@ -66,7 +65,7 @@ struct StoppedMember {
     }
 
     /// Reads the newest snapshot file and the log after it.
-    func read(log: String) throws -> (Snapshot?, LogContents) {
+    package func read(log: String) throws -> (Snapshot?, LogContents) {
         let disk = FileSystem()
         let recorded = try LogReader.survey(log, on: disk)
         let snapshot = try SnapshotFiles.newest(among: recorded, in: joinPath(directory, "member/snap"), on: disk)
@@ -74,7 +73,7 @@ struct StoppedMember {
         return (snapshot, try LogReader.read(log, on: disk, from: start))
     }
 
-    static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember {
+    package static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember {
         guard !invocation["data-dir"].isEmpty else { throw CommandFailure("required flag(s) \"data-dir\" not set") }
         guard invocation.arguments.isEmpty else {
             throw CommandFailure("unexpected argument \(GoText.quoted(invocation.arguments[0]))", .arguments)
@@ -226,48 +225,8 @@ extension StoppedMember {
     }
 }
 
-// MARK: - Backup
-
-extension StoppedMember {
-    /// Copies the database and the snapshot files to `target`, and the log to `targetLog`.
-    func copy(to target: String, log: String, to targetLog: String, withV3: Bool) throws(CommandFailure) {
-        let disk = FileSystem()
-        for path in [target, targetLog] where disk.contains(path) && (try? disk.list(path)) != [] {
-            throw CommandFailure("backup-dir \"\(path)\" not empty or could not be read")
-        }
-        // No server can start while this file is open.
-        let database = withV3 ? try openDatabase() : nil
-        do throws(CommandFailure) {
-            if withV3 {
-                try copyFiles(to: target, log: log, to: targetLog)
-            } else {
-                try attempt { try copyOldKeys(to: target, log: log, to: targetLog) }
-            }
-        } catch {
-            // A part of the files would look like a backup.
-            for path in [target, targetLog] where disk.contains(path) { try? disk.removeTree(path) }
-            throw error
-        }
-        withExtendedLifetime(database) {}
-    }
-
-    func copyFiles(to target: String, log: String, to targetLog: String) throws(CommandFailure) {
-        let disk = FileSystem()
-        try attempt {
-            let files = (joinPath(directory, "member/snap"), joinPath(target, "member/snap"))
-            for (source, copy) in [(log, targetLog), files] {
-                try disk.createDirectories(copy)
-                for name in try disk.list(source) where [".wal", ".snap", "db"].contains(where: name.hasSuffix) {
-                    try disk.copy(joinPath(source, name), to: joinPath(copy, name))
-                }
-                try disk.syncDirectory(copy)
-            }
-        }
-    }
-}
-
 extension FileSystem {
-    func copy(_ source: String, to target: String) throws(DiskError) {
+    package func copy(_ source: String, to target: String) throws(DiskError) {
         let (source, target) = (try open(source, .reading), try open(target, .creatingNew))
         var place = 0
         while true {
@@ -282,7 +241,9 @@ extension FileSystem {
 }
 
 extension Command {
-    package static let migrate = Command(
+    /// `importOldStore` runs if no version is given.
+    package static func migrate(importOldStore: @escaping Action) -> Command {
+Command(
         "migrate", "Makes a data directory readable for another version of etcd",
         flags: [
             dataDirectory, Flag("target-version", .text, "3.5, 3.6 or 3.7"),
@@ -294,10 +255,7 @@ extension Command {
         details: "Without --target-version, it imports the keys that an etcd with --enable-v2 has in its v2 store."
     ) { (invocation) throws(CommandFailure) in
         let text = invocation["target-version"]
-        guard !text.isEmpty else {
-            let result = try attempt { try OldStoreImport(invocation).run() }
-            return Printout.write { $0.line(result) }
-        }
+        guard !text.isEmpty else { return try importOldStore(invocation) }
         guard let target = ClusterVersion(text), target.short == text else {
             throw CommandFailure(
                 "wrong target version format, expected \"X.Y\", got \(GoText.quoted(text))", .arguments)
@@ -313,32 +271,5 @@ extension Command {
                 ? "updated storage version: \(member.directory) can now be used by etcd \(text).\n"
                 : "storage version up-to-date: \(text)\n")
     }
-
-    /// `withV3` is the default of the flag with this name.
-    package static func backup(withV3: Bool) -> Command {
-        Command(
-            "backup", "Copies the data directory of a member that is not running",
-            flags: [
-                dataDirectory, Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
-                Flag("backup-dir", .text, "the directory to create"),
-                Flag("backup-wal-dir", .text, "another directory for the log of the copy"),
-                Flag("with-v3", .boolean, initial: "\(withV3)", "false keeps only the keys of the old API, version 2"),
-            ], formats: OutputFormat.ofEtcd, example: "etcdutl backup --data-dir s1.etcd --backup-dir copy.etcd",
-            details: "A snapshot is smaller, and can be saved while the server is running: etcdctl snapshot save FILE"
-        ) { (invocation) throws(CommandFailure) in
-            let target = invocation["backup-dir"]
-            guard !target.isEmpty else { throw CommandFailure("required flag(s) \"backup-dir\" not set") }
-            let member = try StoppedMember.named(by: invocation, needsLock: invocation.isOn("with-v3"))
-            func path(_ flag: String) -> String? { invocation[flag].isEmpty ? nil : invocation[flag] }
-            let log = try StoppedMember.log(of: member.directory, elsewhere: path("wal-dir"))
-            let targetLog = path("backup-wal-dir")
-            try member.copy(
-                to: target, log: log, to: targetLog ?? joinPath(target, "member/wal"),
-                withV3: invocation.isOn("with-v3"))
-            let start = ["etcd", "--data-dir", target] + (targetLog.map { ["--wal-dir", $0] } ?? [])
-            StandardStream.error.write(
-                "The copy has the identity of the original. To start a new cluster with it, use:\n"
-                    + "  \(commandLine(start + ["--force-new-cluster"]))\n")
-        }
     }
 }

@@ -224,7 +224,7 @@ package struct Restore {
 }
 
 /// A directory next to another one, with a longer name. Shells complete the name of a directory with a slash.
-func sibling(of directory: String, _ ending: String) -> String {
+package func sibling(of directory: String, _ ending: String) -> String {
     String(directory.reversed().drop { $0 == "/" }.reversed()) + ending
 }
 

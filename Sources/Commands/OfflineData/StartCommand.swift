@@ -22,7 +22,7 @@ func startCommand(
 }
 
 /// The words of a command as a shell reads them.
-func commandLine(_ words: [String]) -> String { words.map(shellWord).joined(separator: " ") }
+package func commandLine(_ words: [String]) -> String { words.map(shellWord).joined(separator: " ") }
 
 /// A server cannot listen on the name of a host, so it listens on all interfaces instead.
 private func listener(_ text: String) -> String {

@@ -1,4 +1,4 @@
-// Gateway.swift: one address for all members of a cluster.
+// Gateway.swift: one address for all members of a cluster. START HERE.
 //
 // A program that knows only one endpoint loses its database when that member fails. A gateway next to the program
 // solves this without changing it. It listens at a fixed address, and forwards each connection to a member that is

@@ -2,26 +2,24 @@
 //
 //     etcd gateway start --endpoints=10.0.0.1:2379,10.0.0.2:2379 --listen-addr=127.0.0.1:23790
 //     etcd gateway start --discovery-srv=example.com --trusted-ca-file=ca.pem
-//
-// READ NEXT  Sources/Server/EtcdServer/EtcdServer.swift
 
 internal import Bytes
 internal import EtcdAPI
 internal import EtcdCaller
-internal import EtcdServer
+package import EtcdServer
 internal import EventLoop
 internal import Files
 internal import GoText
 internal import ServerSettings
 internal import TLS
 
-struct GatewayCommand {
-    struct Failure: Error, CustomStringConvertible { let description: String }
+package struct GatewayCommand {
+    package struct Failure: Error, CustomStringConvertible { package let description: String }
 
     /// Whether the command line has the command `start`, which may follow its flags, and does not request help.
-    private(set) var isComplete = false
+    package private(set) var isComplete = false
 
-    static let usage = """
+    package static let usage = """
         Usage:
           etcd gateway start [flags]
 
@@ -41,7 +39,7 @@ struct GatewayCommand {
         "discovery-srv-name": "", "insecure-discovery": "false", "trusted-ca-file": "",
     ]
 
-    init(_ arguments: ArraySlice<String>) throws(Failure) {
+    package init(_ arguments: ArraySlice<String>) throws(Failure) {
         var rest = arguments
         while let word = rest.popFirst() {
             if word == "-h" || word == "--help" {
@@ -73,7 +71,7 @@ struct GatewayCommand {
     }
 
     /// Runs the gateway until the process is killed.
-    func run(_ log: ServerLog) throws(Failure) {
+    package func run(_ log: ServerLog) throws(Failure) {
         guard let delay = GoValues.duration(self["retry-delay"]), delay >= 0 else {
             let text = "\"\(self["retry-delay"])\""
             throw Failure(

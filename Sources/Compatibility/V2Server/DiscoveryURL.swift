@@ -10,9 +10,9 @@
 // The files with the lowest createdIndex count. The URL is also the token of the new cluster, so etcd's members compute
 // the same IDs as ours.
 //
-// READ NEXT  CheckingData.swift
 // SHOWN BY   Tests/Compatibility/test_v2_cluster.py
 
+internal import EtcdServer
 internal import Bytes
 internal import EventLoop
 internal import HTTP

@@ -8,9 +8,10 @@
 //
 // Long forms and long responses are converted on another thread, as in the JSON gateway.
 //
-// READ NEXT  OwnCalls.swift
+// READ NEXT  V2Writing.swift
 // SHOWN BY   Tests/Compatibility/test_v2_api.py
 
+internal import EtcdServer
 internal import Bytes
 internal import EtcdAPI
 internal import Files
@@ -32,7 +33,7 @@ final class V2Call: HTTPReceiver {
 
     let exchange: HTTPExchange
     let server: EtcdServer
-    let service: V2Service
+    let service: V2Server
     let method: String
     private let resource: String
     /// The path after the resource, still with its percent signs.
@@ -47,7 +48,7 @@ final class V2Call: HTTPReceiver {
     private(set) var hasClientClosed = false
 
     /// Nil if the path is not one of the v2 API. `fields` are added to the headers of the response.
-    init?(_ exchange: HTTPExchange, of server: EtcdServer, _ service: V2Service, fields: [(String, String)]) {
+    init?(_ exchange: HTTPExchange, of server: EtcdServer, _ service: V2Server, fields: [(String, String)]) {
         let path = ByteSlice(copying: exchange.path.dropFirst("/v2/".count))
         let end = path.view.firstIndex(of: UInt8(ascii: "/")) ?? path.count
         (resource, rest) = (path.prefix(end).lossyText, path.dropFirst(end))
@@ -167,7 +168,7 @@ final class V2Call: HTTPReceiver {
     }
 
     func respond(to request: KeyRequest, with response: V2Response) {
-        service.counts.count(request, response)
+        service.requests.count(request, response)
         respond(response)
     }
 
@@ -178,7 +179,7 @@ final class V2Call: HTTPReceiver {
         let hasForm = (method == "PUT" || method == "POST") && type == "application/x-www-form-urlencoded"
         let (method, forms) = (method, [hasForm ? body.slice() : ByteSlice(), ByteSlice(copying: exchange.query)])
         body = ByteBuffer()
-        let isLong = forms[0].count + forms[1].count > GatewayCall.longBytes / 4
+        let isLong = forms[0].count + forms[1].count > OwnReply.longBytes / 4
         server.convert(isLong: isLong, for: exchange.connection) {
             Result { () throws(KeyError) in try KeyRequest(method: method, path: NodePath(path), forms: forms) }
         } then: { [self] result in

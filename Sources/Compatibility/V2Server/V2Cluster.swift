@@ -3,8 +3,9 @@
 // Reports come from this member's own state. A change of members is the same call as in the v3 API, with the same
 // checks.
 //
-// READ NEXT  ../Metrics.swift
+// READ NEXT  DiscoveryURL.swift
 
+internal import EtcdServer
 internal import Bytes
 internal import EtcdAPI
 internal import EventLoop

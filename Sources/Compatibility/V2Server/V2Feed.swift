@@ -9,6 +9,7 @@
 //
 // READ NEXT  V2Watchers.swift
 
+internal import EtcdServer
 internal import Bytes
 import Containers
 internal import EtcdAPI
@@ -39,6 +40,7 @@ final class V2Feed {
     private let firstRevision: Revision
     /// A compaction up to this revision takes nothing that the feed still needs.
     private(set) var position = Revision.zero
+    private(set) var expiries = 0
 
     init(of server: EtcdServer, _ watchers: V2Watchers) {
         (self.server, self.watchers) = (server, watchers)
@@ -121,7 +123,7 @@ final class V2Feed {
             let earlier = NodeLookup(path, reply.decoded(as: TxnResponse.self))
             guard let event = event.completed(with: earlier) else { return step() }
             if event.action == .expire { noteExpiry(event) }
-            let isLong = reply.isLong || event.node.value?.count ?? 0 > GatewayCall.longBytes
+            let isLong = reply.isLong || event.node.value?.count ?? 0 > OwnReply.longBytes
             server.convert(isLong: isLong, for: self) {
                 NodeHistory.Entry(event, at: SystemClock.wallNanoseconds)
             } then: { [self] entry in
@@ -134,7 +136,7 @@ final class V2Feed {
     /// Every member deletes the orphans of an expired directory, because any of them may crash before it does. Only the
     /// first transaction finds something to delete.
     private func noteExpiry(_ event: NodeEvent) {
-        if event.index >= firstRevision { server.v2?.counts.expiries += 1 }
+        if event.index >= firstRevision { expiries += 1 }
         guard event.node.isDirectory else { return }
         server.ask(.txn, NodeChange.sweeping(below: event.node.path), as: .server, for: self) { _ in }
     }

@@ -1,6 +1,6 @@
-// V2Server.swift: what the requests of the v2 API share, on a server with `--enable-v2`.
+// V2Server.swift: the old API, version 2, on a server with `--enable-v2`. START HERE.
 //
-// The module V2API decides what a request means. This folder makes the calls to the member:
+// The module V2API decides what a request means. This module makes the calls to the member:
 //
 //     V2Call        one HTTP request: its body, its user, its response; reads and waits
 //     V2Writing     a write: look up, decide, commit, and repeat after a conflict
@@ -12,6 +12,10 @@
 //
 // READ NEXT  V2Call.swift
 
+internal import Watch
+internal import Identifiers
+internal import HTTP
+package import EtcdServer
 internal import Bytes
 import Containers
 internal import EtcdAPI
@@ -19,12 +23,23 @@ internal import Member
 internal import ServerSettings
 internal import V2API
 
-final class V2Service {
+extension Compatibility {
+    package static var withOldAPI: Compatibility {
+        Compatibility { (settings, log) throws(SettingsError) in
+            try DiscoveryURL(settings, log).join()
+        } startOldAPI: { server in
+            if server.settings.forbidsV2Data { server.stopIfItHasOldKeys() }
+            return server.settings.hasV2 ? V2Server(server) : DisabledV2()
+        }
+    }
+}
+
+final class V2Server: OldAPI {
     let watchers: V2Watchers
     let feed: V2Feed
     let passwords: V2Passwords
     let space: V2Space?
-    var counts = StoreCounts()
+    var requests = StoreCounts()
     var traffic = PeerTraffic()
     /// For each path with a write in progress, the writes that wait for it.
     var waitingWrites: [NodePath: Queue<V2Write>] = [:]
@@ -37,13 +52,61 @@ final class V2Service {
         passwords = V2Passwords(on: server.loop)
         space = V2Space(of: server, feed)
     }
+
+    var counts: StoreCounts {
+        var counts = requests
+        counts.expiries = feed.expiries
+        return counts
+    }
+
+    func serve(_ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)]) -> Bool {
+        guard let call = V2Call(exchange, of: server, self, fields: fields) else { return false }
+        exchange.receiver = call
+        return true
+    }
+
+    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) { feed.receive(message(), on: stream) }
+
+    func count(_ event: PeerEvent) {
+        switch event {
+        case .sentAppend(let peer): traffic.countAppend(to: peer)
+        case .receivedAppend: traffic.receivedAppends += 1
+        case .roundTrip(let time, let peer): traffic.add(roundTrip: time, to: peer)
+        }
+    }
+
+    var metrics: OldAPIMetrics { OldAPIMetrics(counts, watchers: watchers.count) }
+    func endWatches() { watchers.endAll() }
+}
+
+/// Tells clients which flag is missing.
+private final class DisabledV2: OldAPI {
+    let metrics = OldAPIMetrics(StoreCounts(), watchers: 0)
+
+    func serve(_ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)]) -> Bool {
+        let response = KeyError.notEnabled
+        exchange.respond(response.status, response.fields + fields, body: response.body.view)
+        return true
+    }
+
+    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) {}
+    func count(_ event: PeerEvent) {}
+    func endWatches() {}
+}
+
+extension OldAPIMetrics {
+    fileprivate init(_ counts: StoreCounts, watchers: Int) {
+        self.init()
+        self.watchers = watchers
+        expiries = counts.expiries
+        watchRequests = counts.watchRequests
+        reads = [("get", counts.total(.get) - counts.recursiveReads), ("getRecursive", counts.recursiveReads)]
+        writes = StoreCounts.writes.map { ($0.rawValue, counts.total($0)) }
+    }
 }
 
 extension EtcdServer {
-    /// Call this when the member is ready.
-    func startV2() {
-        if settings.hasV2 { v2 = V2Service(self) }
-        guard settings.forbidsV2Data else { return }
+    fileprivate func stopIfItHasOldKeys() {
         let request = RangeRequest(
             key: V2Keys.all.lowerBound, rangeEnd: V2Keys.all.upperBound, limit: 1, serializable: true, keysOnly: true)
         ask(.range, request, as: .server, for: self) { [self] result in

@@ -17,6 +17,7 @@
 // READ NEXT  V2Feed.swift
 // SHOWN BY   Tests/Compatibility/test_v2_api.py
 
+internal import EtcdServer
 internal import Bytes
 internal import EtcdAPI
 internal import EventLoop
@@ -131,12 +132,5 @@ final class V2Space {
             }
             admit()
         }
-    }
-}
-
-extension Settings {
-    var compactsNearQuota: Bool {
-        guard case .everything? = try? retention() else { return false }
-        return hasV2
     }
 }

@@ -8,6 +8,7 @@
 //
 // READ NEXT  V2Cluster.swift
 
+internal import EtcdServer
 internal import Bytes
 import Containers
 internal import Crypt

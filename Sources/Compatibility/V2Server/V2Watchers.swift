@@ -13,6 +13,7 @@
 //
 // READ NEXT  V2Users.swift
 
+internal import EtcdServer
 internal import Bytes
 import Containers
 internal import EventLoop
@@ -55,7 +56,7 @@ final class V2Watchers {
     func add(_ call: V2Call, _ request: KeyRequest) {
         let current = call.server.member.revision
         let next = request.waitIndex > 0 ? Revision(rawValue: request.waitIndex) : current.next
-        call.service.counts.watchRequests += 1
+        call.service.requests.watchRequests += 1
         do { try history.checkContains(next) } catch { return call.respond(error.response(at: current)) }
         let own = [(":status", "200"), ("content-type", "application/json"), ("x-etcd-index", "\(current)")]
         call.exchange.start(HeaderList(own + call.fields + call.raftFields))
@@ -130,7 +131,7 @@ final class V2Watchers {
     /// Sends the next event or a part of it, if there is one. Returns its size.
     private func serve(_ waiter: Waiter) -> Int {
         let (exchange, request) = (waiter.exchange, waiter.request)
-        guard !exchange.isEnded, exchange.outgoingBytes < GatewayCall.longBytes else { return 0 }
+        guard !exchange.isEnded, exchange.outgoingBytes < OwnReply.longBytes else { return 0 }
         guard waiter.next >= history.start else {
             end(waiter)
             return 0
@@ -140,7 +141,7 @@ final class V2Watchers {
             return 0
         }
         let rest = entry.line.view.dropFirst(waiter.sentBytes)
-        let part = rest.prefix(min(rest.count, GatewayCall.longBytes))
+        let part = rest.prefix(min(rest.count, OwnReply.longBytes))
         let isComplete = part.count == rest.count
         (waiter.next, waiter.sentBytes) =
             isComplete ? (entry.index.next, 0) : (entry.index, waiter.sentBytes + part.count)

@@ -14,6 +14,7 @@
 //
 // READ NEXT  V2Space.swift
 
+internal import EtcdServer
 internal import Bytes
 import Containers
 internal import EtcdAPI
@@ -88,7 +89,7 @@ final class V2Write {
                 // After a conflict, this member has applied an entry that was proposed after the request arrived.
                 if isLocal, !hasConflicted { return lookUp(isLocal: false) }
                 revoke(lease?.id)
-                respond(isLong: reply.isLong || request.previousValue.count > GatewayCall.longBytes) {
+                respond(isLong: reply.isLong || request.previousValue.count > OwnReply.longBytes) {
                     error.response(at: lookup.index)
                 }
             }
@@ -106,7 +107,7 @@ final class V2Write {
             // Each lease belongs to one version of one node.
             revoke(event.previous?.lease)
             let bytes = (event.node.value?.count ?? 0) + (event.previous?.value?.count ?? 0)
-            respond(isLong: bytes > GatewayCall.longBytes) { [request] in
+            respond(isLong: bytes > OwnReply.longBytes) { [request] in
                 event.response(omittingNodes: request.omitsNodes, at: SystemClock.wallNanoseconds)
             }
         }

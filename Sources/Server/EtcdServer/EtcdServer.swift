@@ -24,7 +24,7 @@
 // COST     a serializable read needs no task and no lock. Its encoded reply is copied once, into the HTTP/2 frame.
 // IN ETCD    server/embed/etcd.go: Etcd.
 // READ NEXT  Services/Services.swift, where the path of a put begins.
-// SHOWN BY   ProcessTests; Tests/Interop (etcd's own etcdctl; the same random calls to this server and to etcd)
+// SHOWN BY   ProcessTests; Tests/API (the same random calls to this server and to etcd)
 
 internal import EtcdAPI
 package import EventLoop
@@ -34,7 +34,7 @@ package import HTTP
 internal import Identifiers
 package import Member
 internal import Membership
-internal import Peers
+package import Peers
 package import ServerSettings
 
 /// One member of a cluster with its disks and sockets. Use it only on the thread of its event loop.
@@ -46,13 +46,13 @@ package final class EtcdServer {
     package let log: ServerLog
     package let loop: EventLoop
     let trace: TraceOutputs
-    var metrics = Metrics()
+    package var metrics = Metrics()
 
     // MARK: The member and its turn
 
-    package internal(set) var member: Member
+    package var member: Member
     /// The effects that the member has produced since the last turn ended.
-    var output = Member.Output()
+    package var output = Member.Output()
     /// The effects that are being executed. They are separate from `output` because executing one can produce new ones.
     var inFlight = Member.Output()
     /// When the current turn began, on the monotonic clock.
@@ -66,35 +66,37 @@ package final class EtcdServer {
 
     let disks: Disks
     let listeners: Listeners
-    let peers: Peers
+    package let peers: Peers
     let grpc: GRPCServer
     /// Calls that are waiting for a reply from the member.
     var calls = Calls()
     /// The same for requests that the server makes itself (OwnCalls.swift).
     var ownCalls: [RequestID: OwnCall] = [:]
     /// The objects that serve streams, backups and large replies.
-    let handlers: Handlers
-    /// Nil without the flag `--enable-v2`.
-    var v2: V2Service?
+    package let handlers: Handlers
+    let compatibility: Compatibility
+    /// Nil until the member is ready.
+    var oldAPI: (any OldAPI)?
 
     // These parts refer to the server, so `init` can create them only after everything else.
 
-    private(set) var logIns: LogIns!
+    package private(set) var logIns: LogIns!
     /// All traffic with other members: messages, snapshots and the pages of the peer port.
     private(set) var peerMessages: PeerMessages!
     private(set) var pacedReplies: PacedReplies!
     private(set) var timers: Timers!
     private(set) var jobs: Jobs!
     private(set) var slowRequests: SlowRequests!
-    private(set) var ending: Ending!
+    package private(set) var ending: Ending!
     /// Nil without the flag `--enable-fault-injection`.
     private(set) var faultPage: FaultPage?
 
     /// Use nothing from `parts` after `takeMember`, not even a local copy: Swift 6.3's optimizer frees it with `parts`.
-    init(_ parts: consuming StartedParts, _ tokens: LogIns.Kind, settings: Settings, log: ServerLog, loop: EventLoop) {
+    init(_ parts: consuming StartedParts, _ tokens: LogIns.Kind, _ compatibility: Compatibility, settings: Settings, log: ServerLog, loop: EventLoop) {
         self.settings = settings
         self.log = log
         self.loop = loop
+        self.compatibility = compatibility
         trace = parts.trace
         disks = parts.disks
         listeners = parts.listeners
@@ -123,7 +125,7 @@ package final class EtcdServer {
     package var clientMemory: ClientMemory { listeners.memory }
 
     /// Milliseconds of the loop's monotonic clock.
-    var now: Int64 { Int64(loop.now / 1_000_000) }
+    package var now: Int64 { Int64(loop.now / 1_000_000) }
 
     /// Whether an injected fault prevents the member from doing anything.
     var isPaused: Bool { faultPage?.isPaused ?? false }

@@ -31,10 +31,9 @@ internal import Peers
 internal import Protobuf
 internal import Raft
 internal import ServerSettings
-internal import V2API
 
 /// Values that are counted when something happens.
-struct Metrics {
+package struct Metrics {
     /// One check of `/livez` or `/readyz`.
     struct Check: Hashable {
         var type: String
@@ -54,7 +53,7 @@ struct Metrics {
 
     var leaderChanges = 0
     /// Since when this member has known the current leader (`EventLoop.preciseNow`).
-    var leaderSince: UInt64 = 0
+    package var leaderSince: UInt64 = 0
     var healthy = 0
     var unhealthy = 0
     /// Total size of the data in all records written to the write-ahead log.
@@ -107,7 +106,7 @@ struct Metrics {
     var longTurns: [String: Int] = [:]
     /// How often this member, as leader, sent heartbeats too late.
     var lateHeartbeats = 0
-    let startedAt = SystemClock.wallNanoseconds
+    package let startedAt = SystemClock.wallNanoseconds
 
     /// Counts the commands that were applied in a turn of the event loop. etcd measures each of them. Reading the clock
     /// for every command would cost about one percent of a put, so each one gets an equal share of the turn. That
@@ -328,21 +327,19 @@ private struct Metric {
                 "The total latency distributions of save called by snapshot."
             ) { $0.metrics.snapshots },
             .counter("etcd_debugging_store_expires_total", "Nodes of the v2 API that have expired.") {
-                $0.v2.counts.expiries
+                $0.oldMetrics.expiries
             },
-            Metric(name: "etcd_debugging_store_reads_total", type: "counter", help: "Reads of the v2 API.") { server in
-                let (all, recursive) = (server.v2.counts.total(.get), server.v2.counts.recursiveReads)
-                return Sample.actions([("get", all - recursive), ("getRecursive", recursive)])
+            Metric(name: "etcd_debugging_store_reads_total", type: "counter", help: "Reads of the v2 API.") {
+                Sample.actions($0.oldMetrics.reads)
             },
             .counter("etcd_debugging_store_watch_requests_total", "Requests of the v2 API to wait for a change.") {
-                $0.v2.counts.watchRequests
+                $0.oldMetrics.watchRequests
             },
             .gauge("etcd_debugging_store_watchers", "Clients of the v2 API that are waiting.") {
-                $0.v2?.watchers.count ?? 0
+                $0.oldMetrics.watchers
             },
             Metric(name: "etcd_debugging_store_writes_total", type: "counter", help: "Writes of the v2 API.") {
-                server in
-                Sample.actions(StoreCounts.writes.map { ($0.rawValue, server.v2.counts.total($0)) })
+                Sample.actions($0.oldMetrics.writes)
             },
             .histogram("etcd_disk_backend_commit_duration_seconds", "Durations of database commits.") {
                 $0.metrics.commits
@@ -572,9 +569,8 @@ extension Member.Output.Applied {
     }
 }
 
-extension V2Service? {
-    /// All zero without the flag `--enable-v2`.
-    fileprivate var counts: StoreCounts { self?.counts ?? StoreCounts() }
+extension EtcdServer {
+    fileprivate var oldMetrics: OldAPIMetrics { oldAPI?.metrics ?? OldAPIMetrics() }
 }
 
 extension GRPCServer {

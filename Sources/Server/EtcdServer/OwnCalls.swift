@@ -4,26 +4,29 @@
 // the changes of its keys. These requests have a number from the same table as all calls (Calls.swift), and a closure
 // receives the reply. The member checks their credentials like any others.
 //
-// READ NEXT  V2Writing.swift
+// READ NEXT  Metrics.swift
 
-internal import Bytes
+package import Bytes
 internal import EtcdAPI
-internal import EventLoop
-internal import GRPC
-internal import HTTP
-internal import MVCC
-internal import Member
-internal import Protobuf
+package import EventLoop
+package import GRPC
+package import HTTP
+package import MVCC
+package import Member
+package import Protobuf
 
 /// An encoded message of the member. A long one stays in the member's buffers until another thread reads it.
-enum OwnReply: Sendable {
+package enum OwnReply: Sendable {
     case whole(ByteSlice)
     case parts(Handover<ReplyParts>)
 
-    var isLong: Bool { if case .whole(let bytes) = self { bytes.count > GatewayCall.longBytes } else { true } }
+    /// More bytes than this are converted on another thread.
+    package static var longBytes: Int { GatewayCall.longBytes }
+
+    package var isLong: Bool { if case .whole(let bytes) = self { bytes.count > GatewayCall.longBytes } else { true } }
 
     /// Call this only once.
-    func decoded<Message: WireMessage>(as _: Message.Type) -> Message {
+    package func decoded<Message: WireMessage>(as _: Message.Type) -> Message {
         do throws(WireError) {
             switch self {
             case .whole(let bytes): return try Message(decoding: bytes)
@@ -45,7 +48,7 @@ struct OwnCall {
 extension EtcdServer {
     /// Calls `done` once, after this function has returned, unless the request is cancelled.
     @discardableResult
-    func ask(
+    package func ask(
         _ method: Member.Method, _ request: some WireMessage, as credentials: Credentials, for owner: AnyObject,
         charging exchange: HTTPExchange? = nil, then done: @escaping (Result<OwnReply, GRPCStatus>) -> Void
     ) -> RequestID {
@@ -61,7 +64,7 @@ extension EtcdServer {
         return id
     }
 
-    func cancelOwnCall(_ id: RequestID) {
+    package func cancelOwnCall(_ id: RequestID) {
         guard ownCalls.removeValue(forKey: id) != nil else { return }
         _ = calls.take(id)
         pacedReplies.forget(id)
@@ -74,7 +77,7 @@ extension EtcdServer {
     }
 
     /// Does long work on another thread, and short work at once.
-    func convert<Value: Sendable>(
+    package func convert<Value: Sendable>(
         isLong: Bool, for owner: AnyObject, _ work: @escaping @Sendable () -> Value,
         then done: @escaping (Value) -> Void
     ) {

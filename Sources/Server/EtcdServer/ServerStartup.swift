@@ -69,7 +69,7 @@ struct StartedParts: ~Copyable {
 
 extension EtcdServer {
     /// Starts a server. Call `run` to serve clients.
-    package static func start(_ settings: Settings, log: ServerLog) throws(StartFailure) -> EtcdServer {
+    package static func start(_ settings: Settings, log: ServerLog, with compatibility: Compatibility) throws(StartFailure) -> EtcdServer {
         var settings = settings
         try settings.useOwnCertificates(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {
@@ -86,8 +86,8 @@ extension EtcdServer {
         }
         let tokens = try starting(in: settings) { try settings.tokens() }
         // This changes the files, so nothing that can refuse the start may come after it.
-        let parts = try restoreMember(directory, settings, log, listeners, reports)
-        let server = EtcdServer(parts, tokens, settings: settings, log: log, loop: loop)
+        let parts = try restoreMember(directory, settings, log, listeners, reports, compatibility)
+        let server = EtcdServer(parts, tokens, compatibility, settings: settings, log: log, loop: loop)
         relay.server = server
         listeners.connect(to: server)
         server.begin()
@@ -104,7 +104,7 @@ extension EtcdServer {
 
     private static func restoreMember(
         _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ log: ServerLog, _ listeners: Listeners,
-        _ reports: Mailbox<StorageReport>
+        _ reports: Mailbox<StorageReport>, _ compatibility: Compatibility
     ) throws(StartFailure) -> StartedParts {
         log.warnAboutOtherFiles(in: settings.directory)
         let isNew = try starting(in: settings) { try !directory.hasLog() }
@@ -112,7 +112,7 @@ extension EtcdServer {
         var bootstrap: Bootstrap?
         var settings = settings
         do throws(SettingsError) {
-            if isNew { try settings.discoverCluster(log) }
+            if isNew { try settings.discoverCluster(log, compatibility) }
             let running = isNew ? try listeners.peers.runningMembers(settings) : RunningMembers()
             bootstrap = try settings.bootstrap(with: running) { Digest.sha1.of($0) }
         } catch { if isNew { throw StartFailure(error.description + directory.hintAboutLog) } }
@@ -293,7 +293,7 @@ extension EtcdServer {
                     : "serving client traffic insecurely; this is strongly discouraged!"
             ) { $0.text("address", url.place) }
         }
-        startV2()
+        oldAPI = compatibility.startOldAPI(self)
         for port in listeners.clientPorts { port.isHolding = false }
         ThisProcess.reportReady()
     }
@@ -426,6 +426,12 @@ extension Settings {
         options.name = name
         options.clientURLs = advertiseClients.map(\.description)
         return options
+    }
+
+    /// Clients of the old API cannot compact, so the server does it for them, unless a flag has its own rule.
+    package var compactsNearQuota: Bool {
+        guard case .everything? = try? retention() else { return false }
+        return hasV2
     }
 
     var backendLimits: Backend.Limits {

@@ -17,7 +17,7 @@
 
 internal import Bytes
 internal import EtcdAPI
-internal import EventLoop
+package import EventLoop
 internal import Files
 internal import HTTP
 internal import HTTP2Session
@@ -27,12 +27,12 @@ internal import Peers
 internal import ServerSettings
 internal import Trace
 
-final class Ending {
+package final class Ending {
     private unowned let server: EtcdServer
     private let settings: Settings
     private let log: ServerLog
     /// The signal that started the shutdown; nil while the server is running.
-    private(set) var signal: Signal?
+    package private(set) var signal: Signal?
     /// Whether `member.stop` has been called.
     private(set) var isClosing = false
     private var signalWatches: [SignalWatch] = []
@@ -66,7 +66,7 @@ final class Ending {
             $0.text("data-dir", settings.directory)
         }
         server.handlers.endStreams(with: .stopped)
-        server.v2?.watchers.endAll()
+        server.oldAPI?.endWatches()
         server.trace.page?.close()
         var open = server.listeners.clientPorts.count
         // If an election does not end, the requests that wait for a leader would only reach their time limit.
@@ -153,7 +153,7 @@ final class Ending {
     func stopNow(because reason: String) -> Never { stopNow(truncationError ?? reason) }
 
     /// Logs the reason and exits immediately with code 1.
-    func stopNow(_ reason: String) -> Never {
+    package func stopNow(_ reason: String) -> Never {
         log.write(.fatal, "stopping after a fatal error") { $0.text("error", reason) }
         server.trace.close()
         ThisProcess.exit(1)

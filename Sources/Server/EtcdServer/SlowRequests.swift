@@ -38,7 +38,6 @@ internal import Membership
 internal import Peers
 internal import Protobuf
 internal import ServerSettings
-internal import V2API
 
 final class SlowRequests {
     private unowned let server: EtcdServer
@@ -84,7 +83,7 @@ final class SlowRequests {
         }
         server.peers.reportRoundTrip = { [unowned self] peer, time, reply in
             server.metrics.roundTrips[peer, default: Histogram(from: 100, buckets: 16)].add(time)
-            server.v2?.traffic.add(roundTrip: time, to: peer)
+            server.oldAPI?.count(.roundTrip(time, to: peer))
             reportClock(of: peer, reply, after: time)
         }
     }

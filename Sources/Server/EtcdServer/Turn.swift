@@ -39,12 +39,11 @@ internal import RaftMessages
 internal import ServerSettings
 internal import StorageThreads
 internal import Trace
-internal import V2API
 internal import Watch
 
 extension EtcdServer: TurnParticipant {
     /// Call this before passing input to the member.
-    func enter() {
+    package func enter() {
         // The loop can postpone `finishTurn`, and the member must still learn the time of the new turn.
         guard enteredAt != loop.now else { return }
         if exchange(&enteredAt, with: loop.now) == nil {
@@ -91,16 +90,16 @@ extension EtcdServer: TurnParticipant {
             let message = inFlight.bytes.view[from..<(from + count)]
             metrics.watchResponses.count(message)
             handlers.watches[stream.rawValue]?.send(message)
-            v2?.feed.receive(.whole(ByteSlice(copying: message)), on: stream)
+            oldAPI?.receive(.whole(ByteSlice(copying: message)), on: stream)
         case .watchLong(let stream, let place):
             metrics.watchResponses.countLong()
             handlers.watches[stream.rawValue]?.send(inFlight.longReplies[place])
-            v2?.feed.receive(.parts(Handover(inFlight.longReplies[place])), on: stream)
+            oldAPI?.receive(.parts(Handover(inFlight.longReplies[place])), on: stream)
         case .pages(let place): disks.pageThread.submit(.commit(inFlight.batches[place]))
         case .send(let place):
             let name = peers.send(inFlight.raft.messages[place])
-            if let v2, inFlight.raft.messages[place].type == .app {
-                v2.traffic.countAppend(to: inFlight.raft.messages[place].to)
+            if inFlight.raft.messages[place].type == .app {
+                oldAPI?.count(.sentAppend(to: inFlight.raft.messages[place].to))
             }
             if member.trace.isOn { peerMessages.reportTransmission(name, inFlight.raft.event(ofMessage: place)) }
         default: executeRare(effect)

@@ -13,8 +13,10 @@
 // `etcd gateway` does something else: it forwards connections to the members of a cluster (Gateway.swift).
 // `etcd grpc-proxy` also understands their calls, and combines them (GRPCProxy.swift).
 //
-// READ NEXT  Gateway.swift
+// READ NEXT  EtcdServer.swift
 
+internal import Gateway
+internal import V2Server
 internal import Bytes
 internal import EtcdServer
 internal import EventLoop
@@ -82,7 +84,7 @@ struct Etcd {
         }
         let server: EtcdServer
         do throws(StartFailure) {
-            server = try EtcdServer.start(settings, log: log)
+            server = try EtcdServer.start(settings, log: log, with: .withOldAPI)
         } catch {
             log.warn("failed to start etcd") { $0.error(error) }
             // etcd prints this message for every kind of error at startup, and scripts look for it.

@@ -9,6 +9,7 @@
 //
 // This is the last file of the program.
 
+internal import V2Commands
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI

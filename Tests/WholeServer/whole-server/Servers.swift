@@ -13,6 +13,7 @@
 //
 // READ NEXT  SyncedLogs.swift
 
+internal import V2Server
 import Backend
 import Bytes
 import EtcdServer
@@ -116,7 +117,7 @@ final class Server {
         guard case .start(let settings) = FlagReading.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
         do {
-            let server = try EtcdServer.start(settings, log: ServerLog())
+            let server = try EtcdServer.start(settings, log: ServerLog(), with: .withOldAPI)
             if server.member.lastEntry < durable {
                 fail(
                     .recoveryKeepsWhatWasSynced,

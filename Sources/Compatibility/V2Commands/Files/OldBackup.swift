@@ -1,6 +1,6 @@
-// OldBackup.swift: `backup --with-v3=false`, a copy of a member with only the keys of the old API.
+// OldBackup.swift: `backup`, which copies a directory with its log, or only the keys of the old API.
 //
-// In etcd, the old API has a store of its own, and this backup leaves out the database. Here, its keys are in the
+// In etcd, the old API has a store of its own, and `--with-v3=false` leaves out the database. Here, its keys are in the
 // database, below /_v2/, so the copy has everything, and its log ends with a transaction that deletes all other keys.
 // Their history remains until the next compaction.
 //
@@ -9,12 +9,11 @@
 //
 // Scripts make this backup while the member is running. A commit writes only to free pages, and then to a meta page. If
 // the meta pages have not changed during the copy, it is like the directory after a crash.
-//
-// READ NEXT  LogDump.swift
 
+internal import OfflineData
 internal import Backend
 internal import Bytes
-internal import CommandTree
+package import CommandTree
 internal import Disk
 internal import EtcdAPI
 internal import Files
@@ -28,7 +27,73 @@ internal import RaftMessages
 internal import V2API
 internal import WriteAheadLog
 
+extension Command {
+    /// `withV3` is the default of the flag with this name.
+    package static func backup(withV3: Bool) -> Command {
+        Command(
+            "backup", "Copies the data directory of a member that is not running",
+            flags: [
+                dataDirectory, Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
+                Flag("backup-dir", .text, "the directory to create"),
+                Flag("backup-wal-dir", .text, "another directory for the log of the copy"),
+                Flag("with-v3", .boolean, initial: "\(withV3)", "false keeps only the keys of the old API, version 2"),
+            ], formats: OutputFormat.ofEtcd, example: "etcdutl backup --data-dir s1.etcd --backup-dir copy.etcd",
+            details: "A snapshot is smaller, and can be saved while the server is running: etcdctl snapshot save FILE"
+        ) { (invocation) throws(CommandFailure) in
+            let target = invocation["backup-dir"]
+            guard !target.isEmpty else { throw CommandFailure("required flag(s) \"backup-dir\" not set") }
+            let member = try StoppedMember.named(by: invocation, needsLock: invocation.isOn("with-v3"))
+            func path(_ flag: String) -> String? { invocation[flag].isEmpty ? nil : invocation[flag] }
+            let log = try StoppedMember.log(of: member.directory, elsewhere: path("wal-dir"))
+            let targetLog = path("backup-wal-dir")
+            try member.copy(
+                to: target, log: log, to: targetLog ?? joinPath(target, "member/wal"),
+                withV3: invocation.isOn("with-v3"))
+            let start = ["etcd", "--data-dir", target] + (targetLog.map { ["--wal-dir", $0] } ?? [])
+            StandardStream.error.write(
+                "The copy has the identity of the original. To start a new cluster with it, use:\n"
+                    + "  \(commandLine(start + ["--force-new-cluster"]))\n")
+        }
+    }
+}
+
 extension StoppedMember {
+    /// Copies the database and the snapshot files to `target`, and the log to `targetLog`.
+    func copy(to target: String, log: String, to targetLog: String, withV3: Bool) throws(CommandFailure) {
+        let disk = FileSystem()
+        for path in [target, targetLog] where disk.contains(path) && (try? disk.list(path)) != [] {
+            throw CommandFailure("backup-dir \"\(path)\" not empty or could not be read")
+        }
+        // No server can start while this file is open.
+        let database = withV3 ? try openDatabase() : nil
+        do throws(CommandFailure) {
+            if withV3 {
+                try copyFiles(to: target, log: log, to: targetLog)
+            } else {
+                try attempt { try copyOldKeys(to: target, log: log, to: targetLog) }
+            }
+        } catch {
+            // A part of the files would look like a backup.
+            for path in [target, targetLog] where disk.contains(path) { try? disk.removeTree(path) }
+            throw error
+        }
+        withExtendedLifetime(database) {}
+    }
+
+    func copyFiles(to target: String, log: String, to targetLog: String) throws(CommandFailure) {
+        let disk = FileSystem()
+        try attempt {
+            let files = (joinPath(directory, "member/snap"), joinPath(target, "member/snap"))
+            for (source, copy) in [(log, targetLog), files] {
+                try disk.createDirectories(copy)
+                for name in try disk.list(source) where [".wal", ".snap", "db"].contains(where: name.hasSuffix) {
+                    try disk.copy(joinPath(source, name), to: joinPath(copy, name))
+                }
+                try disk.syncDirectory(copy)
+            }
+        }
+    }
+
     /// `target` and `targetLog` must be empty.
     func copyOldKeys(to target: String, log: String, to targetLog: String) throws {
         let disk = FileSystem()

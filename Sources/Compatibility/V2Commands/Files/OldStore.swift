@@ -9,6 +9,7 @@
 // READ NEXT  OldStoreReplay.swift
 // SHOWN BY   Tests/Tools/test_snapshot_tools.py
 
+internal import OfflineData
 internal import Bytes
 package import CommandTree
 internal import Disk

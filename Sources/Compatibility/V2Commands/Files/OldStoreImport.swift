@@ -16,10 +16,11 @@
 // READ NEXT  OldBackup.swift
 // SHOWN BY   Tests/Compatibility/test_v2_cluster.py and test_v2_migration.py
 
+internal import OfflineData
 internal import Backend
 internal import BoltFile
 internal import Bytes
-internal import CommandTree
+package import CommandTree
 import Containers
 internal import Disk
 internal import EtcdAPI
@@ -33,6 +34,13 @@ internal import Raft
 internal import RaftMessages
 internal import V2API
 internal import WriteAheadLog
+
+extension V2Commands {
+    package static func importOldStore(_ invocation: Invocation) throws(CommandFailure) {
+        let result = try attempt { try OldStoreImport(invocation).run() }
+        Printout.write { $0.line(result) }
+    }
+}
 
 struct OldStoreImport {
     private let member: StoppedMember

@@ -15,6 +15,7 @@
 // READ NEXT  OldStoreImport.swift
 // SHOWN BY   Tests/Compatibility/test_v2_migration.py
 
+internal import OfflineData
 internal import Backend
 internal import Bytes
 internal import CommandTree

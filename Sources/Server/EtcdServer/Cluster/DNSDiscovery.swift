@@ -22,12 +22,12 @@ internal import ServerSettings
 
 extension Settings {
     /// Sets the initial cluster, if the flags say where to find it. This can take until all members have started.
-    mutating func discoverCluster(_ log: ServerLog) throws(SettingsError) {
+    mutating func discoverCluster(_ log: ServerLog, _ compatibility: Compatibility) throws(SettingsError) {
         if !discovery.domain.isEmpty {
             initialCluster = try clusterInDNS()
             log.info("got bootstrap from DNS for etcd-server") { $0.text("cluster", initialCluster) }
         } else if !discovery.url.isEmpty, initialClusterState == "new" {
-            initialCluster = try DiscoveryURL(self, log).join()
+            initialCluster = try compatibility.discover(self, log)
             initialClusterToken = discovery.url
             log.info("discovery joined cluster successfully") { $0.text("cluster", initialCluster) }
         } else if !discovery.token.isEmpty, initialClusterState == "new" {

@@ -32,7 +32,6 @@ internal import Peers
 internal import RaftMessages
 internal import ServerSettings
 internal import Trace
-internal import V2API
 
 final class PeerMessages: PeersDelegate {
     private unowned let server: EtcdServer
@@ -77,7 +76,7 @@ final class PeerMessages: PeersDelegate {
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
         if firstContact.ignores(message.from) || versions.refuses(message) { return }
-        if message.type == .app { server.v2?.traffic.receivedAppends += 1 }
+        if message.type == .app { server.oldAPI?.count(.receivedAppend) }
         server.enter()
         server.member.received(message, as: name ?? unnamed(), into: &server.output)
     }

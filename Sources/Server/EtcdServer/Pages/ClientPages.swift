@@ -10,7 +10,7 @@
 //     GET /metrics     all metrics (Metrics.swift), for Prometheus
 //     GET /debug/vars  the command line, the memory in use and the state of Raft
 //     POST /v3/...     the gRPC calls with JSON (GatewayCall.swift), also over a WebSocket (GatewaySocket.swift)
-//     /v2/...          the old API, with `--enable-v2` (../V2/V2Service.swift)
+//     /v2/...          the old API, with `--enable-v2` (OldAPI.swift)
 //     /debug/faults    faults on request, if the operator allows them (FaultPage.swift)
 //     /debug/trace     the events of this member, if the operator allows it (TracePage.swift)
 //
@@ -38,7 +38,6 @@ internal import Membership
 internal import Protobuf
 internal import Raft
 internal import ServerSettings
-internal import V2API
 
 final class ClientPages: HTTPService {
     /// Set during startup, before the first request is served.
@@ -96,15 +95,9 @@ final class ClientPages: HTTPService {
     }
 
     private func serveV2(_ exchange: HTTPExchange) {
-        let (path, fields) = (exchange.path.lossyText, crossOrigin(exchange))
-        guard let service = server.v2 else {
-            let response = KeyError.notEnabled
-            return exchange.respond(response.status, response.fields + fields, body: response.body.view)
-        }
-        guard Self.cleaned(path) == path, let call = V2Call(exchange, of: server, service, fields: fields) else {
-            return missing(exchange)
-        }
-        exchange.receiver = call
+        let path = exchange.path.lossyText
+        let isServed = Self.cleaned(path) == path && server.oldAPI?.serve(exchange, of: server, fields: crossOrigin(exchange)) == true
+        if !isServed { missing(exchange) }
     }
 
     private func openSocket(_ exchange: HTTPExchange, for call: CallSchema) {

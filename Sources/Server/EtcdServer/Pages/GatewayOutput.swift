@@ -9,16 +9,16 @@
 //
 // READ NEXT  GatewaySocket.swift
 
-internal import Bytes
+package import Bytes
 import Containers
-internal import EventLoop
-internal import HTTP
+package import EventLoop
+package import HTTP
 internal import HTTP2Session
 internal import Work
 
-final class GatewayOutput {
+package final class GatewayOutput {
     /// Returns the text of a message.
-    typealias Conversion = @Sendable () -> ByteSlice
+    package typealias Conversion = @Sendable () -> ByteSlice
 
     /// No more text is added while this much is waiting to be sent.
     private static let waitingBytes = threshold(1 << 20, atLeast: 100)
@@ -37,7 +37,7 @@ final class GatewayOutput {
     /// What to do after the last message.
     private var finished: (() -> Void)?
 
-    init(_ exchange: HTTPExchange, on loop: EventLoop, sendsParts: Bool) {
+    package init(_ exchange: HTTPExchange, on loop: EventLoop, sendsParts: Bool) {
         self.exchange = exchange
         self.loop = loop
         partBytes = sendsParts ? 256 << 10 : .max
@@ -59,7 +59,7 @@ final class GatewayOutput {
     }
 
     /// Sends the only message of a call, and ends the response.
-    func respond(bytes: Int, _ fields: [(String, String)], _ convert: @escaping Conversion) {
+    package func respond(bytes: Int, _ fields: [(String, String)], _ convert: @escaping Conversion) {
         guard bytes > GatewayCall.longBytes else {
             let text = convert()
             return exchange.respond(200, fields, body: text.view)
@@ -83,13 +83,13 @@ final class GatewayOutput {
     }
 
     /// Forgets everything, because the client has disconnected.
-    func cancel() {
+    package func cancel() {
         (messages, finished) = (Queue(), nil)
         (text, sent) = (ByteSlice(), 0)
     }
 
     /// Call this when the connection has sent everything it had.
-    func sendMore() {
+    package func sendMore() {
         while sent < text.count {
             guard exchange.outgoingBytes < Self.waitingBytes else { return }
             let end = partBytes < text.count - sent ? sent + partBytes : text.count

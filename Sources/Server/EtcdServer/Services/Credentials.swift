@@ -17,9 +17,9 @@
 // work of these threads does not wait for many logins. The connections take turns.
 //
 // READ NEXT  SignedTokens.swift
-// SHOWN BY   Tests/Interop/cases: test_users_and_tokens.py, etcdctl_output.txt, client_tls.txt
+// SHOWN BY   test_users_and_tokens.py, etcdctl_output.txt, client_tls.txt
 
-internal import Bytes
+package import Bytes
 import Containers
 internal import Crypt
 internal import EtcdAPI
@@ -27,13 +27,13 @@ internal import EventLoop
 internal import GRPC
 internal import HTTP
 internal import HTTP2Session
-internal import Member
+package import Member
 internal import Protobuf
 internal import ServerSettings
 internal import TLS
 
 /// How clients log in.
-final class LogIns {
+package final class LogIns {
     /// How a token is made (`--auth-token`).
     enum Kind {
         case simple
@@ -77,7 +77,7 @@ final class LogIns {
             token: call.token, commonName: call.metadata["grpcgateway-accept"] == nil ? call.clientCommonName : nil)
     }
 
-    func credentials(token: ByteView?, commonName: @autoclosure () -> ByteSlice?) -> Credentials {
+    package func credentials(token: ByteView?, commonName: @autoclosure () -> ByteSlice?) -> Credentials {
         guard var token else {
             guard server.settings.clientCertAuth, let name = commonName() else { return .none }
             return .certificate(name)

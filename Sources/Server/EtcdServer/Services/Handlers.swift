@@ -11,10 +11,10 @@ internal import EtcdAPI
 internal import EventLoop
 internal import GRPC
 internal import Identifiers
-internal import Watch
+package import Watch
 
 /// The keys of type `ObjectIdentifier` are those of the gRPC calls, unless a comment names others.
-final class Handlers {
+package final class Handlers {
     var watches = GradualDictionary<UInt64, WatchCall>()
     var keepAlives = GradualDictionary<ObjectIdentifier, KeepAliveCall>()
     var snapshots: [ObjectIdentifier: SnapshotCall] = [:]
@@ -31,7 +31,7 @@ final class Handlers {
     init(on loop: EventLoop) { self.loop = loop }
 
     /// A number that no other watch stream has had.
-    func newWatchStream() -> WatchStreamID {
+    package func newWatchStream() -> WatchStreamID {
         lastStream += 1
         return WatchStreamID(rawValue: lastStream)
     }

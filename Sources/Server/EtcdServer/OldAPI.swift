@@ -1,0 +1,55 @@
+// OldAPI.swift: where the layer Compatibility attaches to a server.
+//
+// This module does not know etcd's old API, version 2. The program `etcd` passes it to `EtcdServer.start`, and it then
+// uses the member as a client would (OwnCalls.swift). A reader who is not interested in it can skip both files.
+//
+// READ NEXT  OwnCalls.swift
+
+package import HTTP
+package import Identifiers
+package import ServerSettings
+package import Watch
+
+package struct Compatibility {
+    /// Finds the first members with the flag `--discovery`, and returns the value for `--initial-cluster`.
+    let discover: (Settings, ServerLog) throws(SettingsError) -> String
+    /// Called when the member is ready.
+    let startOldAPI: (EtcdServer) -> any OldAPI
+
+    package init(
+        discover: @escaping (Settings, ServerLog) throws(SettingsError) -> String,
+        startOldAPI: @escaping (EtcdServer) -> any OldAPI
+    ) {
+        self.discover = discover
+        self.startOldAPI = startOldAPI
+    }
+}
+
+package protocol OldAPI: AnyObject {
+    /// Serves a request for a path below /v2, and adds `fields` to its response. False if there is no such path.
+    func serve(_ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)]) -> Bool
+    /// Gets the messages of all watch streams, and takes those of its own.
+    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID)
+    /// For its statistics.
+    func count(_ event: PeerEvent)
+    var metrics: OldAPIMetrics { get }
+    /// The server shuts down.
+    func endWatches()
+}
+
+package enum PeerEvent {
+    case sentAppend(to: MemberID)
+    case receivedAppend
+    case roundTrip(UInt64, to: MemberID)
+}
+
+/// The metrics that begin with etcd_debugging_store.
+package struct OldAPIMetrics {
+    package var expiries = 0
+    package var watchRequests = 0
+    package var watchers = 0
+    package var reads: [(action: String, count: Int)] = []
+    package var writes: [(action: String, count: Int)] = []
+
+    package init() {}
+}
