@@ -216,9 +216,9 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
 
     /// Appends `length` zero bytes to be overwritten later. Returns their offset from the first readable byte.
     public mutating func skip(_ length: Int) -> Int {
-        let place = count
+        let position = count
         append(zeros: length)
-        return place
+        return position
     }
 
     /// Replaces readable bytes. `offset` counts from the first readable byte.

@@ -81,18 +81,18 @@ extension ByteBuffer {
         unsafe base.storeBytes(of: Self.digits(UInt32(number >> 32)), toByteOffset: tail + 16, as: UInt64.self)
         unsafe base.storeBytes(
             of: Self.digits(UInt32(truncatingIfNeeded: number)), toByteOffset: tail + 24, as: UInt64.self)
-        let place = tail + 32 - digits
-        unsafe move(from: place, at: 0)
-        unsafe move(from: place, at: 8)
+        let position = tail + 32 - digits
+        unsafe move(from: position, at: 0)
+        unsafe move(from: position, at: 8)
         tail += digits
     }
 
     /// Copies eight bytes from `place + offset` to `offset` bytes after the end of the readable bytes.
     @inline(__always) @unsafe
-    private mutating func move(from place: Int, at offset: Int) {
+    private mutating func move(from position: Int, at offset: Int) {
         // SAFETY: the caller has reserved both ranges.
         unsafe base.storeBytes(
-            of: base.loadUnaligned(fromByteOffset: place + offset, as: UInt64.self), toByteOffset: tail + offset,
+            of: base.loadUnaligned(fromByteOffset: position + offset, as: UInt64.self), toByteOffset: tail + offset,
             as: UInt64.self)
     }
 

@@ -12,19 +12,19 @@
 // READ NEXT  ShortBytes.swift.
 
 extension ByteBuffer {
-    /// Inserts bytes at `place`, an offset from the first readable byte. The view must not point into this buffer.
-    public mutating func insert(_ bytes: ByteView, at place: Int) {
-        precondition(place >= 0 && place <= count, "Bytes-B1: inserting outside the buffer")
+    /// Inserts bytes at `position`, an offset from the first readable byte. The view must not point into this buffer.
+    public mutating func insert(_ bytes: ByteView, at position: Int) {
+        precondition(position >= 0 && position <= count, "Bytes-B1: inserting outside the buffer")
         reserve(bytes.count)
         guard bytes.count > 0 else { return }
         // SAFETY: reserve made space after the readable bytes, so the moved bytes stay inside the block. copyMemory
         // allows overlap. The view is of other memory.
-        unsafe (base + head + place + bytes.count).copyMemory(from: base + head + place, byteCount: count - place)
-        unsafe (base + head + place).copyMemory(from: bytes.start, byteCount: bytes.count)
+        unsafe (base + head + position + bytes.count).copyMemory(from: base + head + position, byteCount: count - position)
+        unsafe (base + head + position).copyMemory(from: bytes.start, byteCount: bytes.count)
         tail += bytes.count
     }
 
-    public mutating func insert(varint number: UInt64, at place: Int) {
+    public mutating func insert(varint number: UInt64, at position: Int) {
         var bytes = ShortBytes()
         var rest = number
         while rest >= 0x80 {
@@ -32,6 +32,6 @@ extension ByteBuffer {
             rest >>= 7
         }
         bytes.append(UInt8(truncatingIfNeeded: rest))
-        bytes.withView { insert($0, at: place) }
+        bytes.withView { insert($0, at: position) }
     }
 }

@@ -12,7 +12,7 @@
 //
 //     cursor   two addresses, place and limit, which stay in registers while a record is written
 //
-// A number is stored only if `place` is not past `limit`, and no number is longer than the slack, so one comparison is
+// A number is stored only if `pointer` is not past `limit`, and no number is longer than the slack, so one comparison is
 // enough to keep the store inside the block. A view can have any length, so its bytes must not extend past `limit`.
 //
 // RULES    Bytes-R1  A store begins at a place <= limit. It is at most `slackBytes` long, or does not extend past the
@@ -61,7 +61,7 @@ public struct RecordBlock: ~Copyable, @unchecked Sendable {
             return false
         }
         // SAFETY: the addresses are subtracted, never dereferenced.
-        unsafe setCount(cursor.place - base)
+        unsafe setCount(cursor.pointer - base)
         return true
     }
 
@@ -95,7 +95,7 @@ public struct RecordBlock: ~Copyable, @unchecked Sendable {
 /// lifetime (Bytes-R2), as for a `ByteView`.
 @frozen @safe
 public struct RecordCursor {
-    @usableFromInline var place: UnsafeMutableRawPointer
+    @usableFromInline var pointer: UnsafeMutableRawPointer
     @usableFromInline let limit: UnsafeMutableRawPointer
 
     /// The maximum length of a store that may extend past the limit, in bytes.
@@ -104,21 +104,21 @@ public struct RecordCursor {
     // SAFETY: only the owner of a block creates cursors, with a limit that is `slackBytes` before the end of its memory
     // (Bytes-R1).
     @inlinable
-    init(_ place: UnsafeMutableRawPointer, limit: UnsafeMutableRawPointer) {
-        unsafe self.place = place
+    init(_ pointer: UnsafeMutableRawPointer, limit: UnsafeMutableRawPointer) {
+        unsafe self.pointer = pointer
         unsafe self.limit = limit
     }
 
     /// Whether a field did not fit.
     /// SAFETY: the addresses are compared, never dereferenced.
-    @inlinable public var isFull: Bool { unsafe place > limit }
+    @inlinable public var isFull: Bool { unsafe pointer > limit }
 
     @inlinable @inline(__always)
     public mutating func append(byte: UInt8) {
-        guard unsafe place <= limit else { return }
+        guard unsafe pointer <= limit else { return }
         // SAFETY: Bytes-R1, one byte.
-        unsafe place.storeBytes(of: byte, as: UInt8.self)
-        unsafe place += 1
+        unsafe pointer.storeBytes(of: byte, as: UInt8.self)
+        unsafe pointer += 1
     }
 
     /// Appends a number as its length in bytes, followed by these bytes, lowest first:
@@ -131,24 +131,24 @@ public struct RecordCursor {
     /// instructions and several mispredicted branches. This format needs no branch that depends on the number.
     @inlinable @inline(__always)
     public mutating func append(number: UInt64) {
-        guard unsafe place <= limit else { return }
+        guard unsafe pointer <= limit else { return }
         let length = (71 - number.leadingZeroBitCount) >> 3
         // SAFETY: Bytes-R1, nine bytes. storeBytes needs no alignment.
-        unsafe place.storeBytes(of: UInt8(truncatingIfNeeded: length), as: UInt8.self)
-        unsafe place.storeBytes(of: number.littleEndian, toByteOffset: 1, as: UInt64.self)
-        unsafe place += 1 + length
+        unsafe pointer.storeBytes(of: UInt8(truncatingIfNeeded: length), as: UInt8.self)
+        unsafe pointer.storeBytes(of: number.littleEndian, toByteOffset: 1, as: UInt64.self)
+        unsafe pointer += 1 + length
     }
 
     /// A number followed by two raw bytes.
     @inlinable @inline(__always)
     public mutating func append(number: UInt64, bytes: UInt16) {
-        guard unsafe place <= limit else { return }
+        guard unsafe pointer <= limit else { return }
         let length = (71 - number.leadingZeroBitCount) >> 3
         // SAFETY: Bytes-R1, eleven bytes.
-        unsafe place.storeBytes(of: UInt8(truncatingIfNeeded: length), as: UInt8.self)
-        unsafe place.storeBytes(of: number.littleEndian, toByteOffset: 1, as: UInt64.self)
-        unsafe place.storeBytes(of: bytes.littleEndian, toByteOffset: 1 + length, as: UInt16.self)
-        unsafe place += 3 + length
+        unsafe pointer.storeBytes(of: UInt8(truncatingIfNeeded: length), as: UInt8.self)
+        unsafe pointer.storeBytes(of: number.littleEndian, toByteOffset: 1, as: UInt64.self)
+        unsafe pointer.storeBytes(of: bytes.littleEndian, toByteOffset: 1 + length, as: UInt16.self)
+        unsafe pointer += 3 + length
     }
 
     /// A cursor for the next record in the same memory. The record starts `header` bytes after the next multiple of 8,
@@ -157,16 +157,16 @@ public struct RecordCursor {
     public func next(header: Int) -> RecordCursor {
         precondition(header >= 0 && header <= Self.slackBytes)
         // SAFETY: the new cursor has the same limit, so it stores nothing past it (Bytes-R1).
-        return unsafe RecordCursor(place.alignedUp(toMultipleOf: 8) + header, limit: limit)
+        return unsafe RecordCursor(pointer.alignedUp(toMultipleOf: 8) + header, limit: limit)
     }
 
     /// Always eight bytes, lowest first.
     @inlinable @inline(__always)
     public mutating func append(fixed number: UInt64) {
-        guard unsafe place <= limit else { return }
+        guard unsafe pointer <= limit else { return }
         // SAFETY: Bytes-R1, eight bytes.
-        unsafe place.storeBytes(of: number.littleEndian, as: UInt64.self)
-        unsafe place += 8
+        unsafe pointer.storeBytes(of: number.littleEndian, as: UInt64.self)
+        unsafe pointer += 8
     }
 
     /// Appends a byte string of at most 40 bytes, given as five words with the lowest byte first. TraceBytes.swift in
@@ -177,15 +177,15 @@ public struct RecordCursor {
     ) {
         precondition(count <= 40, "Bytes-R1: more bytes than five words have")
         append(number: UInt64(count))
-        guard unsafe place <= limit else { return }
+        guard unsafe pointer <= limit else { return }
         // SAFETY: Bytes-R1, forty bytes. All five words are stored and the next field overwrites the unused part, which
         // is faster than computing how many words are needed.
-        unsafe place.storeBytes(of: word0.littleEndian, as: UInt64.self)
-        unsafe place.storeBytes(of: word1.littleEndian, toByteOffset: 8, as: UInt64.self)
-        unsafe place.storeBytes(of: word2.littleEndian, toByteOffset: 16, as: UInt64.self)
-        unsafe place.storeBytes(of: word3.littleEndian, toByteOffset: 24, as: UInt64.self)
-        unsafe place.storeBytes(of: word4.littleEndian, toByteOffset: 32, as: UInt64.self)
-        unsafe place += Int(count)
+        unsafe pointer.storeBytes(of: word0.littleEndian, as: UInt64.self)
+        unsafe pointer.storeBytes(of: word1.littleEndian, toByteOffset: 8, as: UInt64.self)
+        unsafe pointer.storeBytes(of: word2.littleEndian, toByteOffset: 16, as: UInt64.self)
+        unsafe pointer.storeBytes(of: word3.littleEndian, toByteOffset: 24, as: UInt64.self)
+        unsafe pointer.storeBytes(of: word4.littleEndian, toByteOffset: 32, as: UInt64.self)
+        unsafe pointer += Int(count)
     }
 
     /// The length of the view and its bytes. Any length is allowed.
@@ -193,14 +193,14 @@ public struct RecordCursor {
         let count = view.count
         append(number: UInt64(count))
         // SAFETY: both addresses are in one block. If the cursor is full, the difference is negative.
-        guard unsafe limit - place >= count else {
+        guard unsafe limit - pointer >= count else {
             // From here on the cursor is full: it stores nothing more, and `keep` returns false.
-            unsafe place = limit + 1
+            unsafe pointer = limit + 1
             return
         }
         // SAFETY: the space was checked above. The view is of other memory, so the ranges do not overlap.
         unsafe copy(view.start, count)
-        unsafe place += count
+        unsafe pointer += count
     }
 
     /// Most keys have at most 32 bytes, and a trace contains only the beginning of a value. Two loads and two stores,
@@ -210,7 +210,7 @@ public struct RecordCursor {
         // SAFETY: the caller checked that `count` bytes are available in source and target. No load or store exceeds
         // them.
         if count > 32 {
-            unsafe place.copyMemory(from: source, byteCount: count)
+            unsafe pointer.copyMemory(from: source, byteCount: count)
         } else if count >= 16 {
             unsafe copyEnds(of: SIMD16<UInt8>.self, source, count)
         } else if count >= 8 {
@@ -219,7 +219,7 @@ public struct RecordCursor {
             unsafe copyEnds(of: UInt32.self, source, count)
         } else {
             for offset in 0..<count {
-                unsafe place.storeBytes(
+                unsafe pointer.storeBytes(
                     of: source.load(fromByteOffset: offset, as: UInt8.self), toByteOffset: offset, as: UInt8.self)
             }
         }
@@ -233,42 +233,42 @@ public struct RecordCursor {
         let (front, back) = unsafe (
             source.loadUnaligned(as: word), source.loadUnaligned(fromByteOffset: last, as: word)
         )
-        unsafe place.storeBytes(of: front, as: word)
-        unsafe place.storeBytes(of: back, toByteOffset: last, as: word)
+        unsafe pointer.storeBytes(of: front, as: word)
+        unsafe pointer.storeBytes(of: back, toByteOffset: last, as: word)
     }
 }
 
 extension ByteView {
-    /// Reads a number written by `RecordCursor` and moves `place` past it. Nil if there is no complete number at
-    /// `place`.
+    /// Reads a number written by `RecordCursor` and moves `pointer` past it. Nil if there is no complete number at
+    /// `pointer`.
     @inlinable @inline(__always)
-    public func number(at place: inout Int) -> UInt64? {
+    public func number(at pointer: inout Int) -> UInt64? {
         // If at least nine bytes remain, which is nearly always true, read eight bytes after the length and mask the
         // unused ones.
-        guard place >= 0, count - place >= 9 else { return lastNumber(at: &place) }
-        let length = self[place]
+        guard pointer >= 0, count - pointer >= 9 else { return lastNumber(at: &pointer) }
+        let length = self[pointer]
         guard length <= 8 else { return nil }
-        let number: UInt64 = littleEndian(at: place + 1)
-        place += 1 + Int(length)
+        let number: UInt64 = littleEndian(at: pointer + 1)
+        pointer += 1 + Int(length)
         return length == 0 ? 0 : number & (.max &>> (64 &- UInt64(length) &* 8))
     }
 
     /// The same near the end of the view. It reads the last eight bytes up to the end of the number and shifts out
     /// those in front of it. If there are fewer than eight, it reads byte by byte.
     @usableFromInline @inline(never)
-    func lastNumber(at place: inout Int) -> UInt64? {
-        guard place >= 0, place < count else { return nil }
-        let length = Int(self[place])
-        let end = place + 1 + length
+    func lastNumber(at pointer: inout Int) -> UInt64? {
+        guard pointer >= 0, pointer < count else { return nil }
+        let length = Int(self[pointer])
+        let end = pointer + 1 + length
         guard length <= 8, end <= count else { return nil }
         var number: UInt64 = 0
         if end >= 8 {
             let eight: UInt64 = littleEndian(at: end - 8)
             number = length == 0 ? 0 : eight &>> (64 &- UInt64(length) &* 8)
         } else {
-            for byte in 0..<length { number |= UInt64(self[place + 1 + byte]) << UInt64(byte * 8) }
+            for byte in 0..<length { number |= UInt64(self[pointer + 1 + byte]) << UInt64(byte * 8) }
         }
-        place = end
+        pointer = end
         return number
     }
 }

@@ -35,10 +35,10 @@ public struct ShortBytes: Sendable {
     @inlinable
     public mutating func append(bigEndian number: UInt64) {
         precondition(count <= 16, "Bytes-H1: more than 24 bytes")
-        let place = count
-        // SAFETY: eight bytes from `place` are within the 24, checked above.
+        let position = count
+        // SAFETY: eight bytes from `position` are within the 24, checked above.
         unsafe withUnsafeMutableBytes(of: &bytes) { memory in
-            unsafe memory.storeBytes(of: number.bigEndian, toByteOffset: place, as: UInt64.self)
+            unsafe memory.storeBytes(of: number.bigEndian, toByteOffset: position, as: UInt64.self)
         }
         length += 8
     }

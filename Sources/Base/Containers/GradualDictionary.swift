@@ -82,8 +82,8 @@ public struct GradualDictionary<Key: NumericKey, Value> {
     @inlinable
     public mutating func update<Result>(_ key: Key, _ body: (inout Value) -> Result) -> Result? {
         let part = part(of: key)
-        guard let place = parts[part].index(forKey: key) else { return nil }
-        return body(&parts[part].values[place])
+        guard let position = parts[part].index(forKey: key) else { return nil }
+        return body(&parts[part].values[position])
     }
 
     @inlinable

@@ -33,7 +33,7 @@ public struct GradualMerge<Element> {
     @inlinable public mutating func add(_ sorted: [Element]) { if !sorted.isEmpty { lists.append(sorted) } }
 
     @inlinable
-    public mutating func step(by comesBefore: (Element, Element) -> Bool) -> Step {
+    public mutating func next(by comesBefore: (Element, Element) -> Bool) -> Step {
         if left.isEmpty, right.isEmpty {
             guard let list = lists.popFirst() else { return .finished }
             add(exchange(&merged, with: []))

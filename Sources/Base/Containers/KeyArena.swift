@@ -46,7 +46,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     private var chunkLimit = 64
     @usableFromInline var chunkCount = 0
     /// The next unused unit for small keys, and how many units remain in its chunk.
-    private var place = 0
+    private var position = 0
     private var left = 0
     /// Heads of the free lists: `free[n]` is 1 + the offset of the first free place with n units, or 0 if the list is
     /// empty.
@@ -138,14 +138,14 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
         }
         if left < units {
             let index = addChunk(bytes: 1 << Self.shift)
-            place = index << (Self.shift - 3)
+            position = index << (Self.shift - 3)
             left = 1 << (Self.shift - 3)
         }
         defer {
-            place += units
+            position += units
             left -= units
         }
-        return UInt64(place)
+        return UInt64(position)
     }
 
     private mutating func largeUnit(_ units: Int) -> UInt64 {

@@ -5,8 +5,8 @@
 // kilobytes to read one number. Worse, the compiler checks every copied property in every block of every function,
 // which took minutes for the module Member.
 //
-//     struct Raft { id, log, ... }                       raft.isLeader     copies id, log, ...
-//     struct Raft { let place = InPlace(), id, ... }     raft.isLeader     passes the address of the struct
+//     struct Raft { id, log, ... }                  raft.isLeader     copies id, log, ...
+//     struct Raft { PassedByAddress, id, ... }      raft.isLeader     passes the address of the struct
 //
 // This works because the compiler cannot know the type of the value in an `any Sendable`. It passes such a property by
 // address, and also every struct that contains one.
@@ -15,7 +15,7 @@
 // READ NEXT  Retained.swift.
 
 /// Add a property of this type to a large struct, and Swift passes the struct by address.
-public struct InPlace: Sendable {
+public struct PassedByAddress: Sendable {
     private let nothing: (any Sendable)? = nil
 
     public init() {}

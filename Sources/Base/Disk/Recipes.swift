@@ -51,16 +51,16 @@ extension Disk {
         throws(DiskError)
     {
         var missing: [String] = []
-        var place = path
+        var location = path
         while true {
-            if let status = try status(of: place) {
-                guard status.isDirectory else { throw DiskError(.mkdir, place, .notADirectory) }
+            if let status = try status(of: location) {
+                guard status.isDirectory else { throw DiskError(.mkdir, location, .notADirectory) }
                 break
             }
-            missing.append(place)
-            let parent = parentPath(of: place)
-            if parent == place { break }
-            place = parent
+            missing.append(location)
+            let parent = parentPath(of: location)
+            if parent == location { break }
+            location = parent
         }
         for directory in missing.reversed() {
             do {

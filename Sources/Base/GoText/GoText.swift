@@ -16,14 +16,14 @@ package enum GoText {
     /// The bytes in quotes, with Go's escapes. The text is always valid, even if the bytes are not valid UTF-8.
     package static func quoted(_ bytes: ByteView) -> String {
         var text = "\""
-        var place = 0
-        while place < bytes.count {
-            if let scalar = bytes.scalar(at: place) {
+        var position = 0
+        while position < bytes.count {
+            if let scalar = bytes.scalar(at: position) {
                 text += escaped(scalar)
-                place += UTF8.width(scalar)
+                position += UTF8.width(scalar)
             } else {
-                text += "\\x" + hex(UInt32(bytes[place]), width: 2)
-                place += 1
+                text += "\\x" + hex(UInt32(bytes[position]), width: 2)
+                position += 1
             }
         }
         return text + "\""

@@ -28,10 +28,10 @@ package struct JSONExtents: Sendable {
     }
 
     mutating func ended(at end: Int) {
-        let place = open.removeLast()
-        let start = known[place].lowerBound
+        let position = open.removeLast()
+        let start = known[position].lowerBound
         // Everything inside a short value is short, too, so it was the last one.
-        if end - start < Self.shortest { known.removeLast() } else { known[place] = start..<end }
+        if end - start < Self.shortest { known.removeLast() } else { known[position] = start..<end }
     }
 
     /// The end of the object or array that begins here. Nil if it is short.

@@ -32,19 +32,19 @@ package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
     /// Nil if the input ends too early.
     package let byte: UInt8?
     /// The part of the syntax that was expected or read, such as "after array element".
-    package let place: String
+    package let location: String
     /// In bytes from the start of the input.
     package let offset: Int
 
-    package init(byte: UInt8? = nil, _ place: String, at offset: Int) {
+    package init(byte: UInt8? = nil, _ location: String, at offset: Int) {
         self.byte = byte
-        self.place = place
+        self.location = location
         self.offset = offset
     }
 
     /// The message of Go's library, which does not contain the offset.
     package var reason: String {
-        byte.map { "invalid character \(Self.quote($0)) \(place)" } ?? "unexpected end of JSON input"
+        byte.map { "invalid character \(Self.quote($0)) \(location)" } ?? "unexpected end of JSON input"
     }
 
     package var description: String { "JSON, byte \(offset): \(reason)" }
@@ -116,10 +116,10 @@ package struct JSONReader: Sendable {
         tokenStart = position
         switch state {
         case .firstKey, .key:
-            let place = "looking for beginning of object key string"
-            let byte = try peek(place)
+            let location = "looking for beginning of object key string"
+            let byte = try peek(location)
             if state == .firstKey, byte == UInt8(ascii: "}") { return close() }
-            guard byte == UInt8(ascii: "\"") else { throw invalid(place) }
+            guard byte == UInt8(ascii: "\"") else { throw invalid(location) }
             return .key(try readKey())
         case .firstElement where try peek("looking for beginning of value") == UInt8(ascii: "]"): return close()
         case .firstElement, .value, .afterValue: return try readValue()
@@ -155,10 +155,10 @@ package struct JSONReader: Sendable {
 
     // MARK: State machine
 
-    private func invalid(_ place: String) -> JSONError { JSONError(byte: bytes[position], place, at: position) }
+    private func invalid(_ location: String) -> JSONError { JSONError(byte: bytes[position], location, at: position) }
 
-    private func peek(_ place: String) throws(JSONError) -> UInt8 {
-        guard position < bytes.count else { throw JSONError(place, at: position) }
+    private func peek(_ location: String) throws(JSONError) -> UInt8 {
+        guard position < bytes.count else { throw JSONError(location, at: position) }
         return bytes[position]
     }
 
@@ -179,15 +179,15 @@ package struct JSONReader: Sendable {
             return .end
         }
         let isObject = bracket == UInt8(ascii: "{")
-        let place = isObject ? "after object key:value pair" : "after array element"
-        switch try peek(place) {
+        let location = isObject ? "after object key:value pair" : "after array element"
+        switch try peek(location) {
         case UInt8(ascii: ","):
             position += 1
             state = isObject ? .key : .value
             skipBlanks()
             return nil
         case isObject ? UInt8(ascii: "}") : UInt8(ascii: "]"): return close()
-        default: throw invalid(place)
+        default: throw invalid(location)
         }
     }
 
@@ -235,9 +235,9 @@ package struct JSONReader: Sendable {
     private mutating func readWord(_ word: String, _ token: JSONToken) throws(JSONError) -> JSONToken {
         for expected in word.utf8 {
             guard position < bytes.count, bytes[position] == expected else {
-                let place = "in literal \(word) (expecting '\(Character(UnicodeScalar(expected)))')"
-                _ = try peek(place)
-                throw invalid(place)
+                let location = "in literal \(word) (expecting '\(Character(UnicodeScalar(expected)))')"
+                _ = try peek(location)
+                throw invalid(location)
             }
             position += 1
         }
@@ -267,9 +267,9 @@ package struct JSONReader: Sendable {
         return true
     }
 
-    private mutating func readDigits(_ place: String) throws(JSONError) {
+    private mutating func readDigits(_ location: String) throws(JSONError) {
         let digits = UInt8(ascii: "0")...UInt8(ascii: "9")
-        guard digits.contains(try peek(place)) else { throw invalid(place) }
+        guard digits.contains(try peek(location)) else { throw invalid(location) }
         while position < bytes.count, digits.contains(bytes[position]) { position += 1 }
     }
 
@@ -299,8 +299,8 @@ package struct JSONReader: Sendable {
         position += 1
         guard escape == UInt8(ascii: "u") else { return }
         for _ in 0..<4 {
-            let place = "in \\u hexadecimal character escape"
-            guard Character(UnicodeScalar(try peek(place))).isHexDigit else { throw invalid(place) }
+            let location = "in \\u hexadecimal character escape"
+            guard Character(UnicodeScalar(try peek(location))).isHexDigit else { throw invalid(location) }
             position += 1
         }
     }

@@ -14,33 +14,33 @@ extension ByteView {
     package var unescapedJSON: String {
         if firstIndex(of: UInt8(ascii: "\\")) == nil, let text = utf8Text { return text }
         var text = String.UnicodeScalarView()
-        var place = 0
-        while place < count {
-            if self[place] == UInt8(ascii: "\\") {
-                place += appendEscape(at: place, to: &text)
+        var position = 0
+        while position < count {
+            if self[position] == UInt8(ascii: "\\") {
+                position += appendEscape(at: position, to: &text)
             } else {
-                let scalar = scalar(at: place)
+                let scalar = scalar(at: position)
                 text.append(scalar ?? "\u{FFFD}")
-                place += scalar.map { UTF8.width($0) } ?? 1
+                position += scalar.map { UTF8.width($0) } ?? 1
             }
         }
         return String(text)
     }
 
     /// The character at an offset, or nil if the bytes there are not valid UTF-8.
-    package func scalar(at place: Int) -> Unicode.Scalar? {
-        let length = utf8Length(span, at: place)
-        return length == 0 ? nil : self[place..<(place + length)].utf8Text?.unicodeScalars.first
+    package func scalar(at position: Int) -> Unicode.Scalar? {
+        let length = utf8Length(span, at: position)
+        return length == 0 ? nil : self[position..<(position + length)].utf8Text?.unicodeScalars.first
     }
 
     /// Returns the length of the escape sequence, or of two that are a surrogate pair.
-    private func appendEscape(at place: Int, to text: inout String.UnicodeScalarView) -> Int {
-        if let character = character(escapedAs: self[place + 1]) {
+    private func appendEscape(at position: Int, to text: inout String.UnicodeScalarView) -> Int {
+        if let character = character(escapedAs: self[position + 1]) {
             text.append(character)
             return 2
         }
-        let first = unit(at: place) ?? 0
-        if (0xD800..<0xDC00).contains(first), let second = unit(at: place + 6), (0xDC00..<0xE000).contains(second) {
+        let first = unit(at: position) ?? 0
+        if (0xD800..<0xDC00).contains(first), let second = unit(at: position + 6), (0xDC00..<0xE000).contains(second) {
             text.append(Unicode.Scalar(0x10000 + ((first - 0xD800) << 10 | (second - 0xDC00))) ?? "\u{FFFD}")
             return 12
         }
@@ -48,12 +48,12 @@ extension ByteView {
         return 6
     }
 
-    /// The number in `\u20ac`, or nil if there is no such escape sequence at `place`.
-    private func unit(at place: Int) -> UInt32? {
-        guard count - place >= 6, self[place] == UInt8(ascii: "\\"), self[place + 1] == UInt8(ascii: "u") else {
+    /// The number in `\u20ac`, or nil if there is no such escape sequence at `position`.
+    private func unit(at position: Int) -> UInt32? {
+        guard count - position >= 6, self[position] == UInt8(ascii: "\\"), self[position + 1] == UInt8(ascii: "u") else {
             return nil
         }
-        return UInt32(self[(place + 2)..<(place + 6)].lossyText, radix: 16)
+        return UInt32(self[(position + 2)..<(position + 6)].lossyText, radix: 16)
     }
 }
 
@@ -95,6 +95,6 @@ func utf8Length(_ text: Span<UInt8>, at index: Int) -> Int {
     default: return 0
     }
     guard text.count - index >= length, text[index + 1] >= low, text[index + 1] <= high else { return 0 }
-    for place in 2..<max(length, 2) where text[index + place] & 0xC0 != 0x80 { return 0 }
+    for position in 2..<max(length, 2) where text[index + position] & 0xC0 != 0x80 { return 0 }
     return length
 }

@@ -290,7 +290,7 @@ extension CompactReader: FieldVisiting {
         _ name: StaticString?, _ values: inout [Element], blank: Element, _ element: (inout Element, inout Self) -> Void
     ) {
         values = Array(repeating: blank, count: count())
-        for place in values.indices { element(&values[place], &self) }
+        for offset in values.indices { element(&values[offset], &self) }
     }
     package mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) { body(&self) }
 }

@@ -304,20 +304,20 @@ extension LineTranscoder {
         buffer.append(UInt8(ascii: "\""))
         let bytes = reader.run()
         buffer.reserve(bytes.count + 8)
-        var place = 0
+        var position = 0
         // Most keys need no escaping, and eight such bytes can be copied at once.
-        while bytes.count - place >= 8 {
-            let eight: UInt64 = bytes.littleEndian(at: place)
+        while bytes.count - position >= 8 {
+            let eight: UInt64 = bytes.littleEndian(at: position)
             if Self.isPlain(eight) {
                 buffer.append(littleEndian: eight)
             } else {
-                for byte in place..<(place + 8) { appendEscaped(bytes[byte]) }
+                for byte in position..<(position + 8) { appendEscaped(bytes[byte]) }
             }
-            place += 8
+            position += 8
         }
-        while place < bytes.count {
-            appendEscaped(bytes[place])
-            place += 1
+        while position < bytes.count {
+            appendEscaped(bytes[position])
+            position += 1
         }
         buffer.append(UInt8(ascii: "\""))
     }

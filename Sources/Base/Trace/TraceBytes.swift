@@ -53,7 +53,7 @@ public struct TraceBytes: Hashable, Sendable {
             // Load the last eight bytes of the view, then shift out those that are already stored in earlier words.
             last = view.littleEndian(at: count - 8, as: UInt64.self) >> UInt64(64 - rest * 8)
         } else {
-            for place in 0..<rest { last |= UInt64(view[place]) << UInt64(place * 8) }
+            for position in 0..<rest { last |= UInt64(view[position]) << UInt64(position * 8) }
         }
         switch count >> 3 {
         case 0: word0 = last

@@ -153,9 +153,9 @@ extension LineReader: FieldVisiting {
         guard let elements = take(name, { $0.elements }) else { return }
         values = Array(repeating: blank, count: elements.count)
         let outer = self.element
-        for place in values.indices {
-            self.element = elements[place]
-            element(&values[place], &self)
+        for position in values.indices {
+            self.element = elements[position]
+            element(&values[position], &self)
         }
         self.element = outer
     }

@@ -59,12 +59,12 @@ extension ClientSettings {
         guard !endpoints.isEmpty else { throw ClientSettingsError(description: "there is no endpoint") }
         var parsed: [Endpoint] = []
         for text in endpoints {
-            let (scheme, place) = Self.split(text)
+            let (scheme, address) = Self.split(text)
             guard ["", "http", "https", "unix", "unixs"].contains(scheme) else {
                 throw ClientSettingsError(
-                    description: "endpoint \(text): the scheme must be http or https, as in http://\(place)")
+                    description: "endpoint \(text): the scheme must be http or https, as in http://\(address)")
             }
-            guard let endpoint = Endpoint(scheme.hasPrefix("unix") ? "unix:\(place)" : place) else {
+            guard let endpoint = Endpoint(scheme.hasPrefix("unix") ? "unix:\(address)" : address) else {
                 throw ClientSettingsError(
                     description: "endpoint \(text): this is not a host and a port, as in 127.0.0.1:2379")
             }
@@ -104,7 +104,7 @@ extension ClientSettings {
     }
 
     /// The parts of `https://10.0.0.1:2379/`, without the path. The scheme may be missing.
-    package static func split(_ endpoint: String) -> (scheme: String, place: String) {
+    package static func split(_ endpoint: String) -> (scheme: String, address: String) {
         // In a list, there may be a space after the comma.
         let endpoint = endpoint.drop { $0 == " " }
         guard let end = endpoint.firstIndex(of: ":"), endpoint[end...].hasPrefix("://") else {

@@ -163,10 +163,10 @@ package struct Tool: Sendable {
         var (path, rest, choices) = ([Command](), words, commands)
         let wantsHelp = rest.first == "help"
         if wantsHelp { rest.removeFirst() }
-        while !choices.isEmpty, let place = firstArgument(in: rest) {
-            guard let next = choice(rest[place], of: choices) else { throw unknown(rest[place], path, choices) }
+        while !choices.isEmpty, let location = firstArgument(in: rest) {
+            guard let next = choice(rest[location], of: choices) else { throw unknown(rest[location], path, choices) }
             path.append(next)
-            rest.remove(at: place)
+            rest.remove(at: location)
             choices = next.subcommands
         }
         return try Invocation(of: path, in: self, wantsHelp ? ["--help"] : rest)
@@ -174,17 +174,17 @@ package struct Tool: Sendable {
 
     /// The position of the first word that is neither a flag nor the value of one.
     private func firstArgument(in words: [String]) -> Int? {
-        var place = 0
-        while place < words.count, words[place] != "--" {
-            let word = words[place]
-            guard word.hasPrefix("-"), word.count > 1 else { return place }
+        var location = 0
+        while location < words.count, words[location] != "--" {
+            let word = words[location]
+            guard word.hasPrefix("-"), word.count > 1 else { return location }
             let isLong = word.hasPrefix("--")
             let includesValue = isLong ? word.contains("=") : word.count > 2
             // The flag may belong to a command that follows.
             func isThis(_ flag: Flag) -> Bool {
                 isLong ? flag.name == word.dropFirst(2) : flag.short == word.dropFirst().first
             }
-            place += includesValue || everyFlag.first(where: isThis)?.kind == .boolean ? 1 : 2
+            location += includesValue || everyFlag.first(where: isThis)?.kind == .boolean ? 1 : 2
         }
         return nil
     }
@@ -201,7 +201,7 @@ package struct Tool: Sendable {
     }
 
     private func unknown(_ word: String, _ path: [Command], _ choices: [Command]) -> CommandFailure {
-        let place = ([name] + path.map(\.name)).joined(separator: " ")
+        let location = ([name] + path.map(\.name)).joined(separator: " ")
         if let replacement = replacement((path.map(\.name) + [word]).joined(separator: " ")) {
             return CommandFailure(replacement, .general)
         }
@@ -210,7 +210,7 @@ package struct Tool: Sendable {
         let similar = closest(to: word, of: choices.map(\.name)).map { [$0] } ?? inGroups
         let question = similar.isEmpty ? "" : "\nDid you mean this?\n" + similar.map { "\t\($0)\n" }.joined()
         return CommandFailure(
-            "unknown command \"\(word)\" for \"\(place)\"", .general,
-            hint: "\(question)\nRun '\(place) --help' for usage.")
+            "unknown command \"\(word)\" for \"\(location)\"", .general,
+            hint: "\(question)\nRun '\(location) --help' for usage.")
     }
 }

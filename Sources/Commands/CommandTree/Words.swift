@@ -21,11 +21,11 @@ package enum Words {
     package static func text(_ bytes: ByteSlice) -> String {
         if let text = bytes.utf8Text, text.unicodeScalars.allSatisfy(isOrdinary) { return text }
         var text = String.UnicodeScalarView()
-        var place = 0
-        while place < bytes.count {
-            let scalar = bytes.view.scalar(at: place).flatMap { isOrdinary($0) ? $0 : nil }
-            text.append(scalar ?? Unicode.Scalar(privateUse + UInt32(bytes[place])) ?? "?")
-            place += scalar.map { UTF8.width($0) } ?? 1
+        var position = 0
+        while position < bytes.count {
+            let scalar = bytes.view.scalar(at: position).flatMap { isOrdinary($0) ? $0 : nil }
+            text.append(scalar ?? Unicode.Scalar(privateUse + UInt32(bytes[position])) ?? "?")
+            position += scalar.map { UTF8.width($0) } ?? 1
         }
         return String(text)
     }

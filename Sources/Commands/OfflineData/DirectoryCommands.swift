@@ -228,13 +228,13 @@ extension StoppedMember {
 extension FileSystem {
     package func copy(_ source: String, to target: String) throws(DiskError) {
         let (source, target) = (try open(source, .reading), try open(target, .creatingNew))
-        var place = 0
+        var offset = 0
         while true {
             var bytes = ByteBuffer(capacity: 1 << 20)
-            let count = try source.read(1 << 20, at: place, into: &bytes)
+            let count = try source.read(1 << 20, at: offset, into: &bytes)
             if count == 0 { break }
-            try target.write(bytes.view, at: place)
-            place += count
+            try target.write(bytes.view, at: offset)
+            offset += count
         }
         try target.sync()
     }

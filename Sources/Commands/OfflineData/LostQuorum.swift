@@ -47,8 +47,8 @@ extension Command {
             throw CommandFailure("--wal-dir needs one directory for each data directory", .arguments)
         }
         var report = LostQuorum()
-        for (place, directory) in invocation.arguments.enumerated() {
-            try report.examine(directory, log: logs.isEmpty ? nil : logs[place])
+        for (position, directory) in invocation.arguments.enumerated() {
+            try report.examine(directory, log: logs.isEmpty ? nil : logs[position])
         }
         Printout.write { report.write(to: &$0) }
         if report.members.isEmpty { throw CommandFailure(exitCode: 1) }

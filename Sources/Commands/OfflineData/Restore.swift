@@ -167,12 +167,12 @@ package struct Restore {
     private func copy(_ saved: SavedDatabase, to path: String) throws(DiskError) {
         let file = try disk.open(path, .creatingNew)
         var pages = CopyStream(saved.version)
-        var place = 0
+        var position = 0
         let showsProgress = StandardStream.error.isTerminal && pages.byteCount > 100 << 20
         while let bytes = pages.next(upTo: 4 << 20) {
-            try file.write(bytes, at: place)
-            place += bytes.count
-            if showsProgress { StandardStream.error.write("\r\(100 * place / pages.byteCount) % ") }
+            try file.write(bytes, at: position)
+            position += bytes.count
+            if showsProgress { StandardStream.error.write("\r\(100 * position / pages.byteCount) % ") }
         }
         if showsProgress { StandardStream.error.write("\r") }
     }

@@ -28,7 +28,7 @@ package func commandLine(_ words: [String]) -> String { words.map(shellWord).joi
 private func listener(_ text: String) -> String {
     guard let url = try? MemberURL(text), !url.isLoopback else { return text }
     let isAddress = url.host.contains(":") || url.host.allSatisfy { $0.isNumber || $0 == "." }
-    guard !isAddress, let port = url.place.split(separator: ":").last else { return text }
+    guard !isAddress, let port = url.address.split(separator: ":").last else { return text }
     return "\(url.scheme.rawValue)://0.0.0.0:\(port)"
 }
 

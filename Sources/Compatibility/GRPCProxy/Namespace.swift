@@ -64,13 +64,13 @@ struct Namespace {
     }
 
     private func add(_ txn: inout TxnRequest) {
-        for place in txn.compare.indices {
-            var compare = txn.compare[place]
+        for position in txn.compare.indices {
+            var compare = txn.compare[position]
             add(&compare.key, &compare.rangeEnd)
-            txn.compare[place] = compare
+            txn.compare[position] = compare
         }
-        for place in txn.success.indices { add(&txn.success[place]) }
-        for place in txn.failure.indices { add(&txn.failure[place]) }
+        for position in txn.success.indices { add(&txn.success[position]) }
+        for position in txn.failure.indices { add(&txn.failure[position]) }
     }
 
     private func add(_ operation: inout RequestOp) {
@@ -135,20 +135,20 @@ struct Namespace {
     }
 
     private func shorten(_ txn: inout TxnResponse) {
-        for place in txn.responses.indices {
-            switch txn.responses[place].response {
+        for position in txn.responses.indices {
+            switch txn.responses[position].response {
             case .responseRange(var range):
                 range.kvs = range.kvs.map(short)
-                txn.responses[place].response = .responseRange(range)
+                txn.responses[position].response = .responseRange(range)
             case .responsePut(var put):
                 put.prevKV = put.prevKV.map(short)
-                txn.responses[place].response = .responsePut(put)
+                txn.responses[position].response = .responsePut(put)
             case .responseDeleteRange(var delete):
                 delete.prevKVs = delete.prevKVs.map(short)
-                txn.responses[place].response = .responseDeleteRange(delete)
+                txn.responses[position].response = .responseDeleteRange(delete)
             case .responseTxn(var inner):
                 shorten(&inner)
-                txn.responses[place].response = .responseTxn(inner)
+                txn.responses[position].response = .responseTxn(inner)
             case nil: break
             }
         }

@@ -190,22 +190,22 @@ private struct ProxyStart {
         var servers = [try serve(grpc, at: flags["listen-addr"], tls, for: proxy)]
         log.info("listening for gRPC proxy client requests") { $0.text("address", flags["listen-addr"]) }
         if !flags["metrics-addr"].isEmpty {
-            let (scheme, place) = ClientSettings.split(flags["metrics-addr"])
+            let (scheme, hostAndPort) = ClientSettings.split(flags["metrics-addr"])
             guard scheme != "https" || tls != nil else {
                 throw CommandFailure("--metrics-addr with https needs --cert-file")
             }
-            servers.append(try serve(PacedService(pages), at: place, scheme == "https" ? tls : nil, for: proxy))
+            servers.append(try serve(PacedService(pages), at: hostAndPort, scheme == "https" ? tls : nil, for: proxy))
         }
         return servers
     }
 
     private func serve(
-        _ service: any HTTPService, at place: String, _ tls: TLSContext?, for proxy: GRPCProxy
+        _ service: any HTTPService, at hostAndPort: String, _ tls: TLSContext?, for proxy: GRPCProxy
     ) throws -> HTTPServer {
-        let addresses = try Endpoint(place)?.resolve() ?? []
+        let addresses = try Endpoint(hostAndPort)?.resolve() ?? []
         // Like the server, prefer IPv4 if a name has both kinds of addresses.
         guard let address = addresses.first(where: { $0.host?.contains(":") != true }) ?? addresses.first else {
-            throw CommandFailure("cannot listen at \(place): this is not a host and a port, as in 127.0.0.1:23790")
+            throw CommandFailure("cannot listen at \(hostAndPort): this is not a host and a port, as in 127.0.0.1:23790")
         }
         let server = HTTPServer(on: proxy.loop, limits: limits, memory: proxy.memory, service: service)
         server.report = { [log] event in log.write(.debug, "rejected connection") { $0.text("error", "\(event)") } }

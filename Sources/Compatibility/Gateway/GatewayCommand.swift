@@ -109,8 +109,8 @@ package struct GatewayCommand {
         guard !endpoints.isEmpty else { throw Failure(description: "no endpoints found") }
         var targets: [Gateway.Target] = []
         for endpoint in endpoints {
-            let place = ClientSettings.split(endpoint.url).place
-            guard let parsed = Endpoint(place) ?? Endpoint(place + ":2379") else {
+            let hostAndPort = ClientSettings.split(endpoint.url).address
+            guard let parsed = Endpoint(hostAndPort) ?? Endpoint(hostAndPort + ":2379") else {
                 throw Failure(description: "error parsing endpoint \"\(endpoint.url)\"")
             }
             targets.append(Gateway.Target(endpoint: parsed, priority: endpoint.priority))

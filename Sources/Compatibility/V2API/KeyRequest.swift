@@ -127,23 +127,23 @@ private struct KeyForm {
 extension ByteSlice {
     /// Replaces `%41` with `A`, and in a form also `+` with a space.
     package func percentDecoded(isForm: Bool) throws(KeyError) -> ByteSlice {
-        func digit(at place: Int) -> UInt8? {
-            place < count ? Character(Unicode.Scalar(self[place])).hexDigitValue.map { UInt8($0) } : nil
+        func digit(at position: Int) -> UInt8? {
+            position < count ? Character(Unicode.Scalar(self[position])).hexDigitValue.map { UInt8($0) } : nil
         }
         var decoded = ByteBuffer(capacity: count)
-        var place = 0
-        while place < count {
-            var byte = isForm && self[place] == UInt8(ascii: "+") ? UInt8(ascii: " ") : self[place]
+        var position = 0
+        while position < count {
+            var byte = isForm && self[position] == UInt8(ascii: "+") ? UInt8(ascii: " ") : self[position]
             if byte == UInt8(ascii: "%") {
-                guard let high = digit(at: place + 1), let low = digit(at: place + 2) else {
-                    let escape = GoText.quoted(view[place..<Swift.min(place + 3, count)])
+                guard let high = digit(at: position + 1), let low = digit(at: position + 2) else {
+                    let escape = GoText.quoted(view[position..<Swift.min(position + 3, count)])
                     throw KeyError(.invalidForm, ByteSlice(utf8: "invalid URL escape \(escape)"))
                 }
                 byte = high << 4 | low
-                place += 2
+                position += 2
             }
             decoded.append(byte)
-            place += 1
+            position += 1
         }
         return decoded.slice()
     }

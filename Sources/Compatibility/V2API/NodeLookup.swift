@@ -45,7 +45,7 @@ package struct NodeLookup: Sendable {
     ) -> TxnRequest {
         let keys = (0..<path.depth).flatMap { depth in [true, false].map(path.prefix(depth + 1).key(isDirectory:)) }
         var ranges = keys.map { RangeRequest(key: $0) } + (more.map { [$0] } ?? [])
-        for place in ranges.indices { (ranges[place].revision, ranges[place].serializable) = (revision, isLocal) }
+        for position in ranges.indices { (ranges[position].revision, ranges[position].serializable) = (revision, isLocal) }
         return TxnRequest(success: ranges.map { RequestOp(request: .requestRange($0)) })
     }
 

@@ -86,11 +86,11 @@ final class V2Feed {
 
     private func resume() {
         sliceBegan = EventLoop.preciseNow
-        step()
+        readMore()
     }
 
-    private func step() {
-        guard server.ending.signal == nil else { return }
+    private func readMore() {
+        guard server.shutdown.signal == nil else { return }
         guard EventLoop.preciseNow < sliceBegan + Self.slice else { return pause.start(after: 0) }
         if let event = events.popFirst() { return complete(event) }
         if let message = messages.popFirst() { return read(message) }
@@ -107,7 +107,7 @@ final class V2Feed {
         } then: { [self] found, compacted, progress in
             (events, position) = (found[...], progress ?? position)
             if compacted > .zero { open(from: compacted) }
-            if events.isEmpty { pause.start(after: 0) } else { step() }
+            if events.isEmpty { pause.start(after: 0) } else { readMore() }
         }
     }
 
@@ -118,17 +118,17 @@ final class V2Feed {
             guard case .success(let reply) = result else {
                 // A compaction was faster than the feed.
                 watchers.restart(from: event.index.next)
-                return step()
+                return readMore()
             }
             let earlier = NodeLookup(path, reply.decoded(as: TxnResponse.self))
-            guard let event = event.completed(with: earlier) else { return step() }
+            guard let event = event.completed(with: earlier) else { return readMore() }
             if event.action == .expire { noteExpiry(event) }
             let isLong = reply.isLong || event.node.value?.count ?? 0 > OwnReply.longBytes
             server.convert(isLong: isLong, for: self) {
                 NodeHistory.Entry(event, at: SystemClock.wallNanoseconds)
             } then: { [self] entry in
                 watchers.publish(entry)
-                step()
+                readMore()
             }
         }
     }

@@ -83,7 +83,7 @@ final class V2Space {
     }
 
     private func proceed() {
-        guard server.ending.signal == nil else { return admit() }
+        guard server.shutdown.signal == nil else { return admit() }
         remainder = min(remainder, used)
         let isFull = server.member.alarms.contains { $0.alarm == .nospace }
         let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionMark

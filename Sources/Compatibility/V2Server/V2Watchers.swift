@@ -60,7 +60,7 @@ final class V2Watchers {
         do { try history.checkContains(next) } catch { return call.respond(error.response(at: current)) }
         let own = [(":status", "200"), ("content-type", "application/json"), ("x-etcd-index", "\(current)")]
         call.exchange.start(HeaderList(own + call.fields + call.raftFields))
-        guard call.server.ending.signal == nil, !call.exchange.isEnded else { return call.exchange.finish() }
+        guard call.server.shutdown.signal == nil, !call.exchange.isEnded else { return call.exchange.finish() }
         call.exchange.outputUse = .events
         let waiter = Waiter(call.exchange, request, from: next)
         waiter.mayWait = !call.hasClientClosed

@@ -83,14 +83,14 @@ extension Raft {
 
         /// The place of a member in `progress`.
         @inline(__always)
-        func place(of member: MemberID) -> Int? {
-            for place in progress.indices where progress[place].member == member { return place }
+        func position(of member: MemberID) -> Int? {
+            for position in progress.indices where progress[position].member == member { return position }
             return nil
         }
 
         /// The index up to which a member has acknowledged the leader's log.
         @inline(__always)
-        package func match(of member: MemberID) -> LogIndex { place(of: member).map { progress[$0].match } ?? .zero }
+        package func match(of member: MemberID) -> LogIndex { position(of: member).map { progress[$0].match } ?? .zero }
 
         /// Changes at most one voter. `last` is the end of this member's log.
         package mutating func applySimple(_ changes: [ConfChangeSingle], last: LogIndex) throws(ChangeError) {
@@ -151,7 +151,7 @@ extension Raft {
             }
             guard !configuration.voters.incoming.isEmpty else { throw .removesAllVoters }
             forgetRemoved()
-            for member in configuration.allMembers where place(of: member) == nil {
+            for member in configuration.allMembers where position(of: member) == nil {
                 // A new member is probed at the end of the log. It rejects the probe with the end of its own log.
                 var new = Progress(member: member, next: max(last, 1), inflights: noInflights)
                 new.isActive = true

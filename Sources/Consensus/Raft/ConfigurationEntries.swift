@@ -73,14 +73,14 @@ extension Raft {
         guard let first = entries.firstIndex(where: { if case .normal = $0.type { false } else { true } }) else {
             return
         }
-        for place in first..<entries.count {
-            if case .normal = entries[place].type { continue }
-            let change = Change(entries[place])?.meaning
+        for position in first..<entries.count {
+            if case .normal = entries[position].type { continue }
+            let change = Change(entries[position])?.meaning
             if let rejection = rejection(of: change) {
-                reject([entries[place]], rejection, from: from, into: &output)
-                entries[place] = Entry()
+                reject([entries[position]], rejection, from: from, into: &output)
+                entries[position] = Entry()
             } else {
-                pendingChange = log.last.index + (place + 1)
+                pendingChange = log.last.index + (position + 1)
                 trace.emit(changeProposed(change ?? ConfChangeV2()))
             }
         }
@@ -99,7 +99,7 @@ extension Raft {
     mutating func leaveJointIfDue(into output: inout Output) {
         guard role == .leader, configuration.autoLeave, log.applied >= pendingChange else { return }
         // During a transfer the next leader does it, or this one after the transfer has failed.
-        guard transferee == .none, tracker.place(of: id) != nil else { return }
+        guard transferee == .none, tracker.position(of: id) != nil else { return }
         pendingChange = log.last.index.next
         trace.emit(changeProposed(ConfChangeV2()))
         appendOwn([Entry(type: .confChangeV2)])
@@ -158,8 +158,8 @@ extension Raft {
         }
         // With fewer voters, a quorum is smaller, so entries that lacked one copy may now be committed.
         if !advanceCommit(into: &output) {
-            for place in tracker.progress.indices where tracker.progress[place].member != id {
-                sendAppend(to: place, evenIfEmpty: false, into: &output)
+            for position in tracker.progress.indices where tracker.progress[position].member != id {
+                sendAppend(to: position, evenIfEmpty: false, into: &output)
             }
         }
         if !configuration.voters.contains(transferee) { abortTransfer() }

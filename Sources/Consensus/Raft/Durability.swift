@@ -84,8 +84,8 @@ extension Raft {
 
         /// Entries from `index` on are replaced, so the writes in progress do not make them durable.
         package mutating func truncate(from index: LogIndex) {
-            for place in inProgress.indices where inProgress[place].last >= index {
-                inProgress[place].last = index.previous
+            for position in inProgress.indices where inProgress[position].last >= index {
+                inProgress[position].last = index.previous
             }
         }
 
@@ -177,7 +177,7 @@ extension Raft {
             ownVoteAfter = nil
             countVote(from: id, granted: true, into: &output)
         }
-        if role == .leader, let own = tracker.place(of: id) {
+        if role == .leader, let own = tracker.position(of: id) {
             tracker.progress[own].isActive = true
             acknowledge(own, through: log.durable, into: &output)
         }

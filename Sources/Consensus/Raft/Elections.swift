@@ -90,8 +90,8 @@ extension Raft {
             trace.emit(QuorumLost(term: term))
             becomeFollower(in: term, of: .none)
         }
-        for place in tracker.progress.indices where tracker.progress[place].member != id {
-            tracker.progress[place].isActive = false
+        for position in tracker.progress.indices where tracker.progress[position].member != id {
+            tracker.progress[position].isActive = false
         }
     }
 
@@ -117,7 +117,7 @@ extension Raft {
         latest = LatestBatch()
         tracker.reset(next: log.last.index.next)
         // A member's own copy counts as far as it is durable (Raft-D3).
-        if let own = tracker.place(of: id) { tracker.progress[own].match = log.durable }
+        if let own = tracker.position(of: id) { tracker.progress[own].match = log.durable }
     }
 
     mutating func becomeFollower(in newTerm: Term, of newLeader: MemberID) {
@@ -153,7 +153,7 @@ extension Raft {
         reset(to: term)
         role = .leader
         leader = id
-        if let own = tracker.place(of: id) {
+        if let own = tracker.position(of: id) {
             tracker.progress[own].becomeReplicate()
             tracker.progress[own].isActive = true
         }

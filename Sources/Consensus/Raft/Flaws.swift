@@ -108,8 +108,8 @@ extension Raft {
     /// Appends only what comes after the end of the log. If the terms in the log would then decrease, it decides
     /// correctly, because `Log` would stop the process, and no test could report that.
     func flawedFirstToAppend(of entries: [Entry]) -> Int? {
-        guard let place = entries.firstIndex(where: { $0.index > log.last.index }) else { return nil }
-        return entries[place].term >= log.last.term ? place : entries.firstIndex { log.term(at: $0.index) != $0.term }
+        guard let position = entries.firstIndex(where: { $0.index > log.last.index }) else { return nil }
+        return entries[position].term >= log.last.term ? position : entries.firstIndex { log.term(at: $0.index) != $0.term }
     }
 
     @inline(never)

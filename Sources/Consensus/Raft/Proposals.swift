@@ -94,7 +94,7 @@ extension Raft {
             if role != .follower || leader == .none { return .noLeader }
             return options.forwardsProposals ? nil : .notForwarded(leader: leader)
         }
-        if tracker.place(of: id) == nil { return .removed }
+        if tracker.position(of: id) == nil { return .removed }
         if transferee != .none { return .transferring(to: transferee) }
         guard uncommittedBytes > 0, options.maxUncommittedBytes < .max else { return nil }
         let bytes = entries.reduce(0) { $0 + $1.data.count }
@@ -113,10 +113,10 @@ extension Raft {
     mutating func appendOwn(_ proposed: consuming [Entry]) {
         var entries = consume proposed
         var bytes = 0
-        for place in entries.indices {
-            bytes += entries[place].data.count
-            entries[place].term = term
-            entries[place].index = log.last.index + (place + 1)
+        for position in entries.indices {
+            bytes += entries[position].data.count
+            entries[position].term = term
+            entries[position].index = log.last.index + (position + 1)
         }
         uncommittedBytes += bytes
         latest = LatestBatch(entries: entries, bytes: bytes)
@@ -124,10 +124,10 @@ extension Raft {
     }
 
     /// Appends entries to the log in memory and to this step's write.
-    mutating func append(_ entries: [Entry], from place: Int = 0) {
-        log.append(entries, from: place)
-        if unwritten.isEmpty, place == 0 { unwritten = entries } else { unwritten += entries[place...] }
-        if trace.isOn { traceAppended(entries, from: place) }
+    mutating func append(_ entries: [Entry], from position: Int = 0) {
+        log.append(entries, from: position)
+        if unwritten.isEmpty, position == 0 { unwritten = entries } else { unwritten += entries[position...] }
+        if trace.isOn { traceAppended(entries, from: position) }
     }
 
     /// Advances the applied index. The limits for uncommitted and for applying entries no longer count applied ones.

@@ -62,7 +62,7 @@ package import Trace
 ///
 /// The messages are etcd's, so that this member can join a cluster of etcd members.
 package struct Raft {
-    private let place = InPlace()
+    private let passedByAddress = PassedByAddress()
 
     package let id: MemberID
     package let options: Options
@@ -426,20 +426,20 @@ extension Raft {
     mutating func send(
         _ type: MessageType, to member: MemberID, into output: inout Output, _ fill: (inout Message) -> Void = { _ in }
     ) {
-        let place = output.messages.count
+        let position = output.messages.count
         output.messages.append(Message())
-        output.messages[place].type = type
-        output.messages[place].to = member
-        output.messages[place].from = id
-        output.messages[place].term = term
-        fill(&output.messages[place])
+        output.messages[position].type = type
+        output.messages[position].to = member
+        output.messages[position].from = id
+        output.messages[position].term = term
+        fill(&output.messages[position])
         if mustWaitForDisk(type) {
             if hasUnwritten { writeChanges(into: &output) }
-            output.effects.append(.promise(place, after: writes.issued))
-            output.note(trace.emit(messageSent(output.messages[place], after: writes.issued)))
+            output.effects.append(.promise(position, after: writes.issued))
+            output.note(trace.emit(messageSent(output.messages[position], after: writes.issued)))
         } else {
-            output.effects.append(.send(place))
-            output.note(trace.emit(messageSent(output.messages[place])))
+            output.effects.append(.send(position))
+            output.note(trace.emit(messageSent(output.messages[position])))
         }
     }
 }

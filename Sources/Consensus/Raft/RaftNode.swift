@@ -222,14 +222,14 @@ public struct RaftNode {
         var refusal: Refusal?
         for effect in output.effects {
             switch effect {
-            case .persist(let place):
-                let write = output.writes[place]
+            case .persist(let slot):
+                let write = output.writes[slot]
                 hardState = write.hardState ?? hardState
                 guard write.mustSync else { continue }
                 save(write.snapshot, write.entries)
                 steps.append(.input(.durable(write.ticket)))
-            case .send(let place), .promise(let place, _): send(output.messages[place])
-            case .sendSnapshot(let place): sendSnapshot(output.messages[place])
+            case .send(let slot), .promise(let slot, _): send(output.messages[slot])
+            case .sendSnapshot(let slot): sendSnapshot(output.messages[slot])
             case .apply(let first, let last):
                 steps += raft.log.entries(from: first, through: last, limit: .max).map { .apply($0) }
             case .restore(let snapshot): steps.append(.restore(snapshot))

@@ -38,8 +38,8 @@ extension Raft {
             last: log.last.index)
     }
 
-    func progressChanged(_ place: Int) -> ProgressChanged {
-        let progress = tracker.progress[place]
+    func progressChanged(_ position: Int) -> ProgressChanged {
+        let progress = tracker.progress[position]
         var event = ProgressChanged()
         event.peer = progress.member
         switch progress.mode {
@@ -61,10 +61,10 @@ extension Raft {
     /// Emits the entries of a batch from a position on, which are now at the end of the log. A new list for each batch
     /// would allocate kilobytes.
     @inline(never)
-    mutating func traceAppended(_ batch: [Entry], from place: Int) {
+    mutating func traceAppended(_ batch: [Entry], from position: Int) {
         tracedEntries.removeAll(keepingCapacity: true)
-        for place in place..<batch.count { tracedEntries.append(TraceEntry(batch[place])) }
-        trace.emit(EntriesAppended(first: batch[place].index, last: log.last.index, entries: tracedEntries))
+        for position in position..<batch.count { tracedEntries.append(TraceEntry(batch[position])) }
+        trace.emit(EntriesAppended(first: batch[position].index, last: log.last.index, entries: tracedEntries))
     }
 
     func changeProposed(_ change: ConfChangeV2) -> ChangeProposed {

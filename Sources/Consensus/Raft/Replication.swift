@@ -34,26 +34,26 @@ extension Raft {
 
     /// Sends each follower the entries that it lacks, or at least the commit index. Paused followers receive nothing.
     mutating func broadcastAppends(into output: inout Output) {
-        for place in tracker.progress.indices where tracker.progress[place].member != id {
-            sendAppend(to: place, evenIfEmpty: true, into: &output)
+        for position in tracker.progress.indices where tracker.progress[position].member != id {
+            sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
     }
 
     /// Sends the next entries to one follower. False if nothing was sent.
     @discardableResult
-    mutating func sendAppend(to place: Int, evenIfEmpty: Bool, into output: inout Output) -> Bool {
-        guard !tracker.progress[place].isPaused else { return false }
-        let next = tracker.progress[place].next
-        guard let previousTerm = log.term(at: next.previous) else { return sendSnapshot(to: place, into: &output) }
+    mutating func sendAppend(to position: Int, evenIfEmpty: Bool, into output: inout Output) -> Bool {
+        guard !tracker.progress[position].isPaused else { return false }
+        let next = tracker.progress[position].next
+        guard let previousTerm = log.term(at: next.previous) else { return sendSnapshot(to: position, into: &output) }
         // At the limit, the append is empty: the follower rejects it if the messages in flight were lost.
-        let isFull = tracker.progress[place].mode == .replicate && tracker.progress[place].inflights.isFull
+        let isFull = tracker.progress[position].mode == .replicate && tracker.progress[position].inflights.isFull
         let batch = isFull ? LatestBatch() : entries(from: next)
         guard evenIfEmpty || !batch.entries.isEmpty else { return false }
         let commit = log.committed
-        tracker.progress[place].sent(batch.entries.count, bytes: batch.bytes)
-        tracker.progress[place].sentCommit = commit
-        trace.emit(progressChanged(place))
-        send(.app, to: tracker.progress[place].member, into: &output) {
+        tracker.progress[position].sent(batch.entries.count, bytes: batch.bytes)
+        tracker.progress[position].sentCommit = commit
+        trace.emit(progressChanged(position))
+        send(.app, to: tracker.progress[position].member, into: &output) {
             $0.index = next.previous
             $0.logTerm = previousTerm
             $0.commit = commit
@@ -76,11 +76,11 @@ extension Raft {
 
     mutating func broadcastHeartbeats(into output: inout Output) {
         let context = reads.context
-        for place in tracker.progress.indices where tracker.progress[place].member != id {
+        for position in tracker.progress.indices where tracker.progress[position].member != id {
             // After `match`, the follower's log may differ from the leader's, so it must not commit more.
-            let commit = min(tracker.progress[place].match, log.committed)
-            tracker.progress[place].sentCommit = commit
-            send(.heartbeat, to: tracker.progress[place].member, into: &output) {
+            let commit = min(tracker.progress[position].match, log.committed)
+            tracker.progress[position].sentCommit = commit
+            send(.heartbeat, to: tracker.progress[position].member, into: &output) {
                 $0.commit = commit
                 $0.context = context
             }
@@ -121,14 +121,14 @@ extension Raft {
 
     /// Appends the entries that this log lacks, after deleting the entries that conflict with them.
     private mutating func merge(_ entries: [Entry]) {
-        guard let place = firstToAppend(of: entries) else { return }
-        let from = entries[place].index
+        guard let position = firstToAppend(of: entries) else { return }
+        let from = entries[position].index
         if from <= log.last.index {
             log.truncate(from: from)
             writes.truncate(from: from)
             trace.emit(EntriesTruncated(first: from, last: log.last.index, lastTerm: log.last.term))
         }
-        append(entries, from: place)
+        append(entries, from: position)
     }
 
     private mutating func rejectAppend(_ message: Message, into output: inout Output) {
@@ -167,56 +167,56 @@ extension Raft {
     // MARK: - The leader receives
 
     mutating func receiveAppendResponse(_ reply: Message, into output: inout Output) {
-        guard role == .leader, let place = tracker.place(of: reply.from) else { return }
-        tracker.progress[place].isActive = true
+        guard role == .leader, let position = tracker.position(of: reply.from) else { return }
+        tracker.progress[position].isActive = true
         if reply.reject {
-            backOff(place, reply, into: &output)
+            backOff(position, reply, into: &output)
         } else if reply.index <= log.last.index {
-            acknowledge(place, through: reply.index, into: &output)
+            acknowledge(position, through: reply.index, into: &output)
         } else {
             reportBad(reply, "it acknowledges \(reply.index), the log ends at \(log.last.index)", into: &output)
         }
     }
 
-    private mutating func backOff(_ place: Int, _ reply: Message, into output: inout Output) {
+    private mutating func backOff(_ position: Int, _ reply: Message, into output: inout Output) {
         // Versions of etcd before 3.5 send no term, only the end of their log.
         let last = min(reply.rejectHint, log.last.index)
         let hint = reply.logTerm > .zero ? log.agreement(notAfter: last, termAtMost: reply.logTerm).index : last
-        guard tracker.progress[place].backOff(asked: reply.index, hint: hint) else { return }
-        trace.emit(progressChanged(place))
-        sendAppend(to: place, evenIfEmpty: true, into: &output)
+        guard tracker.progress[position].backOff(asked: reply.index, hint: hint) else { return }
+        trace.emit(progressChanged(position))
+        sendAppend(to: position, evenIfEmpty: true, into: &output)
     }
 
     /// A member has everything up to `index` on its disk. The leader also calls this for its own disk.
-    mutating func acknowledge(_ place: Int, through index: LogIndex, into output: inout Output) {
-        let member = tracker.progress[place].member
-        let isNew = tracker.progress[place].acknowledge(index)
+    mutating func acknowledge(_ position: Int, through index: LogIndex, into output: inout Output) {
+        let member = tracker.progress[position].member
+        let isNew = tracker.progress[position].acknowledge(index)
         // The reply to a probe may confirm the known `match`. Then the leader can stop probing.
-        let endsProbe = tracker.progress[place].match == index && tracker.progress[place].mode == .probe
+        let endsProbe = tracker.progress[position].match == index && tracker.progress[position].mode == .probe
         guard isNew || endsProbe else { return }
-        resume(place, through: index)
-        trace.emit(progressChanged(place))
+        resume(position, through: index)
+        trace.emit(progressChanged(position))
         // An entry that is committed already cannot advance the commit index.
         let hasCommitted = index > log.committed && advanceCommit(into: &output)
         guard member != id else { return }
-        if !hasCommitted, tracker.progress[place].canUse(commit: log.committed) {
-            sendAppend(to: place, evenIfEmpty: true, into: &output)
+        if !hasCommitted, tracker.progress[position].canUse(commit: log.committed) {
+            sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
         // The acknowledgement has freed capacity for more messages in flight.
-        while sendAppend(to: place, evenIfEmpty: false, into: &output) {}
-        if member == transferee, tracker.progress[place].match == log.last.index {
+        while sendAppend(to: position, evenIfEmpty: false, into: &output) {}
+        if member == transferee, tracker.progress[position].match == log.last.index {
             send(.timeoutNow, to: member, into: &output)
         }
     }
 
     /// After an acknowledgement the leader knows where the logs agree, so it can send without waiting.
-    private mutating func resume(_ place: Int, through index: LogIndex) {
-        switch tracker.progress[place].mode {
-        case .probe: tracker.progress[place].becomeReplicate()
-        case .replicate: tracker.progress[place].inflights.free(through: index)
+    private mutating func resume(_ position: Int, through index: LogIndex) {
+        switch tracker.progress[position].mode {
+        case .probe: tracker.progress[position].becomeReplicate()
+        case .replicate: tracker.progress[position].inflights.free(through: index)
         case .snapshot:
             // The leader still has the next entry that the follower needs, whichever snapshot the follower restored.
-            if tracker.progress[place].match.next >= log.first { tracker.progress[place].becomeReplicate() }
+            if tracker.progress[position].match.next >= log.first { tracker.progress[position].becomeReplicate() }
         }
     }
 
@@ -233,22 +233,22 @@ extension Raft {
     }
 
     mutating func receiveHeartbeatResponse(_ reply: Message, into output: inout Output) {
-        guard role == .leader, let place = tracker.place(of: reply.from) else { return }
-        tracker.progress[place].isActive = true
-        tracker.progress[place].isWaiting = false
-        if wasRemoved { noteRemovalKnown(by: tracker.progress[place], committed: reply.commit) }
+        guard role == .leader, let position = tracker.position(of: reply.from) else { return }
+        tracker.progress[position].isActive = true
+        tracker.progress[position].isWaiting = false
+        if wasRemoved { noteRemovalKnown(by: tracker.progress[position], committed: reply.commit) }
         // The follower lacks entries, or its log is not known yet: probe, even if the limit in flight is reached.
-        if tracker.progress[place].match < log.last.index || tracker.progress[place].mode == .probe {
-            sendAppend(to: place, evenIfEmpty: true, into: &output)
+        if tracker.progress[position].match < log.last.index || tracker.progress[position].mode == .probe {
+            sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
         confirmReads(by: reply.from, context: reply.context, into: &output)
     }
 
     /// The network has probably lost messages, so the leader has to find out again where the logs agree.
     mutating func unreachable(_ member: MemberID) {
-        guard role == .leader, let place = tracker.place(of: member) else { return }
-        guard tracker.progress[place].mode == .replicate else { return }
-        tracker.progress[place].becomeProbe()
-        trace.emit(progressChanged(place))
+        guard role == .leader, let position = tracker.position(of: member) else { return }
+        guard tracker.progress[position].mode == .replicate else { return }
+        tracker.progress[position].becomeProbe()
+        trace.emit(progressChanged(position))
     }
 }

@@ -46,15 +46,15 @@ extension Raft {
 
     // MARK: - The leader
 
-    mutating func sendSnapshot(to place: Int, into output: inout Output) -> Bool {
-        guard tracker.progress[place].isActive, restoring == nil else { return false }
+    mutating func sendSnapshot(to follower: Int, into output: inout Output) -> Bool {
+        guard tracker.progress[follower].isActive, restoring == nil else { return false }
         guard let appliedTerm = log.term(at: log.applied), log.applied > .zero else { return false }
         let metadata = SnapshotMetadata(confState: configuration.confState, index: log.applied, term: appliedTerm)
         let message = Message(
-            type: .snap, to: tracker.progress[place].member, from: id, term: term,
+            type: .snap, to: tracker.progress[follower].member, from: id, term: term,
             snapshot: Snapshot(metadata: metadata))
-        tracker.progress[place].becomeSnapshot(at: log.applied)
-        trace.emit(progressChanged(place))
+        tracker.progress[follower].becomeSnapshot(at: log.applied)
+        trace.emit(progressChanged(follower))
         output.effects.append(.sendSnapshot(output.messages.count))
         output.messages.append(message)
         output.note(trace.emit(messageSent(message)))
@@ -63,14 +63,14 @@ extension Raft {
 
     /// The caller has sent a snapshot, or has failed to.
     mutating func snapshotReported(to member: MemberID, delivered: Bool) {
-        guard role == .leader, let place = tracker.place(of: member) else { return }
-        guard case .snapshot = tracker.progress[place].mode else { return }
+        guard role == .leader, let follower = tracker.position(of: member) else { return }
+        guard case .snapshot = tracker.progress[follower].mode else { return }
         // After a failure, probe where the logs are known to agree, as if no snapshot had been sent.
-        if !delivered { tracker.progress[place].mode = .probe }
-        tracker.progress[place].becomeProbe()
+        if !delivered { tracker.progress[follower].mode = .probe }
+        tracker.progress[follower].becomeProbe()
         // Wait for the follower's acknowledgement, or after a failure for its next heartbeat response.
-        tracker.progress[place].isWaiting = true
-        trace.emit(progressChanged(place))
+        tracker.progress[follower].isWaiting = true
+        trace.emit(progressChanged(follower))
     }
 
     // MARK: - The follower

@@ -32,15 +32,15 @@ extension Raft {
             send(.transferLeader, to: leader, into: &output) { $0.from = target }
             return
         }
-        guard configuration.voters.contains(target), let place = tracker.place(of: target) else { return }
+        guard configuration.voters.contains(target), let position = tracker.position(of: target) else { return }
         guard target != transferee, target != id else { return }
         electionElapsed = 0
         setTransferee(target)
-        if tracker.progress[place].match == log.last.index {
+        if tracker.progress[position].match == log.last.index {
             send(.timeoutNow, to: target, into: &output)
         } else {
             // The acknowledgement of the last entry triggers MsgTimeoutNow (Replication.swift).
-            sendAppend(to: place, evenIfEmpty: true, into: &output)
+            sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
     }
 

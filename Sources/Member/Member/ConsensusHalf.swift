@@ -150,12 +150,12 @@ struct ConsensusHalf {
 
     private mutating func execute(_ effect: Raft.Effect, _ output: inout Member.Output) {
         switch effect {
-        case .persist(let place): output.effects.append(.persist(place))
-        case .send(let place): output.effects.append(.send(place))
-        case .promise(let place, let ticket):
-            if ticket <= durableTicket { return output.effects.append(.send(place)) }
+        case .persist(let position): output.effects.append(.persist(position))
+        case .send(let position): output.effects.append(.send(position))
+        case .promise(let position, let ticket):
+            if ticket <= durableTicket { return output.effects.append(.send(position)) }
             add(
-                Promise(message: output.raft.messages[place], after: ticket, event: output.raft.event(ofMessage: place))
+                Promise(message: output.raft.messages[position], after: ticket, event: output.raft.event(ofMessage: position))
             )
         case .apply(_, let through): status.lastToApply = through
         case .replyToRead(_, let context) where context == Self.confirmationContext:
@@ -172,8 +172,8 @@ struct ConsensusHalf {
             }
         case .leadership(let change): note(change, into: &output)
         case .restore(let snapshot): news.append(.restore(snapshot))
-        case .sendSnapshot(let place):
-            news.append(.sendSnapshot(output.raft.messages[place], output.raft.event(ofMessage: place)))
+        case .sendSnapshot(let position):
+            news.append(.sendSnapshot(output.raft.messages[position], output.raft.event(ofMessage: position)))
         case .alarm(let alarm): note(alarm, into: &output)
         }
     }

@@ -52,7 +52,7 @@ package struct Member: ~Copyable {
 
     var consensus: ConsensusHalf
     /// Nil while it is away in a job.
-    var servingIfHere: ServingHalf?
+    var servingUnlessAway: ServingHalf?
     /// Serves leases meanwhile.
     var standIn: LeaseStandIn?
     var inbox = Inbox()
@@ -64,7 +64,7 @@ package struct Member: ~Copyable {
     init(_ consensus: ConsensusHalf, _ serving: consuming ServingHalf) {
         (id, cluster, options, trace) = (serving.id, serving.cluster, serving.options, serving.trace)
         self.consensus = consensus
-        servingIfHere = consume serving
+        servingUnlessAway = consume serving
     }
 
     // MARK: Properties
@@ -72,12 +72,12 @@ package struct Member: ~Copyable {
     /// Only while it is here.
     var serving: ServingHalf {
         _read {
-            switch servingIfHere {
+            switch servingUnlessAway {
             case .some(let serving): yield serving
             case .none: preconditionFailure("the serving half is used while it is away")
             }
         }
-        _modify { yield &servingIfHere! }
+        _modify { yield &servingUnlessAway! }
     }
 
     /// The time of the last `advance`, in milliseconds from any origin.
@@ -103,7 +103,7 @@ package struct Member: ~Copyable {
         precondition(time >= now, "the clock went backwards, from \(now) to \(time) ms")
         consensus.now = time
         guard !hasFailed else { return }
-        servingIfHere?.advance(toMilliseconds: time, into: &output)
+        servingUnlessAway?.advance(toMilliseconds: time, into: &output)
         standIn?.advance(toMilliseconds: time, into: &output)
     }
 
@@ -114,8 +114,8 @@ package struct Member: ~Copyable {
         deliverWaitingInputs(into: &output)
         let renewals = inbox.renewals
         if isAway { return standIn!.finishTurn(&consensus, sparing: renewals, into: &output) }
-        lastTurnWork = servingIfHere!.finishTurn(&consensus, sparing: renewals, into: &output)
-        leaveIfNecessary(into: &output)
+        lastTurnWork = servingUnlessAway!.finishTurn(&consensus, sparing: renewals, into: &output)
+        startJobForExpensiveWork(into: &output)
     }
 
     /// Whether the next turn should begin at once, because work is left that needs no further event.
@@ -129,7 +129,7 @@ package struct Member: ~Copyable {
     }
 
     /// Lets the serving half react to what Raft has done.
-    mutating func reactToRaft(into output: inout Output) { servingIfHere?.reactToRaft(&consensus, into: &output) }
+    mutating func reactToRaft(into output: inout Output) { servingUnlessAway?.reactToRaft(&consensus, into: &output) }
 
     /// Advances Raft's clock by one tick, the unit of its election and heartbeat timeouts.
     package mutating func tick(into output: inout Output) {

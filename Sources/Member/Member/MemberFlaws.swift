@@ -38,7 +38,7 @@ extension ServingHalf {
     mutating func forwardExpiredLeases() {
         var budget = Budget.unlimited
         guard leaseClock.hasExpired(at: now, &budget) else { return }
-        for lease in leaseClock.takeExpired(at: now) { propose(.leaseRevoke(LeaseRevokeRequest(id: lease))) }
+        for lease in leaseClock.takeExpired(at: now) { queueOwnCommand(.leaseRevoke(LeaseRevokeRequest(id: lease))) }
     }
 
     /// The same request without its start revision. Nil if it names no revision.

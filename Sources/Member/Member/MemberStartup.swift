@@ -104,7 +104,7 @@ extension Member {
     /// Must be the first call, once. Begins to apply the entries that are known to be committed. That can take
     /// many turns. Meanwhile, this member already takes part in the cluster.
     package mutating func start(into output: inout Output) {
-        servingIfHere?.start(&consensus, into: &output)
+        servingUnlessAway?.start(&consensus, into: &output)
         finishTurn(into: &output)
     }
 }

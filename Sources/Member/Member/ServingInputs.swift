@@ -170,7 +170,7 @@ extension Member {
     /// Reports the leader's HTTP response to a forwarded request about a lease. `status` is 0 if no response came.
     package mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
         guard !hasFailed else { return }
-        servingIfHere?.leaseForwarded(id, status: status, body: body, into: &output)
+        servingUnlessAway?.leaseForwarded(id, status: status, body: body, into: &output)
         standIn?.leaseForwarded(id, status: status, body: body, into: &output)
     }
 

@@ -154,7 +154,7 @@ package enum GRPCFramer {
     ) throws(GRPCStatus) -> Int {
         let start = output.count
         output.append(0)
-        let place = output.count
+        let position = output.count
         output.append(bigEndian: UInt32(0))
         var plainLength: Int?
         if encoding == .gzip {
@@ -170,9 +170,9 @@ package enum GRPCFramer {
         } else {
             write(&output)
         }
-        let length = output.count - place - 4
+        let length = output.count - position - 4
         do throws(GRPCStatus) {
-            output.overwrite(bigEndian: try prefixLength(length), at: place)
+            output.overwrite(bigEndian: try prefixLength(length), at: position)
         } catch {
             output.truncate(to: start)
             throw error

@@ -189,7 +189,7 @@ package final class GRPCServer: HTTPService {
                 exchange,
                 GRPCStatus(.unimplemented, "grpc: Decompressor is not installed for grpc-encoding \"\(name)\""))
         }
-        let versionPlace = place(ofClientVersion: version)
+        let versionPlace = position(ofClientVersion: version)
         if exchange.head.isRepeated {
             exchange.head.reading = ParsedHead(
                 self, method, timeout: nanoseconds, encoding: encoding, versionPlace: versionPlace)
@@ -198,9 +198,9 @@ package final class GRPCServer: HTTPService {
     }
 
     /// Finds or adds a version in `clientVersions`.
-    private func place(ofClientVersion version: ByteView?) -> Int {
+    private func position(ofClientVersion version: ByteView?) -> Int {
         guard let text = version?.lossyText else { return 0 }
-        if let place = clientVersions.firstIndex(of: text) { return place }
+        if let position = clientVersions.firstIndex(of: text) { return position }
         let isValid = text.utf8.count <= 16 && text.allSatisfy { $0.isLetter || $0.isNumber || $0 == "." || $0 == "-" }
         guard isValid, clientVersions.count < Self.clientVersionLimit else { return 0 }
         clientVersions.append(text)

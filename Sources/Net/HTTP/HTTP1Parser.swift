@@ -312,14 +312,14 @@ package struct ChunkDecoder {
                 remaining -= length
                 if remaining == 0 { state = .dataCR }
             } else {
-                try step(bytes[position])
+                try take(bytes[position])
                 position += 1
             }
         }
         return position
     }
 
-    private mutating func step(_ byte: UInt8) throws(HTTP1Error) {
+    private mutating func take(_ byte: UInt8) throws(HTTP1Error) {
         switch state {
         case .size: try stepSize(byte)
         case .sizeExtension:

@@ -184,7 +184,7 @@ package final class Transport {
     }
 
     /// Runs one handshake step on another thread (HTTP-T2).
-    private func step() {
+    private func continueHandshake() {
         guard let session, !isStepping else { return }
         isStepping = true
         socket.pauseReading()
@@ -316,7 +316,7 @@ extension Transport: SocketHandler {
             socket.startReading()
         } else {
             stage = .handshaking
-            step()
+            continueHandshake()
         }
     }
 
@@ -331,7 +331,7 @@ extension Transport: SocketHandler {
         case .handshaking:
             if isPlainHTTP(bytes) { return }
             waiting.append(bytes)
-            step()
+            continueHandshake()
         case .connecting, .closed: break
         }
     }

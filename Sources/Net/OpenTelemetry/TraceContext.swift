@@ -38,10 +38,10 @@ struct TraceContext: Hashable {
     /// Reads lowercase hex digits.
     private static func number(_ digits: ByteView) -> UInt64? {
         var number: UInt64 = 0
-        for place in 0..<digits.count {
-            switch digits[place] {
-            case UInt8(ascii: "0")...UInt8(ascii: "9"): number = number << 4 | UInt64(digits[place] & 15)
-            case UInt8(ascii: "a")...UInt8(ascii: "f"): number = number << 4 | UInt64(digits[place] - 87)
+        for position in 0..<digits.count {
+            switch digits[position] {
+            case UInt8(ascii: "0")...UInt8(ascii: "9"): number = number << 4 | UInt64(digits[position] & 15)
+            case UInt8(ascii: "a")...UInt8(ascii: "f"): number = number << 4 | UInt64(digits[position] - 87)
             default: return nil
             }
         }

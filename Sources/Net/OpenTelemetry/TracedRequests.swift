@@ -110,10 +110,10 @@ struct TracedRequests {
 
     /// Returns the requests that have finished since the last call.
     mutating func takeFinished(at now: UInt64) -> [TracedRequest] {
-        for place in requests.indices.reversed() {
-            let times = requests[place].times
+        for position in requests.indices.reversed() {
+            let times = requests[position].times
             let isLate = times[.ended].map { now > $0 + Self.patience }
-            if isLate ?? (now > (times[.received] ?? 0) + Self.longest) { finished.append(requests.remove(at: place)) }
+            if isLate ?? (now > (times[.received] ?? 0) + Self.longest) { finished.append(requests.remove(at: position)) }
         }
         if requests.isEmpty { history.removeAll(keepingCapacity: true) }
         defer { finished = [] }
@@ -145,13 +145,13 @@ struct TracedRequests {
         case .requestRejected(let event): end(event.request, event.code, event.why, at: time)
         case .requestCancelled(let event): end(event.request, 1, "context canceled", at: time)
         case .readIndexKnown(let event):
-            for place in requests.indices where requests[place].batch == event.batch {
-                requests[place].note(.readIndexKnown, at: time)
+            for position in requests.indices where requests[position].batch == event.batch {
+                requests[position].note(.readIndexKnown, at: time)
             }
         case .entryApplied(let event):
-            guard event.id != 0, let place = requests.firstIndex(where: { $0.entry == event.id }) else { return }
-            Self.learn(event.index, of: &requests[place], from: history)
-            requests[place].note(.applied, at: time)
+            guard event.id != 0, let position = requests.firstIndex(where: { $0.entry == event.id }) else { return }
+            Self.learn(event.index, of: &requests[position], from: history)
+            requests[position].note(.applied, at: time)
         default: if let (step, last) = Self.logStep(event) { note(LogStep(step: step, last: last, time: time)) }
         }
     }
@@ -173,9 +173,9 @@ struct TracedRequests {
     private mutating func note(_ step: LogStep) {
         if history.count == Self.historyLimit { history.removeFirst(Self.historyLimit / 2) }
         history.append(step)
-        for place in requests.indices.reversed() where requests[place].index != .zero {
-            Self.note(step, in: &requests[place])
-            finishIfComplete(place)
+        for position in requests.indices.reversed() where requests[position].index != .zero {
+            Self.note(step, in: &requests[position])
+            finishIfComplete(position)
         }
     }
 
@@ -198,12 +198,12 @@ struct TracedRequests {
     }
 
     private mutating func change(_ event: EventSequence, _ body: (inout TracedRequest, [LogStep]) -> Void) {
-        guard let place = requests.firstIndex(where: { $0.event == event }) else { return }
-        body(&requests[place], history)
-        finishIfComplete(place)
+        guard let position = requests.firstIndex(where: { $0.event == event }) else { return }
+        body(&requests[position], history)
+        finishIfComplete(position)
     }
 
-    private mutating func finishIfComplete(_ place: Int) {
-        if requests[place].isFinished { finished.append(requests.remove(at: place)) }
+    private mutating func finishIfComplete(_ position: Int) {
+        if requests[position].isFinished { finished.append(requests.remove(at: position)) }
     }
 }

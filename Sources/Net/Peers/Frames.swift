@@ -101,16 +101,16 @@ package struct FrameWriter {
         output.append(bigEndian: UInt64(message.entries.count))
         // Elements of a span are used in place. Those of an array would be copied, with all their references.
         let entries = message.entries.span
-        for place in entries.indices { Self.write(entries[place], into: &output) }
+        for offset in entries.indices { Self.write(entries[offset], into: &output) }
         output.append(bigEndian: message.commit.rawValue)
         last.index += entries.count
     }
 
     /// Writes a length and a message.
     static func write(_ message: some WireMessage, into output: inout ByteBuffer) {
-        let place = output.skip(8)
+        let offset = output.skip(8)
         message.encode(into: &output)
-        output.overwrite(bigEndian: UInt64(output.count - place - 8), at: place)
+        output.overwrite(bigEndian: UInt64(output.count - offset - 8), at: offset)
     }
 
     package func writeHeartbeat(into output: inout ByteBuffer) {

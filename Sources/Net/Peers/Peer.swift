@@ -44,11 +44,11 @@ final class PeerAddress {
     init?(_ url: String, of peers: Peers) {
         let parts = url.split(separator: "/", maxSplits: 2, omittingEmptySubsequences: false)
         guard parts.count == 3, parts[1].isEmpty else { return nil }
-        let place = String(parts[2])
+        let hostAndPort = String(parts[2])
         let endpoint: Endpoint?
         switch parts[0] {
-        case "http:", "https:": endpoint = Endpoint(String(place.prefix { $0 != "/" }))
-        case "unix:", "unixs:": endpoint = Endpoint("unix:" + place)
+        case "http:", "https:": endpoint = Endpoint(String(hostAndPort.prefix { $0 != "/" }))
+        case "unix:", "unixs:": endpoint = Endpoint("unix:" + hostAndPort)
         default: return nil
         }
         let isTLS = parts[0].hasSuffix("s:")

@@ -38,32 +38,32 @@ struct Calls {
     mutating func reserve() -> RequestID { RequestID(rawValue: occupySlot(with: nil)) }
 
     private mutating func occupySlot(with call: GRPCServerCall?) -> UInt64 {
-        let place: UInt32
+        let position: UInt32
         if let unused = free.popLast() {
-            place = unused
-            slots[Int(place)].call = call
+            position = unused
+            slots[Int(position)].call = call
         } else {
-            place = UInt32(slots.count)
+            position = UInt32(slots.count)
             slots.append(Slot(generation: 1, call: call))
         }
-        return UInt64(slots[Int(place)].generation) << 32 | UInt64(place)
+        return UInt64(slots[Int(position)].generation) << 32 | UInt64(position)
     }
 
     /// The place of the call with this number; nil if the call has ended.
-    private func place(of id: RequestID) -> Int? {
-        let place = Int(UInt32(truncatingIfNeeded: id.rawValue))
-        return place < slots.count && slots[place].generation == UInt32(id.rawValue >> 32) ? place : nil
+    private func position(of id: RequestID) -> Int? {
+        let position = Int(UInt32(truncatingIfNeeded: id.rawValue))
+        return position < slots.count && slots[position].generation == UInt32(id.rawValue >> 32) ? position : nil
     }
 
     /// The call with this number; nil if the call has ended.
-    subscript(id: RequestID) -> GRPCServerCall? { place(of: id).flatMap { slots[$0].call } }
+    subscript(id: RequestID) -> GRPCServerCall? { position(of: id).flatMap { slots[$0].call } }
 
     /// Removes and returns the call with this number; nil if the call has ended.
     mutating func take(_ id: RequestID) -> GRPCServerCall? {
-        guard let place = place(of: id) else { return nil }
-        let call = slots[place].call.take()
-        slots[place].generation = max(1, slots[place].generation &+ 1)
-        free.append(UInt32(place))
+        guard let position = position(of: id) else { return nil }
+        let call = slots[position].call.take()
+        slots[position].generation = max(1, slots[position].generation &+ 1)
+        free.append(UInt32(position))
         call?.tag = 0
         return call
     }

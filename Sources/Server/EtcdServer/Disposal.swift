@@ -18,8 +18,8 @@ struct Disposal<Object: AnyObject> {
 
     /// Call this for each tick.
     mutating func freeUnused(on loop: EventLoop) {
-        for place in objects.indices.reversed() where isKnownUniquelyReferenced(&objects[place]) {
-            let last = Handover(objects.remove(at: place))
+        for position in objects.indices.reversed() where isKnownUniquelyReferenced(&objects[position]) {
+            let last = Handover(objects.remove(at: position))
             loop.offload({ _ = last.take() }, then: {})
         }
     }

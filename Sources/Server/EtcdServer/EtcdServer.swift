@@ -87,7 +87,7 @@ package final class EtcdServer {
     private(set) var timers: Timers!
     private(set) var jobs: Jobs!
     private(set) var slowRequests: SlowRequests!
-    package private(set) var ending: Ending!
+    package private(set) var shutdown: Shutdown!
     /// Nil without the flag `--enable-fault-injection`.
     private(set) var faultPage: FaultPage?
 
@@ -111,14 +111,14 @@ package final class EtcdServer {
         timers = Timers(of: self)
         jobs = Jobs(of: self)
         slowRequests = SlowRequests(of: self)
-        ending = Ending(of: self)
+        shutdown = Shutdown(of: self)
         faultPage = peers.faults.map { FaultPage($0, of: self) }
     }
 
     /// Serves until the process receives a signal to stop, then waits until all data is on disk. Returns that signal.
     package func run() -> Signal {
         loop.run()
-        return ending.finish()
+        return shutdown.finish()
     }
 
     /// The budget of all clients.

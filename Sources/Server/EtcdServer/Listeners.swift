@@ -137,7 +137,7 @@ struct Listeners {
             }
             try server.listen(at: address, sharesPort: sharesPort, tls: tls, acceptsPlain: acceptsPlain)
         } catch {
-            throw StartFailure("listen tcp \(url.place): \(error)")
+            throw StartFailure("listen tcp \(url.address): \(error)")
         }
     }
 

@@ -86,9 +86,9 @@ final class LogFile: Sendable {
                 .filter { $0.hasPrefix(start) && shape($0) == shape(newest) }.sorted()
             let surplus = rotation.maxFiles == 0 ? 0 : max(0, names.count - rotation.maxFiles)
             let oldest = older(rotation, now - Int64(rotation.maxDays) * 86_400_000_000_000)
-            for (place, name) in names.enumerated() {
+            for (position, name) in names.enumerated() {
                 let file = joinPath(folder, name)
-                if place < surplus || rotation.maxDays > 0 && name < oldest {
+                if position < surplus || rotation.maxDays > 0 && name < oldest {
                     for end in ["", ".gz"] { try? disk.remove(file + end) }
                 } else if rotation.compresses, files.contains(name) {
                     compress(file)

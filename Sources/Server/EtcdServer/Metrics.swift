@@ -184,9 +184,9 @@ private struct Sample {
         _ counts: [Int], sum: String, _ labels: [(String, String)] = [], end: (Int) -> String
     ) -> [Sample] {
         var total = 0
-        let buckets = counts.enumerated().map { place, count in
+        let buckets = counts.enumerated().map { position, count in
             total += count
-            return Sample(total, "_bucket", labels + [("le", place == counts.count - 1 ? "+Inf" : end(place))])
+            return Sample(total, "_bucket", labels + [("le", position == counts.count - 1 ? "+Inf" : end(position))])
         }
         return buckets + [Sample("_sum", text: sum, labels), Sample(total, "_count", labels)]
     }
@@ -269,9 +269,9 @@ private struct Metric {
             .counter("etcd_debugging_lease_revoked_total", "Revoked leases.") { $0.member.leaseCounts.revoked },
             Metric(name: "etcd_debugging_lease_ttl_total", type: "histogram", help: "TTLs of granted leases.") {
                 let counts = $0.member.leaseCounts
-                return Sample.histogram(counts.granted, sum: "\(counts.grantedSeconds)") { place in
+                return Sample.histogram(counts.granted, sum: "\(counts.grantedSeconds)") { position in
                     // Prometheus clients in Go write numbers from a million on in this way.
-                    place < 20 ? "\(1 << place)" : "\(Double(1 << place) / 1e6)e+06"
+                    position < 20 ? "\(1 << position)" : "\(Double(1 << position) / 1e6)e+06"
                 }
             },
             .gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.") {
@@ -593,10 +593,10 @@ extension GRPCServer {
     /// The number of started calls, by the client's version of the API.
     fileprivate var clientRequests: [Sample] {
         let calls = servedCalls
-        return clientVersions.enumerated().flatMap { place, version in
+        return clientVersions.enumerated().flatMap { position, version in
             ["stream", "unary"].compactMap { type -> Sample? in
                 let ofType = calls.filter { $0.labels.contains { $0.1 == "unary" } == (type == "unary") }
-                let count = ofType.reduce(0) { $0 + Int($1.method.startedByVersion[place]) }
+                let count = ofType.reduce(0) { $0 + Int($1.method.startedByVersion[position]) }
                 return count == 0 ? nil : Sample(count, "", [("client_api_version", version), ("type", type)])
             }
         }

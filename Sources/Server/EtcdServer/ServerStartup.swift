@@ -240,8 +240,8 @@ extension EtcdServer {
             // Errors of the database do not contain the name of its file.
             let isDatabase =
                 error is BoltError || error is BackendError || (error as? StorageError)?.isInDatabase == true
-            let place = isDatabase ? joinPath(settings.directory, "member/snap/db: ") : ""
-            throw StartFailure("\(place)\(error)")
+            let location = isDatabase ? joinPath(settings.directory, "member/snap/db: ") : ""
+            throw StartFailure("\(location)\(error)")
         }
     }
 
@@ -254,7 +254,7 @@ extension EtcdServer {
         trace.spans?.name = { [unowned self] in name(of: $0) }
         if faultPage != nil { log.warn("clients can inject faults into this member (--enable-fault-injection)") }
         timers.start()
-        ending.watchSignals()
+        shutdown.watchSignals()
         enter()
         member.start(into: &output)
         reportSkippedDefragmentation()
@@ -291,7 +291,7 @@ extension EtcdServer {
                 url.isTLS
                     ? "serving client traffic securely"
                     : "serving client traffic insecurely; this is strongly discouraged!"
-            ) { $0.text("address", url.place) }
+            ) { $0.text("address", url.address) }
         }
         oldAPI = compatibility.startOldAPI(self)
         for port in listeners.clientPorts { port.isHolding = false }

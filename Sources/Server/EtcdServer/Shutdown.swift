@@ -27,7 +27,7 @@ internal import Peers
 internal import ServerSettings
 internal import Trace
 
-package final class Ending {
+package final class Shutdown {
     private unowned let server: EtcdServer
     private let settings: Settings
     private let log: ServerLog

@@ -69,53 +69,53 @@ extension EtcdServer: TurnParticipant {
         slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
         inFlight.removeAll()
         disks.submitLogWrites()
-        ending.stopIfFileWasTruncated()
+        shutdown.stopIfFileWasTruncated()
         reportReplies()
         scheduleNextTurn()
-        ending.endIfClosed()
+        shutdown.endIfClosed()
     }
 
     private func execute(_ effect: Member.Output.Effect) {
         switch effect {
         case .reply(let id, let from, let count): reply(id, inFlight.bytes.view[from..<(from + count)])
-        case .replyLong(let id, let place): reply(id, inFlight.longReplies[place])
+        case .replyLong(let id, let position): reply(id, inFlight.longReplies[position])
         case .replyPart(let id, let from, let count): calls[id]?.send(inFlight.bytes.view[from..<(from + count)])
         case .measured(let id, let byteCount, let pieceBytes):
             pacedReplies.begin(id, byteCount: byteCount, pieceBytes: pieceBytes)
         case .piece(let id, let from, let count, let isLast):
             pacedReplies.receive(inFlight.bytes.view[from..<(from + count)], of: id, isLast: isLast)
-        case .persist(let place): disks.logWrites.add(inFlight.raft.writes[place])
+        case .persist(let position): disks.logWrites.add(inFlight.raft.writes[position])
         case .reject(let id, let error): fail(id, status(of: error))
         case .watch(let stream, let from, let count):
             let message = inFlight.bytes.view[from..<(from + count)]
             metrics.watchResponses.count(message)
             handlers.watches[stream.rawValue]?.send(message)
             oldAPI?.receive(.whole(ByteSlice(copying: message)), on: stream)
-        case .watchLong(let stream, let place):
+        case .watchLong(let stream, let position):
             metrics.watchResponses.countLong()
-            handlers.watches[stream.rawValue]?.send(inFlight.longReplies[place])
-            oldAPI?.receive(.parts(Handover(inFlight.longReplies[place])), on: stream)
-        case .pages(let place): disks.pageThread.submit(.commit(inFlight.batches[place]))
-        case .send(let place):
-            let name = peers.send(inFlight.raft.messages[place])
-            if inFlight.raft.messages[place].type == .app {
-                oldAPI?.count(.sentAppend(to: inFlight.raft.messages[place].to))
+            handlers.watches[stream.rawValue]?.send(inFlight.longReplies[position])
+            oldAPI?.receive(.parts(Handover(inFlight.longReplies[position])), on: stream)
+        case .pages(let position): disks.pageThread.submit(.commit(inFlight.batches[position]))
+        case .send(let position):
+            let name = peers.send(inFlight.raft.messages[position])
+            if inFlight.raft.messages[position].type == .app {
+                oldAPI?.count(.sentAppend(to: inFlight.raft.messages[position].to))
             }
-            if member.trace.isOn { peerMessages.reportTransmission(name, inFlight.raft.event(ofMessage: place)) }
+            if member.trace.isOn { peerMessages.reportTransmission(name, inFlight.raft.event(ofMessage: position)) }
         default: executeRare(effect)
         }
     }
 
     private func executeRare(_ effect: Member.Output.Effect) {
         switch effect {
-        case .malformed(let id, let place): fail(id, .malformed(inFlight.wireErrors[place]))
+        case .malformed(let id, let position): fail(id, .malformed(inFlight.wireErrors[position]))
         case .unimplemented(let id): fail(id, GRPCStatus(.unimplemented, "this server does not support this request"))
-        case .malformedWatch(let stream, let place):
-            handlers.watches[stream.rawValue]?.fail(.malformed(inFlight.wireErrors[place]))
+        case .malformedWatch(let stream, let position):
+            handlers.watches[stream.rawValue]?.fail(.malformed(inFlight.wireErrors[position]))
         case .rejectWatch(let stream, let error): handlers.watches[stream.rawValue]?.fail(error.status)
         case .job: if let job = inFlight.job { jobs.run(job) }
-        case .saveSnapshot(let place): save(inFlight.snapshots[place])
-        case .pinned(let id, let place): SnapshotCall.begin(id, inFlight.versions[place], on: self)
+        case .saveSnapshot(let position): save(inFlight.snapshots[position])
+        case .pinned(let id, let position): SnapshotCall.begin(id, inFlight.versions[position], on: self)
         case .releaseLog: removeOldFiles()
         case .leadership(let leadership):
             if leadership.leader != .none {
@@ -132,9 +132,9 @@ extension EtcdServer: TurnParticipant {
                 log.info("\(leadership.leader) became leader at term \(leadership.term.rawValue)")
             }
         case .ready: becomeReady()
-        case .stop: ending.stopNow(because: inFlight.stopReason)
-        case .restore(let place): disks.pageThread.submit(.restore(inFlight.snapshots[place]))
-        case .sendSnapshot(let place): peerMessages.snapshots.send(inFlight.offers[place])
+        case .stop: shutdown.stopNow(because: inFlight.stopReason)
+        case .restore(let position): disks.pageThread.submit(.restore(inFlight.snapshots[position]))
+        case .sendSnapshot(let position): peerMessages.snapshots.send(inFlight.offers[position])
         case .membership: peerMessages.updatePeers()
         case .requestVersions: peerMessages.requestVersions()
         case .compareHash(let own): peerMessages.compare(own)
@@ -154,14 +154,14 @@ extension EtcdServer: TurnParticipant {
                 $0.number("size-after", after)
                 $0.text("took", "\(milliseconds)ms")
             }
-        case .password(let id, let place): logIns.execute(inFlight.passwords[place], for: id)
-        case .signToken(let id, let place):
-            let logIn = inFlight.logIns[place]
+        case .password(let id, let position): logIns.execute(inFlight.passwords[position], for: id)
+        case .signToken(let id, let position):
+            let logIn = inFlight.logIns[position]
             logIns.reply(to: id, ByteSlice(copying: inFlight.bytes.view[logIn.response]), signing: logIn)
         case .forwardLease(let id, let isRenewal, let from, let count):
             peerMessages.forwardLease(id, isRenewal, ByteSlice(copying: inFlight.bytes.view[from..<(from + count)]))
-        case .warn(let place): log.warn(inFlight.warnings[place])
-        case .removed: ending.exitAfterRemoval()
+        case .warn(let position): log.warn(inFlight.warnings[position])
+        case .removed: shutdown.exitAfterRemoval()
         case .reply, .replyLong, .replyPart, .measured, .piece, .persist, .reject, .watch, .watchLong, .pages, .send:
             break
         }

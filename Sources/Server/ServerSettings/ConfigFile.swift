@@ -120,10 +120,10 @@ struct ConfigFile {
     ]
 
     private func set(
-        _ flag: Flag, to text: String, in place: String, of settings: inout Settings
+        _ flag: Flag, to text: String, in location: String, of settings: inout Settings
     ) throws(SettingsError) {
         do throws(SettingsError) { try settings.set(flag, to: text) } catch {
-            throw SettingsError("\(place): invalid value \"\(text)\" for \(flag.name): \(error)")
+            throw SettingsError("\(location): invalid value \"\(text)\" for \(flag.name): \(error)")
         }
     }
 

@@ -150,22 +150,22 @@ extension Settings {
         }
         named.insert(flag.name)
         switch flag.value {
-        case .string(let place):
+        case .string(let position):
             if flag.name == "initial-cluster-state", !["new", "existing"].contains(text) {
                 throw SettingsError("invalid value")
             }
             if flag.name == "v2-deprecation", !Self.deprecationStages.contains(text) {
                 throw SettingsError("invalid value \"\(text)\"")
             }
-            self[keyPath: place] = text
-        case .integer(let place): self[keyPath: place] = try need(GoValues.integer(text))
-        case .unsigned(let place): self[keyPath: place] = try need(GoValues.unsigned(text))
-        case .boolean(let place): self[keyPath: place] = try need(GoValues.boolean(text))
-        case .duration(let place): self[keyPath: place] = try need(GoValues.duration(text))
-        case .urls(let place):
-            self[keyPath: place] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
-        case .list(let place):
-            self[keyPath: place] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
+            self[keyPath: position] = text
+        case .integer(let position): self[keyPath: position] = try need(GoValues.integer(text))
+        case .unsigned(let position): self[keyPath: position] = try need(GoValues.unsigned(text))
+        case .boolean(let position): self[keyPath: position] = try need(GoValues.boolean(text))
+        case .duration(let position): self[keyPath: position] = try need(GoValues.duration(text))
+        case .urls(let position):
+            self[keyPath: position] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
+        case .list(let position):
+            self[keyPath: position] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
         case .gates: try setGates(text)
         case .gate(let gate): gates[gate] = try need(GoValues.boolean(text))
         case .anyString: unusedValues[flag.name] = text

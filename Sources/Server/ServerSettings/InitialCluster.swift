@@ -126,8 +126,8 @@ extension MemberURL {
     /// Nil if the port is invalid.
     package var endpoint: Endpoint? {
         switch scheme {
-        case .http, .https: Endpoint(place)
-        case .unix, .unixs: Endpoint("unix:" + place)
+        case .http, .https: Endpoint(position)
+        case .unix, .unixs: Endpoint("unix:" + position)
         }
     }
 }

@@ -22,10 +22,10 @@ package enum Usage {
         var text = ""
         for group in FlagTable.groups {
             text += "\n\(group.title):\n"
-            for (place, flag) in group.flags.enumerated() {
+            for (position, flag) in group.flags.enumerated() {
                 text += "  --\(flag.name) '\(flag.defaultValue)'\n"
                 // Flags with the same explanation follow each other, and it is printed after the last one.
-                let isRepeated = place + 1 < group.flags.count && group.flags[place + 1].help == flag.help
+                let isRepeated = position + 1 < group.flags.count && group.flags[position + 1].help == flag.help
                 if !flag.help.isEmpty, !isRepeated { text += "    \(flag.help)\n" }
             }
         }

@@ -112,8 +112,8 @@ final class ClientJudge {
     }
 
     func disconnect(_ member: Int) {
-        for place in requests.indices where requests[place].kind == .watch && requests[place].member == member {
-            requests[place].ok = false
+        for position in requests.indices where requests[position].kind == .watch && requests[position].member == member {
+            requests[position].ok = false
         }
     }
 

@@ -137,9 +137,9 @@ package final class Exam {
         repeat {
             before = best.steps
             best = shrinker.withoutStretches(best, [(64, 32), (16, 8), (8, 4), (4, 2), (3, 1), (2, 1), (1, 1)])
-            for place in best.steps.indices where place < best.steps.count {
-                guard let simpler = best.steps[place].simpler else { continue }
-                best = attempt(best.steps[..<place] + [simpler] + best.steps[(place + 1)...]) ?? best
+            for position in best.steps.indices where position < best.steps.count {
+                guard let simpler = best.steps[position].simpler else { continue }
+                best = attempt(best.steps[..<position] + [simpler] + best.steps[(position + 1)...]) ?? best
             }
             if best.steps == before, budget > 0 { best = shrinker.withoutPair(best) ?? best }
         } while best.steps != before

@@ -348,12 +348,12 @@ final class RaftJudge {
         }
         // The data can have any form, but each put has a value of its own, which gives it away.
         let strings = Set(snapshot.json["data"]?.strings ?? [])
-        for place in committed.indices.dropFirst(index) {
-            guard let value = clients.value(writtenBy: committed[place].entry.request), strings.contains(value)
+        for position in committed.indices.dropFirst(index) {
+            guard let value = clients.value(writtenBy: committed[position].entry.request), strings.contains(value)
             else { continue }
             throw BrokenRule(
                 .snapshotsEndAtTheirIndex,
-                "the snapshot of n\(id) ends at index \(index), but has the value \"\(value)\" of entry \(place + 1). "
+                "the snapshot of n\(id) ends at index \(index), but has the value \"\(value)\" of entry \(position + 1). "
                     + "A member that restores it applies that entry twice. Copy the data when you take a snapshot "
                     + "and when you restore one, so that later puts do not change it.")
         }

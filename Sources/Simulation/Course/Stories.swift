@@ -299,7 +299,7 @@ extension StudentCluster {
         perform(.split([]))
         for id in members {
             let places = sent.indices.filter { sent[$0].to == id && sent[$0].kind == kind ?? sent[$0].kind }
-            for place in newestFirst ? places.reversed() : places { perform(delivery(of: place)) }
+            for position in newestFirst ? places.reversed() : places { perform(delivery(of: position)) }
         }
     }
 

@@ -80,7 +80,7 @@ package final class StudentCluster {
         case .heartbeat(let id): return judge[id].role == .leader
         case .crash(let id): return judge[id].role != .leader || mayLoseLeader
         case .deliver(let kind, let from, let to, let age, let crashAfter):
-            return canReach(from, to) && place(of: kind, from: from, to: to, age: age) != nil
+            return canReach(from, to) && position(of: kind, from: from, to: to, age: age) != nil
                 && (crashAfter == nil || isPossible(.crash(to)))
         case .request(.addOrRemove(let other), let id): return judge.voters(of: id).count { $0 != other } >= 2
         case .request(.again(let back), _): return judge.clients.original(back: back) != nil
@@ -101,7 +101,7 @@ package final class StudentCluster {
         case .heartbeat(let id): try feed(id, .fields(["type": .string("heartbeat")]))
         case .compact(let id): try feed(id, .fields(["type": .string("compact")]), isRequest: true)
         case .deliver(let kind, let from, let to, let age, let crashAfter):
-            try deliver(place(of: kind, from: from, to: to, age: age)!, crashAfter: crashAfter)
+            try deliver(position(of: kind, from: from, to: to, age: age)!, crashAfter: crashAfter)
         case .request(let call, let id):
             let input = judge.clients.send(
                 call, to: id, voters: judge.voters(of: id), firstMessage: sent.count, applied: judge[id].applied)
@@ -125,22 +125,22 @@ package final class StudentCluster {
 
     func canReach(_ from: Int, _ to: Int) -> Bool { cutOff.contains(from) == cutOff.contains(to) }
 
-    private func place(of kind: Mail.Kind, from: Int, to: Int, age: Int) -> Int? {
+    private func position(of kind: Mail.Kind, from: Int, to: Int, age: Int) -> Int? {
         sent.indices.reversed().lazy.filter { self.sent[$0].goes(kind, from, to) }.dropFirst(age).first { _ in true }
     }
 
     /// The step that delivers one of the messages in `sent`.
-    func delivery(of place: Int, crashAfter: Int? = nil) -> Step {
-        let mail = sent[place]
-        let age = sent[(place + 1)...].count { $0.goes(mail.kind, mail.from, mail.to) }
+    func delivery(of position: Int, crashAfter: Int? = nil) -> Step {
+        let mail = sent[position]
+        let age = sent[(position + 1)...].count { $0.goes(mail.kind, mail.from, mail.to) }
         return .deliver(mail.kind, from: mail.from, to: mail.to, age: age, crashAfter: crashAfter)
     }
 
-    private func deliver(_ place: Int, crashAfter: Int? = nil) throws(BrokenRule) {
-        let mail = sent[place]
-        trace?.receive(mail, number: place, judge[mail.to])
-        arrived.insert(place)
-        judge.newestArrived.merge([mail.from: place], uniquingKeysWith: max)
+    private func deliver(_ position: Int, crashAfter: Int? = nil) throws(BrokenRule) {
+        let mail = sent[position]
+        trace?.receive(mail, number: position, judge[mail.to])
+        arrived.insert(position)
+        judge.newestArrived.merge([mail.from: position], uniquingKeysWith: max)
         try feed(mail.to, mail.input, cause: mail, effects: crashAfter ?? .max)
         guard let crashAfter else { return }
         transcript[transcript.count - 1].notes += "\n(the member crashes after \(crashAfter) effects of this answer)"

@@ -107,8 +107,8 @@ final class Troublemaker {
             return request(to: random.happens(perMille: 100) ? anyone : random.pick(leaders))
         }
         if !travelling.isEmpty {
-            let place = travelling.remove(at: random.happens(perMille: 700) ? 0 : random.roll(travelling.count))
-            return cluster.delivery(of: place, crashAfter: random.happens(perMille: crashes / 2) ? random.roll(4) : nil)
+            let position = travelling.remove(at: random.happens(perMille: 700) ? 0 : random.roll(travelling.count))
+            return cluster.delivery(of: position, crashAfter: random.happens(perMille: crashes / 2) ? random.roll(4) : nil)
         }
         let majority = cluster.ids.filter { !cluster.cutOff.contains($0) }
         guard let leader = leaders.last(where: majority.contains) else { return .timeout(random.pick(majority)) }
@@ -116,15 +116,15 @@ final class Troublemaker {
     }
 
     private func sortMessages() {
-        for place in seen..<cluster.sent.count {
-            if random.happens(perMille: delays) { delayed.append(place) } else { travelling.append(place) }
+        for position in seen..<cluster.sent.count {
+            if random.happens(perMille: delays) { delayed.append(position) } else { travelling.append(position) }
         }
         seen = cluster.sent.count
         delayed += travelling.filter { !canArrive($0) }
         travelling.removeAll { !canArrive($0) }
     }
 
-    private func canArrive(_ place: Int) -> Bool { cluster.canReach(cluster.sent[place].from, cluster.sent[place].to) }
+    private func canArrive(_ position: Int) -> Bool { cluster.canReach(cluster.sent[position].from, cluster.sent[position].to) }
 
     /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
     private func oldMessage() -> Int {

@@ -128,8 +128,8 @@ final class BareMember {
         var offers: [Member.Output.Offer] = []
         shell.execute { effect in
             switch effect {
-            case .send(let place): outbox.append(Envelope(message: shell.output.raft.messages[place]))
-            case .sendSnapshot(let place): offers.append(shell.output.offers[place])
+            case .send(let position): outbox.append(Envelope(message: shell.output.raft.messages[position]))
+            case .sendSnapshot(let position): offers.append(shell.output.offers[position])
             case .reply(let request, let from, let count):
                 client.receive(shell.output.bytes.view[from..<(from + count)], for: request)
             case .watch(_, let from, let count):

@@ -36,9 +36,9 @@ extension Disaster {
     }
 
     private func withoutPause() -> Disaster? {
-        for place in steps.indices {
-            guard case .wait(paused: _?) = steps[place] else { continue }
-            if let simpler = replacing(place..<(place + 1), by: .wait(paused: nil)) { return simpler }
+        for position in steps.indices {
+            guard case .wait(paused: _?) = steps[position] else { continue }
+            if let simpler = replacing(position..<(position + 1), by: .wait(paused: nil)) { return simpler }
         }
         return nil
     }
@@ -46,9 +46,9 @@ extension Disaster {
     private func withShortcut() -> Disaster? {
         let cluster = SteppedCluster(rule, isKept: false, size: size, after: [])
         for first in steps.indices.dropLast(2) {
-            for place in cluster.inFlight.indices.suffix(5) {
+            for position in cluster.inFlight.indices.suffix(5) {
                 for end in (first + 2)...min(first + 4, steps.count - 1) {
-                    if let shorter = replacing(first..<end, by: cluster.delivery(at: place)) { return shorter }
+                    if let shorter = replacing(first..<end, by: cluster.delivery(at: position)) { return shorter }
                 }
             }
             cluster.perform(steps[first])

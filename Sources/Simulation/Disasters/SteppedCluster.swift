@@ -159,9 +159,9 @@ final class SteppedCluster {
     // MARK: Messages
 
     /// The step that delivers a message of `inFlight`.
-    func delivery(at place: Int) -> RunStep {
-        let message = inFlight[place].message
-        let age = places(of: message.type, from: message.from, to: message.to).count { $0 > place }
+    func delivery(at position: Int) -> RunStep {
+        let message = inFlight[position].message
+        let age = places(of: message.type, from: message.from, to: message.to).count { $0 > position }
         return .deliver(message.type, from: message.from, to: message.to, age: age)
     }
 
@@ -186,8 +186,8 @@ final class SteppedCluster {
     /// flaw may reject each other's messages forever.
     private func deliverAll(since first: Int, except paused: MemberID? = nil) {
         for _ in 0..<40 {
-            guard let place = inFlight.firstIndex(where: { $0.number >= first }) else { return }
-            let envelope = inFlight.remove(at: place)
+            guard let position = inFlight.firstIndex(where: { $0.number >= first }) else { return }
+            let envelope = inFlight.remove(at: position)
             if envelope.message.to != paused, deliver(envelope) { result.arrivals += 1 }
         }
         inFlight.removeAll { $0.number >= first }

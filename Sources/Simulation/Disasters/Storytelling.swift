@@ -141,10 +141,10 @@ extension SteppedCluster {
     }
 
     fileprivate var rows: [Story.Row] {
-        results.indices.map { place in
-            let result = results[place]
+        results.indices.map { position in
+            let result = results[position]
             let words = StepWords(
-                result: result, before: place == 0 ? beginning : results[place - 1].members, history: results[..<place])
+                result: result, before: position == 0 ? beginning : results[position - 1].members, history: results[..<position])
             var row = Story.Row(happened: result.happened, text: words.text, replies: words.replies)
             row.cards = result.members.map { Story.Card($0, start: start) }
             row.acting = words.acting?.column

@@ -131,9 +131,9 @@ final class TrustingClient {
             replies.append(ClientReply(member: request.member, content: .written(request.key)))
         case .renew:
             guard (try? LeaseKeepAliveResponse(decoding: bytes))?.ttl ?? 0 > 0, let key = leasedKey,
-                let place = promises.firstIndex(where: { $0.key == key })
+                let position = promises.firstIndex(where: { $0.key == key })
             else { return }
-            promises[place] = Promise(key: key, step: step, until: leaseEnd)
+            promises[position] = Promise(key: key, step: step, until: leaseEnd)
             replies.append(ClientReply(member: request.member, content: .renewed(key)))
         default:
             let pairs = (try? RangeResponse(decoding: bytes))?.kvs ?? []

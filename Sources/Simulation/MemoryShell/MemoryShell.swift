@@ -65,10 +65,10 @@ package final class MemoryShell {
     package func execute(_ observe: (Member.Output.Effect) -> Void) {
         for effect in output.effects {
             switch effect {
-            case .persist(let place): backlog.append(.log(output.raft.writes[place]))
-            case .pages(let place): backlog.append(.pages(output.batches[place]))
-            case .saveSnapshot(let place): backlog.append(.save(output.snapshots[place]))
-            case .restore(let place): backlog.append(.restore(output.snapshots[place]))
+            case .persist(let position): backlog.append(.log(output.raft.writes[position]))
+            case .pages(let position): backlog.append(.pages(output.batches[position]))
+            case .saveSnapshot(let position): backlog.append(.save(output.snapshots[position]))
+            case .restore(let position): backlog.append(.restore(output.snapshots[position]))
             case .job: job = output.job
             default: break
             }

@@ -33,7 +33,7 @@ package final class ClusterTrace: TraceSink {
         var to: MemberID
     }
 
-    private var unposted: [MemberID: [(place: Int, message: TraceMessage)]] = [:]
+    private var unposted: [MemberID: [(position: Int, message: TraceMessage)]] = [:]
     private var connections: [Connection: UInt64] = [:]
     private var ordinals: [UInt64: UInt64] = [:]
     private var epochs: [MemberID: BootEpoch] = [:]
@@ -88,8 +88,8 @@ package final class ClusterTrace: TraceSink {
         connections[connection] = number
         ordinals[number, default: 0] += 1
         let name = MessageName(ConnectionID(rawValue: number), ordinals[number]!)
-        let place = unposted[message.from]!.remove(at: report).place
-        records[place].message = name
+        let position = unposted[message.from]!.remove(at: report).position
+        records[position].message = name
         return name
     }
 
@@ -103,7 +103,7 @@ package final class ClusterTrace: TraceSink {
     package func keep(_ isKept: [Bool]) {
         let kept = records.indices.filter { isKept[$0] }
         let places = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
-        unposted = unposted.mapValues { $0.compactMap { report in places[report.place].map { ($0, report.message) } } }
+        unposted = unposted.mapValues { $0.compactMap { report in places[report.position].map { ($0, report.message) } } }
         records = kept.map { records[$0] }
     }
 

@@ -28,8 +28,8 @@ package struct EventQueue<Event> {
     package mutating func plan(_ event: Event, after delay: Int) {
         precondition(delay >= 0, "Simulation-G1: planned \(-delay) before now")
         let time = now + delay
-        let place = events.firstIndex { $0.time <= time } ?? events.endIndex
-        events.insert((time, event), at: place)
+        let position = events.firstIndex { $0.time <= time } ?? events.endIndex
+        events.insert((time, event), at: position)
     }
 
     /// Removes and returns the next event, and sets the time to that of the event. If the next event is after `limit`,

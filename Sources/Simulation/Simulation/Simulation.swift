@@ -282,16 +282,16 @@ package final class Cluster {
         _ effect: Member.Output.Effect, of member: SimulatedMember, _ output: borrowing Member.Output
     ) throws(StorageStop) {
         switch effect {
-        case .persist(let place): member.collect(output.raft.writes[place])
-        case .send(let place): post(output.raft.messages[place], by: member)
-        case .pages(let place):
+        case .persist(let position): member.collect(output.raft.writes[position])
+        case .send(let position): post(output.raft.messages[position], by: member)
+        case .pages(let position):
             counts[.batches] += 1
-            member.pageWork.append(.commit(output.batches[place]))
+            member.pageWork.append(.commit(output.batches[position]))
         case .reply(let id, let from, let count):
             receive(output.bytes.view[from..<(from + count)], for: id.number)
-        case .replyLong(let id, let place):
+        case .replyLong(let id, let position):
             var whole = ByteBuffer()
-            output.longReplies[place].takeAll(into: &whole)
+            output.longReplies[position].takeAll(into: &whole)
             receive(whole.view, for: id.number)
         case .measured(let id, _, _): continueResponse(id, with: ByteView(), at: member)
         case .piece(let id, let from, let count, let isLast):
@@ -303,13 +303,13 @@ package final class Cluster {
         case .malformed(let id, _), .unimplemented(let id): reject(id.number, "the request cannot be served")
         case .watch(let stream, let from, let count):
             receive(output.bytes.view[from..<(from + count)], on: stream, of: member)
-        case .watchLong(let stream, let place):
+        case .watchLong(let stream, let position):
             var whole = ByteBuffer()
-            output.longReplies[place].takeAll(into: &whole)
+            output.longReplies[position].takeAll(into: &whole)
             receive(whole.view, on: stream, of: member)
-        case .saveSnapshot(let place):
+        case .saveSnapshot(let position):
             counts[.snapshots] += 1
-            member.writes.saveSnapshot(output.snapshots[place])
+            member.writes.saveSnapshot(output.snapshots[position])
         case .stop:
             guard settings.checksRules else { throw StorageStop(reason: output.stopReason) }
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(output.stopReason)")
@@ -321,10 +321,10 @@ package final class Cluster {
                 turn(self.member(id)) { $0.versionsReported(replies, into: &$1) }
             }
         case .compareHash(let own): compare(own, by: member)
-        case .sendSnapshot(let place): send(output.offers[place], by: member)
-        case .restore(let place):
+        case .sendSnapshot(let position): send(output.offers[position], by: member)
+        case .restore(let position):
             counts[.restores] += 1
-            member.pageWork.append(.restore(output.snapshots[place]))
+            member.pageWork.append(.restore(output.snapshots[position]))
         case .forwardLease(let id, _, let from, let count):
             forwardLease(id, ByteSlice(copying: output.bytes.view[from..<(from + count)]), by: member)
         case .forwardPromotion(let id, _):

@@ -46,9 +46,9 @@ extension Auth {
     ) -> APIError? {
         if caller.revision == 0 { return .userEmpty }
         if caller.revision < revision { return .authOldRevision }
-        guard let place = users.find(caller.name) else { return .permissionDenied }
-        if users[place].isRoot { return nil }
-        let ranges = access == .read ? users[place].ranges.readable : users[place].ranges.writable
+        guard let position = users.find(caller.name) else { return .permissionDenied }
+        if users[position].isRoot { return nil }
+        let ranges = access == .read ? users[position].ranges.readable : users[position].ranges.writable
         return ranges.contain(key, rangeEnd) ? nil : .permissionDenied
     }
 

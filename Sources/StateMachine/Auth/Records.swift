@@ -17,7 +17,7 @@ protocol AuthRecord {
 
 struct Records<Record: AuthRecord> {
     /// Valid until a record is added or removed.
-    struct Place {
+    struct Position {
         fileprivate var chunk = 0
         fileprivate var index = 0
     }
@@ -28,48 +28,48 @@ struct Records<Record: AuthRecord> {
     private(set) var count = 0
 
     /// The place of the record with this name, or the place at which to insert it. There must be a chunk.
-    private func place(for name: ByteView) -> Place {
+    private func position(for name: ByteView) -> Position {
         let chunk = max(0, chunks.countLeading { $0[0].name.view <= name } - 1)
-        return Place(chunk: chunk, index: chunks[chunk].countLeading { $0.name.view < name })
+        return Position(chunk: chunk, index: chunks[chunk].countLeading { $0.name.view < name })
     }
 
-    func find(_ name: ByteView) -> Place? {
+    func find(_ name: ByteView) -> Position? {
         guard !chunks.isEmpty else { return nil }
-        let place = place(for: name)
-        return place.index < chunks[place.chunk].count && self[place].name.view == name ? place : nil
+        let position = position(for: name)
+        return position.index < chunks[position.chunk].count && self[position].name.view == name ? position : nil
     }
 
     subscript(name: ByteView) -> Record? { find(name).map { self[$0] } }
 
-    subscript(place: Place) -> Record {
-        _read { yield chunks[place.chunk][place.index] }
-        _modify { yield &chunks[place.chunk][place.index] }
+    subscript(position: Position) -> Record {
+        _read { yield chunks[position.chunk][position.index] }
+        _modify { yield &chunks[position.chunk][position.index] }
     }
 
     /// All records in order, as they are at this moment.
     var all: some Sequence<Record> { chunks.joined() }
 
     mutating func update(_ name: ByteView, _ change: (inout Record) -> Void) {
-        if let place = find(name) { change(&self[place]) }
+        if let position = find(name) { change(&self[position]) }
     }
 
     /// Adds a record, or replaces the one with the same name.
     mutating func insert(_ record: Record) {
-        if let place = find(record.name.view) { return self[place] = record }
+        if let position = find(record.name.view) { return self[position] = record }
         count += 1
         guard !chunks.isEmpty else { return chunks.append([record]) }
-        let place = place(for: record.name.view)
-        chunks[place.chunk].insert(record, at: place.index)
-        guard chunks[place.chunk].count > chunkSize else { return }
-        let (full, half) = (chunks[place.chunk], chunkSize / 2)
-        chunks.replaceSubrange(place.chunk...place.chunk, with: [Array(full[..<half]), Array(full[half...])])
+        let position = position(for: record.name.view)
+        chunks[position.chunk].insert(record, at: position.index)
+        guard chunks[position.chunk].count > chunkSize else { return }
+        let (full, half) = (chunks[position.chunk], chunkSize / 2)
+        chunks.replaceSubrange(position.chunk...position.chunk, with: [Array(full[..<half]), Array(full[half...])])
     }
 
     mutating func remove(_ name: ByteView) {
-        guard let place = find(name) else { return }
+        guard let position = find(name) else { return }
         count -= 1
-        chunks[place.chunk].remove(at: place.index)
-        if chunks[place.chunk].isEmpty { chunks.remove(at: place.chunk) }
+        chunks[position.chunk].remove(at: position.index)
+        if chunks[position.chunk].isEmpty { chunks.remove(at: position.chunk) }
     }
 }
 

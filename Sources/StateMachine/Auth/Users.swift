@@ -47,8 +47,8 @@ struct User: AuthRecord {
     }
 
     func has(_ role: ByteSlice) -> Bool {
-        let place = roles.countLeading { $0 < role }
-        return place < roles.count && roles[place] == role
+        let position = roles.countLeading { $0 < role }
+        return position < roles.count && roles[position] == role
     }
 
     /// Returns false if the user has this role already.

@@ -100,7 +100,7 @@ extension Store {
     }
 
     /// Computes the next slice of a hash.
-    package mutating func step(
+    package mutating func runSlice(
         _ cursor: HashCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {
         if case .search(let next) = cursor.phase { searchKeys(cursor, from: next, &budget) }
@@ -117,7 +117,7 @@ extension Store {
     {
         let cursor = try openHash(at: wanted)
         var budget = Budget.unlimited
-        _ = try step(cursor, from: backend, &budget)
+        _ = try runSlice(cursor, from: backend, &budget)
         return cursor.result
     }
 
@@ -140,8 +140,8 @@ extension Store {
     /// Whether a key exists at a revision that has not deleted it.
     private func isKept(_ row: UInt32, at revision: Int64) -> Bool {
         guard index.table.isUsed(row), let put = index.table.find(row, at: revision) else { return false }
-        let before = index.table.newestChange(row, at: put.main, before: put.place.sub)
-        return !(before?.main == revision && before?.place.isTombstone == true)
+        let before = index.table.newestChange(row, at: put.main, before: put.detail.sub)
+        return !(before?.main == revision && before?.detail.isTombstone == true)
     }
 
     private func hashFile(

@@ -116,7 +116,7 @@ package struct OperationCounts: Sendable {
 /// (IndexRestore.swift). The file stores each pair in the encoding of the response, so a get copies it directly from
 /// the file's page into the caller's buffer.
 package struct Store: ~Copyable {
-    private let place = InPlace()
+    private let passedByAddress = PassedByAddress()
 
     /// The newest revision. An empty store has revision 1.
     package internal(set) var revision: Revision

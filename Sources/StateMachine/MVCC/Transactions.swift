@@ -138,7 +138,7 @@ extension Store {
             actual = found?.main ?? 0
             if case .modRevision(let number) = compare.targetUnion { wanted = number.rawValue }
         case .lease:
-            if let found, found.place.hasLease { actual = try pair(found, from: backend).lease.rawValue }
+            if let found, found.detail.hasLease { actual = try pair(found, from: backend).lease.rawValue }
             if case .lease(let number) = compare.targetUnion { wanted = number.rawValue }
         case .unrecognized: break
         }

@@ -4,7 +4,7 @@
 // entry. For this, the cluster has a version of its own: the lowest version of any member, without the patch number.
 // The database stores it with a patch number of zero, such as "3.5.0".
 //
-// The leader asks all members for their versions, and decides on the next step (`step`):
+// The leader asks all members for their versions, and decides on the next step (`decide`):
 //
 //     cluster version     downgrade to    versions of the members    step
 //     none                                3.7.1  3.4.23  3.5.33      set 3.4
@@ -54,7 +54,7 @@ package struct ClusterVersion: Hashable, Comparable, Sendable, CustomStringConve
 
     /// What the leader should propose. `servers` contains the version of each member, including the leader, or nil for
     /// a member that did not reply.
-    package static func step(
+    package static func decide(
         from current: ClusterVersion?, downgrade target: ClusterVersion?, servers: [ClusterVersion?]
     ) -> Step? {
         let lowest = servers.contains(nil) ? nil : servers.compactMap(\.self).min()

@@ -34,7 +34,7 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
 
     package let scheme: Scheme
     /// The part after `://`.
-    package let place: String
+    package let address: String
 
     package init(_ text: String) throws(MemberURLError) {
         let trimmed = text.drop { $0 == " " }
@@ -45,31 +45,31 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
         }
         let rest = trimmed[trimmed.index(colon, offsetBy: 3)...]
         let isSocket = scheme == .unix || scheme == .unixs
-        let place = rest.prefix { $0 != "?" && (isSocket || $0 != "/") }
+        let address = rest.prefix { $0 != "?" && (isSocket || $0 != "/") }
         self.scheme = scheme
-        self.place = String(place)
-        let port = place.lastIndex(of: ":").map { place[$0...] } ?? ""
+        self.address = String(address)
+        let port = address.lastIndex(of: ":").map { address[$0...] } ?? ""
         guard isSocket || port.hasSuffix("]") || port.dropFirst().allSatisfy({ $0.isASCII && $0.isNumber }) else {
             throw MemberURLError("parse \"\(trimmed)\": invalid port \"\(port)\" after host")
         }
         guard isSocket || hasPort else {
             throw MemberURLError("URL address does not have the form \"host:port\": \(text)")
         }
-        guard rest.count == place.count else { throw MemberURLError("URL must not contain a path: \(text)") }
+        guard rest.count == address.count else { throw MemberURLError("URL must not contain a path: \(text)") }
     }
 
-    /// Whether `place` is a host and a port, which both may be empty. Every peer URL must have this form, even that of
+    /// Whether `address` is a host and a port, which both may be empty. Every peer URL must have this form, even that of
     /// a socket: etcd panics if it applies a membership change with another one.
     package var hasPort: Bool {
-        guard let colon = place.lastIndex(of: ":") else { return false }
-        var host = place[..<colon]
+        guard let colon = address.lastIndex(of: ":") else { return false }
+        var host = address[..<colon]
         let isIPv6 = host.hasPrefix("[") && host.hasSuffix("]")
         if isIPv6 { host = host.dropFirst().dropLast() }
         let isHost = host.allSatisfy {
             guard !isIPv6 else { return "0123456789abcdefABCDEF:.".contains($0) }
             return $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0))
         }
-        return isHost && place[colon...].dropFirst().allSatisfy { $0.isASCII && $0.isNumber }
+        return isHost && address[colon...].dropFirst().allSatisfy { $0.isASCII && $0.isNumber }
     }
 
     /// Parses a list. The result is sorted and has no duplicates.
@@ -83,8 +83,8 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
 
     /// The host without the port. For a Unix domain socket, its name.
     package var host: String {
-        guard scheme == .http || scheme == .https, let colon = place.lastIndex(of: ":") else { return place }
-        let host = place[..<colon]
+        guard scheme == .http || scheme == .https, let colon = address.lastIndex(of: ":") else { return address }
+        let host = address[..<colon]
         return String(host.hasPrefix("[") && host.hasSuffix("]") ? host.dropFirst().dropLast() : host)
     }
 
@@ -94,7 +94,7 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
     }
 
     /// The URL as it is hashed for the member ID and sent to others.
-    package var description: String { "\(scheme.rawValue)://\(place)" }
+    package var description: String { "\(scheme.rawValue)://\(address)" }
 
     private var bytes: ByteSlice { description.exact }
 

@@ -102,24 +102,24 @@ extension Membership {
         guard self[peer.id] == nil else { throw .idExists }
         guard !isTaken(peer.peerURLs, besides: peer.id) else { throw .peerURLExists }
         if peer.isLearner, !admitsLearner(peer.id, at: index) { throw .tooManyLearners }
-        let place = peers.firstIndex { $0.id > peer.id } ?? peers.count
-        peers.insert(peer, at: place)
+        let position = peers.firstIndex { $0.id > peer.id } ?? peers.count
+        peers.insert(peer, at: position)
         unsaved.note(peer.id)
         return .added(peer.id)
     }
 
     private mutating func promote(_ id: MemberID) throws(MembershipError) -> MembershipEffect {
-        guard let place = peers.firstIndex(where: { $0.id == id }) else { throw .idNotFound }
-        guard peers[place].isLearner else { throw .notALearner }
-        peers[place].isLearner = false
+        guard let position = peers.firstIndex(where: { $0.id == id }) else { throw .idNotFound }
+        guard peers[position].isLearner else { throw .notALearner }
+        peers[position].isLearner = false
         unsaved.note(id)
         return .promoted(id)
     }
 
     private mutating func update(_ peer: ClusterPeer) throws(MembershipError) -> MembershipEffect {
-        guard let place = peers.firstIndex(where: { $0.id == peer.id }) else { throw .idNotFound }
+        guard let position = peers.firstIndex(where: { $0.id == peer.id }) else { throw .idNotFound }
         guard !isTaken(peer.peerURLs, besides: peer.id) else { throw .peerURLExists }
-        peers[place].peerURLs = peer.peerURLs
+        peers[position].peerURLs = peer.peerURLs
         unsaved.note(peer.id)
         return .updated(peer.id)
     }
@@ -127,9 +127,9 @@ extension Membership {
     /// Rejects the removal of the last voter. Such an entry exists if the last two voters remove each other at the same
     /// time: each removal is valid until the other one is applied. (etcd stops at this entry, and at each restart.)
     private mutating func remove(_ id: MemberID) throws(MembershipError) -> MembershipEffect {
-        guard let place = peers.firstIndex(where: { $0.id == id }) else { throw .idNotFound }
+        guard let position = peers.firstIndex(where: { $0.id == id }) else { throw .idNotFound }
         guard peers.contains(where: { !$0.isLearner && $0.id != id }) else { throw .lastVoter }
-        peers.remove(at: place)
+        peers.remove(at: position)
         removed.insert(id, at: removed.firstIndex { $0 > id } ?? removed.count)
         unsaved.note(id)
         return .removed(id)
@@ -186,14 +186,14 @@ extension Membership {
     private mutating func setAttributes(
         of id: MemberID, name: String, clientURLs: [String]
     ) throws(MembershipError) {
-        guard let place = peers.firstIndex(where: { $0.id == id }) else {
+        guard let position = peers.firstIndex(where: { $0.id == id }) else {
             // The member was removed after it had proposed its attributes.
             if wasRemoved(id) { return }
             throw .unreadable(
                 what: "an entry of the log", why: "it has the attributes of \(id), which was never a member")
         }
-        peers[place].name = name
-        peers[place].clientURLs = clientURLs
+        peers[position].name = name
+        peers[position].clientURLs = clientURLs
         unsaved.note(id)
     }
 

@@ -40,8 +40,8 @@ extension StateMachine {
         store.rejection(of: request, in: backend) { leases.contains($0) }
     }
 
-    package mutating func step(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
-        try store.step(cursor, from: backend, &budget)
+    package mutating func runSlice(_ cursor: ResponseCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
+        try store.runSlice(cursor, from: backend, &budget)
     }
 
     package mutating func send(
@@ -50,12 +50,12 @@ extension StateMachine {
         try store.send(cursor, from: backend, &budget, into: &bytes)
     }
 
-    package mutating func step(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
-        try store.step(cursor, from: backend, &budget)
+    package mutating func runSlice(_ cursor: RangeCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
+        try store.runSlice(cursor, from: backend, &budget)
     }
 
-    package mutating func step(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
-        try store.step(cursor, from: backend, &budget)
+    package mutating func runSlice(_ cursor: HashCursor, _ budget: inout Budget) throws(StoreError) -> Completion {
+        try store.runSlice(cursor, from: backend, &budget)
     }
 
     package mutating func compactionStep(_ budget: inout Budget) throws(StoreError) -> Completion {

@@ -38,8 +38,8 @@ struct LeaseOutlines {
         outlines = GradualDictionary(seed: store.seed)
         guard auth.isEnabled else { return }
         for lease in leases.idsInParts.joined() {
-            for (place, row) in leases.keys(of: lease).enumerated() {
-                add(store.key(row), to: lease, isFirst: place == 0)
+            for (position, row) in leases.keys(of: lease).enumerated() {
+                add(store.key(row), to: lease, isFirst: position == 0)
             }
         }
     }
@@ -49,10 +49,10 @@ struct LeaseOutlines {
         guard key.count <= Self.longestKey else { return remove(lease) }
         if isFirst { outlines[lease] = [] }
         _ = outlines.update(lease) { ranges in
-            let place = ranges.firstIndex { key <= $0.last.view } ?? ranges.count
-            if place < ranges.count, ranges[place].first.view <= key { return }
+            let position = ranges.firstIndex { key <= $0.last.view } ?? ranges.count
+            if position < ranges.count, ranges[position].first.view <= key { return }
             let copy = ByteSlice(copying: key)
-            ranges.insert((copy, copy), at: place)
+            ranges.insert((copy, copy), at: position)
             if ranges.count > Self.rangeLimit { Self.joinClosest(&ranges) }
         }
     }
@@ -61,15 +61,15 @@ struct LeaseOutlines {
 
     /// Joins the neighbours with the longest common prefix, because permissions are usually given for prefixes.
     private static func joinClosest(_ ranges: inout [Keys]) {
-        var closest = (place: 1, length: 0)
-        for place in 1..<ranges.count {
-            let (left, right) = (ranges[place - 1].last.view, ranges[place].first.view)
+        var closest = (position: 1, length: 0)
+        for position in 1..<ranges.count {
+            let (left, right) = (ranges[position - 1].last.view, ranges[position].first.view)
             var length = 0
             while length < min(left.count, right.count), left[length] == right[length] { length += 1 }
-            if length > closest.length { closest = (place, length) }
+            if length > closest.length { closest = (position, length) }
         }
-        let right = ranges.remove(at: closest.place)
-        ranges[closest.place - 1].last = right.last
+        let right = ranges.remove(at: closest.position)
+        ranges[closest.position - 1].last = right.last
     }
 }
 

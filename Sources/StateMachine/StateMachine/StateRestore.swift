@@ -26,9 +26,9 @@ package struct StopReason: Error, CustomStringConvertible {
 
     package init(_ description: String) { self.description = description }
 
-    static func unsupported(_ what: String, in place: String) -> StopReason {
+    static func unsupported(_ what: String, in location: String) -> StopReason {
         StopReason(
-            "\(what) in \(place) is not supported by this program yet. Skipping it would make the data of this member "
+            "\(what) in \(location) is not supported by this program yet. Skipping it would make the data of this member "
                 + "differ from the others' permanently, so it does not start: use the etcd that wrote this directory.")
     }
 }

@@ -70,7 +70,7 @@ package struct WatchReply {
 /// An idle watcher takes 48 bytes, and about 10 in a hash table. A watched range takes 56 bytes and its keys. A change
 /// costs one hash lookup, one search of a tree, and its responses.
 package struct WatchHub: ~Copyable {
-    private let place = InPlace()
+    private let passedByAddress = PassedByAddress()
 
     package struct Limits: Hashable, Sendable {
         /// Responses of this size or more are split, if the watcher allows fragments. etcd uses the request limit
@@ -174,9 +174,9 @@ package struct WatchHub: ~Copyable {
         precondition(streamPlaces[name] == nil, "stream \(name.rawValue) is open already")
         now = max(now, nowMilliseconds)
         let stream = WatchStream(name: name, of: join(connection))
-        if let place = freeStreams.popLast() {
-            streams[place] = stream
-            streamPlaces[name] = place
+        if let position = freeStreams.popLast() {
+            streams[position] = stream
+            streamPlaces[name] = position
         } else {
             streamPlaces[name] = UInt32(streams.count)
             streams.append(stream)
@@ -185,8 +185,8 @@ package struct WatchHub: ~Copyable {
 
     /// Removes the watchers of a stream that has ended for any reason. Call it again until it returns `.finished`.
     package mutating func close(_ name: WatchStreamID, _ budget: inout Budget) -> Completion {
-        guard let place = streamPlaces[name] else { return .finished }
-        while case let slot = streams[place].newest, slot != WatchList.none {
+        guard let position = streamPlaces[name] else { return .finished }
+        while case let slot = streams[position].newest, slot != WatchList.none {
             if budget.isSpent { return .unfinished }
             budget.spend(2)
             if watchers[slot].state != .ended {
@@ -197,11 +197,11 @@ package struct WatchHub: ~Copyable {
             remove(slot)
         }
         streamPlaces[name] = nil
-        streams[place].isOpen = false
-        releaseResponses(of: place)
-        leave(streams[place].client)
+        streams[position].isOpen = false
+        releaseResponses(of: position)
+        leave(streams[position].client)
         // If the stream is still in the queue, `gatherReaders` removes it there and then frees its row.
-        if !streams[place].isWaiting { freeStreams.append(place) }
+        if !streams[position].isWaiting { freeStreams.append(position) }
         return .finished
     }
 
@@ -212,20 +212,20 @@ package struct WatchHub: ~Copyable {
     /// the missed events from the history. Responses to requests are always sent; the server stops reading requests
     /// from a client that does not read responses.
     package mutating func drained(_ name: WatchStreamID) {
-        guard let place = streamPlaces[name] else { return }
-        if streams[place].outstandingBytes > limits.streamBytes {
+        guard let position = streamPlaces[name] else { return }
+        if streams[position].outstandingBytes > limits.streamBytes {
             trace.emit(WatchStreamDrained(stream: name.rawValue))
         }
-        releaseResponses(of: place)
-        wait(place)
+        releaseResponses(of: position)
+        wait(position)
     }
 
     /// Adds a stream to the queue if it has lagging watchers and is not blocked.
-    mutating func wait(_ place: UInt32) {
-        guard streams[place].lagging.first != WatchList.none, !streams[place].isWaiting else { return }
-        guard streams[place].outstandingBytes <= limits.streamBytes else { return }
-        streams[place].isWaiting = true
-        waiting.append(place)
+    mutating func wait(_ position: UInt32) {
+        guard streams[position].lagging.first != WatchList.none, !streams[position].isWaiting else { return }
+        guard streams[position].outstandingBytes <= limits.streamBytes else { return }
+        streams[position].isWaiting = true
+        waiting.append(position)
     }
 
     // MARK: Time

@@ -37,11 +37,11 @@ struct WatchChange {
 
     /// The change that `history` is at.
     init(_ history: History) throws(StoreError) {
-        let place = history.stored
+        let position = history.stored
         let pair = try history.pair()
-        revision = place.revision.main
-        isDelete = place.isTombstone
-        isCreation = !place.isTombstone && pair.createRevision == pair.modRevision
+        revision = position.revision.main
+        isDelete = position.isTombstone
+        isCreation = !position.isTombstone && pair.createRevision == pair.modRevision
         key = pair.key
         value = history.value
     }

@@ -38,13 +38,13 @@ extension WatchHub {
     private func checkStreams() {
         var bytes = 0
         var siblings = 0
-        for place in streams.indices where streams[place].isOpen {
-            let stream = streams[place]
+        for position in streams.indices where streams[position].isOpen {
+            let stream = streams[position]
             bytes += stream.eventBytes
             var (slot, active, synced) = (stream.newest, 0, 0)
             while slot != WatchList.none {
                 precondition(
-                    watchers[slot].stream == UInt32(place), "Watch-W3: a watcher is in the list of another stream")
+                    watchers[slot].stream == UInt32(position), "Watch-W3: a watcher is in the list of another stream")
                 siblings += 1
                 if watchers[slot].state != .ended { active += 1 }
                 if watchers[slot].state == .synced { synced += 1 }

@@ -116,13 +116,13 @@ extension WatchHub {
             progress?.slot = watchers[slot].older
             return sendProgress(to: slot, header)
         }
-        guard let place = progress?.streams.popFirst() else { return progress = nil }
-        guard streams[place].isOpen, streams[place].progressCount > 0 else { return }
-        if streams[place].nextProgress <= now {
-            progress?.slot = streams[place].newest
-            schedule(UInt32(place))
+        guard let position = progress?.streams.popFirst() else { return progress = nil }
+        guard streams[position].isOpen, streams[position].progressCount > 0 else { return }
+        if streams[position].nextProgress <= now {
+            progress?.slot = streams[position].newest
+            schedule(UInt32(position))
         } else {
-            nextProgress = min(nextProgress ?? .max, streams[place].nextProgress)
+            nextProgress = min(nextProgress ?? .max, streams[position].nextProgress)
         }
     }
 

@@ -90,53 +90,53 @@ private struct Slots {
 
     @inline(__always)
     func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
-        var place = Int(truncatingIfNeeded: hash) & mask
-        while case let row = places[place], row != Self.gap {
+        var position = Int(truncatingIfNeeded: hash) & mask
+        while case let row = places[position], row != Self.gap {
             if matches(row) { return row }
-            place = (place + 1) & mask
+            position = (position + 1) & mask
         }
         return nil
     }
 
     mutating func insert(_ row: UInt32, _ hash: UInt32) {
-        var place = Int(truncatingIfNeeded: hash) & mask
-        while places[place] != Self.gap { place = (place + 1) & mask }
-        places[place] = row
+        var position = Int(truncatingIfNeeded: hash) & mask
+        while places[position] != Self.gap { position = (position + 1) & mask }
+        places[position] = row
         count += 1
     }
 
     /// Returns false if the row is not here.
     mutating func remove(_ row: UInt32, _ hash: (UInt32) -> UInt32) -> Bool {
-        var place = Int(truncatingIfNeeded: hash(row)) & mask
-        while places[place] != row {
-            if places[place] == Self.gap { return false }
-            place = (place + 1) & mask
+        var position = Int(truncatingIfNeeded: hash(row)) & mask
+        while places[position] != row {
+            if places[position] == Self.gap { return false }
+            position = (position + 1) & mask
         }
-        closeGap(at: place, hash)
+        closeGap(at: position, hash)
         count -= 1
         return true
     }
 
     /// Empties a slot. The one after it must be free.
-    mutating func take(at place: Int) -> UInt32? {
-        guard places[place] != Self.gap else { return nil }
+    mutating func take(at position: Int) -> UInt32? {
+        guard places[position] != Self.gap else { return nil }
         count -= 1
-        return exchange(&places[place], with: Self.gap)
+        return exchange(&places[position], with: Self.gap)
     }
 
     /// Moves later rows into the free slot if searches would no longer find them (Watch-H1).
     private mutating func closeGap(at emptied: Int, _ hash: (UInt32) -> UInt32) {
         var gap = emptied
-        var place = gap
+        var position = gap
         while true {
-            place = (place + 1) & mask
-            let row = places[place]
+            position = (position + 1) & mask
+            let row = places[position]
             guard row != Self.gap else { break }
             // The row may move if the free slot is between its preferred slot and its current one.
             let home = Int(truncatingIfNeeded: hash(row)) & mask
-            if (place - home) & mask >= (place - gap) & mask {
+            if (position - home) & mask >= (position - gap) & mask {
                 places[gap] = row
-                gap = place
+                gap = position
             }
         }
         places[gap] = Self.gap

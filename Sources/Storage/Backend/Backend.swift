@@ -32,7 +32,7 @@ package import Work
 
 /// The database of one member.
 package struct Backend: ~Copyable {
-    private let place = InPlace()
+    private let passedByAddress = PassedByAddress()
 
     /// When a batch is committed, and how much may be waiting for the disk.
     package struct Limits: Hashable, Sendable {

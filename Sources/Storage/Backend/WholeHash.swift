@@ -32,7 +32,7 @@ package struct WholeHash {
     private var elements: Cursor
     private var isInBucket = false
     private var isMeta = false
-    /// The hash of everything read so far. Final once `step` has finished.
+    /// The hash of everything read so far. Final once `runSlice` has finished.
     package private(set) var hash: UInt32 = 0
     /// The number of keys read so far, in all buckets.
     package private(set) var keyCount = 0
@@ -54,7 +54,7 @@ package struct WholeHash {
     }
 
     /// Reads the next keys.
-    package mutating func step(_ budget: inout Budget) throws(BoltError) -> Completion {
+    package mutating func runSlice(_ budget: inout Budget) throws(BoltError) -> Completion {
         while !budget.isSpent {
             if isInBucket, elements.isValid {
                 add(elements)
@@ -74,7 +74,7 @@ package struct WholeHash {
     /// Reads everything that is left, in one call.
     package mutating func finish() throws(BoltError) {
         var budget = Budget.unlimited
-        _ = try step(&budget)
+        _ = try runSlice(&budget)
     }
 
     private mutating func enterBucket() throws(BoltError) {

@@ -40,7 +40,7 @@ import Work
 ///                                                                      |                         |
 ///     put, delete --> [ transaction T+1 begins immediately ] <---------+   becameDurable(T) <----+
 package struct BoltFile: ~Copyable {
-    private let place = InPlace()
+    private let passedByAddress = PassedByAddress()
 
     /// The memory-mapped file. Longer than the file: it covers the whole reserved address range (BoltFile-P4).
     let mapping: ByteView

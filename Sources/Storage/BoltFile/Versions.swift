@@ -53,8 +53,8 @@ package struct FrozenVersion: Sendable {
 extension BoltFile {
     /// The newest state on disk. Its pages are not reused until `unpin` is called. Balance each call with `unpin`.
     package mutating func pin() -> FrozenVersion {
-        if let place = pins.firstIndex(where: { $0.transaction == durable.transaction }) {
-            pins[place].users += 1
+        if let position = pins.firstIndex(where: { $0.transaction == durable.transaction }) {
+            pins[position].users += 1
         } else {
             pins.append((durable.transaction, durable.highWater, 1))
         }
@@ -63,12 +63,12 @@ extension BoltFile {
 
     /// Ends one use of a pinned version.
     package mutating func unpin(_ version: FrozenVersion) {
-        guard let place = pins.firstIndex(where: { $0.transaction == version.meta.transaction }) else {
+        guard let position = pins.firstIndex(where: { $0.transaction == version.meta.transaction }) else {
             preconditionFailure("BoltFile-V1: version \(version.meta.transaction) is not pinned")
         }
-        pins[place].users -= 1
-        if pins[place].users == 0 {
-            pins.remove(at: place)
+        pins[position].users -= 1
+        if pins[position].users == 0 {
+            pins.remove(at: position)
             releasePages()
         }
     }

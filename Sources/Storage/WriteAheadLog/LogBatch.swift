@@ -75,7 +75,7 @@ package struct LogBatch: ~Copyable, Sendable {
     package mutating func add(_ entries: [Entry]) {
         // The elements of a span are used in place. Those of an array would be copied.
         let entries = entries.span
-        for place in entries.indices { add(entries[place]) }
+        for offset in entries.indices { add(entries[offset]) }
     }
 
     @inline(__always)

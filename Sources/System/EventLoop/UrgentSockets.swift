@@ -75,9 +75,9 @@ struct UrgentSockets {
     }
 
     mutating func remove(_ socket: Socket) {
-        guard let place = sockets.firstIndex(where: { $0 === socket }) else { return }
-        sockets.remove(at: place)
-        polls.remove(at: place)
+        guard let position = sockets.firstIndex(where: { $0 === socket }) else { return }
+        sockets.remove(at: position)
+        polls.remove(at: position)
     }
 
     /// There is urgent work. `now` is the beginning of the turn.

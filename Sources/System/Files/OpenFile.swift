@@ -105,18 +105,18 @@ package final class OpenFile: DiskFile, Sendable {
     /// piece by piece.
     package func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
         precondition(offset >= 0, "Files-S3: writing at \(offset)")
-        var place = offset
+        var position = offset
         // The system accepts at most 1024 pieces per call (IOV_MAX).
         for first in stride(from: 0, to: pieces.count, by: 1024) {
             let group = pieces[first..<min(first + 1024, pieces.count)]
             let total = group.reduce(0) { $0 + $1.count }
-            var done = total == 0 ? 0 : try gather(group, at: place)
+            var done = total == 0 ? 0 : try gather(group, at: position)
             // Usually everything has been written. Otherwise, write the incomplete pieces one by one.
             for piece in group {
                 let taken = min(done, piece.count)
-                if taken < piece.count { try write(piece.dropFirst(taken), at: place + taken) }
+                if taken < piece.count { try write(piece.dropFirst(taken), at: position + taken) }
                 done -= taken
-                place += piece.count
+                position += piece.count
             }
         }
     }

@@ -46,13 +46,13 @@ package enum ThisProcess {
     package static var environment: [(name: String, value: String)] {
         var found: [(String, String)] = []
         // SAFETY: the list ends with nil, and nothing in this process modifies it.
-        var place = unsafe environ
-        while let entry = unsafe place.pointee {
+        var position = unsafe environ
+        while let entry = unsafe position.pointee {
             let text = unsafe String(cString: entry)
             if let equals = text.firstIndex(of: "=") {
                 found.append((String(text[..<equals]), String(text[text.index(after: equals)...])))
             }
-            unsafe place += 1
+            unsafe position += 1
         }
         return found
     }

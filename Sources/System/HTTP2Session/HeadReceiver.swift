@@ -221,9 +221,9 @@ struct HeadReceiver {
     /// Returns whether a cached head equals the block so far, including this field. That head becomes the guess. If no
     /// cached head does, the equal part is copied to `own`.
     private mutating func findMatch(from left: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
-        let place = left.end(of: fields)
-        if left.list.nextOffset(after: place, ifFieldIs: name, value) == nil {
-            guard let other = known.first(where: { $0.list.continues(like: left.list, to: place, with: name, value) })
+        let position = left.end(of: fields)
+        if left.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
+            guard let other = known.first(where: { $0.list.continues(like: left.list, to: position, with: name, value) })
             else {
                 diverge(from: left)
                 return false

@@ -75,15 +75,15 @@ package final class HeaderList {
         let bytes = 8 + name.count + value.count
         if capacity - used < bytes { grow(by: bytes) }
         // SAFETY: `grow` has reserved `bytes` bytes after `used`. The views do not point into this buffer.
-        let place = unsafe base + used
-        unsafe place.storeBytes(of: UInt32(name.count), as: UInt32.self)
-        unsafe place.storeBytes(of: UInt32(value.count), toByteOffset: 4, as: UInt32.self)
+        let pointer = unsafe base + used
+        unsafe pointer.storeBytes(of: UInt32(name.count), as: UInt32.self)
+        unsafe pointer.storeBytes(of: UInt32(value.count), toByteOffset: 4, as: UInt32.self)
         unsafe name.withUnsafeBytes { source in
-            if let start = source.baseAddress { unsafe (place + 8).copyMemory(from: start, byteCount: source.count) }
+            if let start = source.baseAddress { unsafe (pointer + 8).copyMemory(from: start, byteCount: source.count) }
         }
         unsafe value.withUnsafeBytes { source in
             guard let start = source.baseAddress else { return }
-            unsafe (place + 8 + name.count).copyMemory(from: start, byteCount: source.count)
+            unsafe (pointer + 8 + name.count).copyMemory(from: start, byteCount: source.count)
         }
         used += bytes
         count += 1
@@ -132,28 +132,28 @@ package final class HeaderList {
     /// The size of all fields in this buffer, in bytes.
     var usedBytes: Int { used }
 
-    /// If the field at offset `place` has this name and value, returns the offset of the next field; otherwise nil.
-    func nextOffset(after place: Int, ifFieldIs name: ByteView, _ value: ByteView) -> Int? {
-        guard place < used else { return nil }
-        // SAFETY: a field begins at `place`, which is 0 or a result of this method. `append` has written two lengths
+    /// If the field at offset `pointer` has this name and value, returns the offset of the next field; otherwise nil.
+    func nextOffset(after pointer: Int, ifFieldIs name: ByteView, _ value: ByteView) -> Int? {
+        guard pointer < used else { return nil }
+        // SAFETY: a field begins at `pointer`, which is 0 or a result of this method. `append` has written two lengths
         // there, followed by as many bytes as they specify.
-        let here = unsafe UnsafeRawPointer(base) + place
+        let here = unsafe UnsafeRawPointer(base) + pointer
         guard unsafe Int(here.loadUnaligned(as: UInt32.self)) == name.count,
             unsafe Int(here.loadUnaligned(fromByteOffset: 4, as: UInt32.self)) == value.count,
             unsafe ByteView(unsafeStart: here + 8, count: name.count) == name,
             unsafe ByteView(unsafeStart: here + 8 + name.count, count: value.count) == value
         else { return nil }
-        return place + 8 + name.count + value.count
+        return pointer + 8 + name.count + value.count
     }
 
-    /// Whether both lists are equal up to offset `place`, and this one continues with a field of this name and value.
-    func continues(like other: HeaderList, to place: Int, with name: ByteView, _ value: ByteView) -> Bool {
-        guard place <= used, place <= other.used else { return false }
-        // SAFETY: both lists contain at least `place` bytes, as checked above.
+    /// Whether both lists are equal up to offset `pointer`, and this one continues with a field of this name and value.
+    func continues(like other: HeaderList, to pointer: Int, with name: ByteView, _ value: ByteView) -> Bool {
+        guard pointer <= used, pointer <= other.used else { return false }
+        // SAFETY: both lists contain at least `pointer` bytes, as checked above.
         let (mine, others) = unsafe (
-            ByteView(unsafeStart: base, count: place), ByteView(unsafeStart: other.base, count: place)
+            ByteView(unsafeStart: base, count: pointer), ByteView(unsafeStart: other.base, count: pointer)
         )
-        return mine == others && nextOffset(after: place, ifFieldIs: name, value) != nil
+        return mine == others && nextOffset(after: pointer, ifFieldIs: name, value) != nil
     }
 
     // MARK: Reading
@@ -166,22 +166,22 @@ package final class HeaderList {
         package let value: ByteView
     }
 
-    /// SAFETY (`@safe`): `place` moves from field to field and stops at `end`. `append` has written whole fields in
+    /// SAFETY (`@safe`): `pointer` moves from field to field and stops at `end`. `append` has written whole fields in
     /// between.
     @safe
     package struct Iterator: IteratorProtocol {
-        var place: UnsafeRawPointer
+        var pointer: UnsafeRawPointer
         let end: UnsafeRawPointer
 
         package mutating func next() -> Field? {
-            guard unsafe place < end else { return nil }
-            let name = Int(unsafe place.loadUnaligned(as: UInt32.self))
-            let value = Int(unsafe place.loadUnaligned(fromByteOffset: 4, as: UInt32.self))
+            guard unsafe pointer < end else { return nil }
+            let name = Int(unsafe pointer.loadUnaligned(as: UInt32.self))
+            let value = Int(unsafe pointer.loadUnaligned(fromByteOffset: 4, as: UInt32.self))
             let field = unsafe Field(
-                name: ByteView(unsafeStart: place + 8, count: name),
-                value: ByteView(unsafeStart: place + 8 + name, count: value))
+                name: ByteView(unsafeStart: pointer + 8, count: name),
+                value: ByteView(unsafeStart: pointer + 8 + name, count: value))
             // SAFETY: the next field begins after the value.
-            unsafe place += 8 + name + value
+            unsafe pointer += 8 + name + value
             return field
         }
     }
@@ -205,7 +205,7 @@ package final class HeaderList {
 extension HeaderList: Sequence {
     package func makeIterator() -> Iterator {
         // SAFETY: `used` bytes were written at `base`.
-        unsafe Iterator(place: UnsafeRawPointer(base), end: UnsafeRawPointer(base) + used)
+        unsafe Iterator(pointer: UnsafeRawPointer(base), end: UnsafeRawPointer(base) + used)
     }
 }
 

@@ -54,10 +54,10 @@ package final class SessionMemory {
 
     // SAFETY: sessions retain this object, so nghttp2 has no blocks any more.
     deinit {
-        for place in 0..<Self.classes {
+        for position in 0..<Self.classes {
             // SAFETY: blocks in the list were allocated in `allocate`, and nothing else refers to them.
-            while let block = unsafe freeLists[place].first {
-                unsafe freeLists[place].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+            while let block = unsafe freeLists[position].first {
+                unsafe freeLists[position].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
                 unsafe block.deallocate()
             }
         }
@@ -68,8 +68,8 @@ package final class SessionMemory {
     private var owned = 0
 
     /// The number of free blocks.
-    // SAFETY: `place` is a valid index of `freeLists`.
-    package var freeBlocks: Int { (0..<Self.classes).reduce(0) { sum, place in unsafe sum + freeLists[place].count } }
+    // SAFETY: `position` is a valid index of `freeLists`.
+    package var freeBlocks: Int { (0..<Self.classes).reduce(0) { sum, position in unsafe sum + freeLists[position].count } }
 
     /// The number of blocks that nghttp2 is using.
     package var usedBlocks: Int { owned - freeBlocks }
@@ -77,15 +77,15 @@ package final class SessionMemory {
     /// Allocates a block of at least `bytes` bytes.
     @unsafe
     func allocate(_ bytes: Int) -> UnsafeMutableRawPointer {
-        let place = bytes <= 0 ? 0 : min((bytes &- 1) / Self.stepBytes, Self.classes)
-        // SAFETY: `place` is a valid index of `freeLists`. A free block is removed from its list; its header already
+        let position = bytes <= 0 ? 0 : min((bytes &- 1) / Self.stepBytes, Self.classes)
+        // SAFETY: `position` is a valid index of `freeLists`. A free block is removed from its list; its header already
         // contains its size.
-        if let block = unsafe freeLists[place].first {
-            unsafe freeLists[place].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
-            unsafe freeLists[place].count &-= 1
+        if let block = unsafe freeLists[position].first {
+            unsafe freeLists[position].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+            unsafe freeLists[position].count &-= 1
             return unsafe block + Self.headBytes
         }
-        let size = place < Self.classes ? (place + 1) * Self.stepBytes : bytes
+        let size = position < Self.classes ? (position + 1) * Self.stepBytes : bytes
         owned += 1
         let block = UnsafeMutableRawPointer.allocate(byteCount: Self.headBytes + size, alignment: 16)
         // SAFETY: the new block is larger than its header. `resize` reads the size.
@@ -100,15 +100,15 @@ package final class SessionMemory {
     func free(_ pointer: UnsafeMutableRawPointer) {
         let block = unsafe pointer - Self.headBytes
         let size = unsafe block.load(as: Int.self)
-        let place = min((size &- 1) / Self.stepBytes, Self.classes)
-        guard place < Self.classes, unsafe freeLists[place].count < Self.most else {
+        let position = min((size &- 1) / Self.stepBytes, Self.classes)
+        guard position < Self.classes, unsafe freeLists[position].count < Self.most else {
             owned -= 1
             return unsafe block.deallocate()
         }
-        unsafe block.storeBytes(of: freeLists[place].first, toByteOffset: 8, as: UnsafeMutableRawPointer?.self)
-        // SAFETY: nghttp2 no longer uses the block. `place` is a valid index of `freeLists`.
-        unsafe freeLists[place].first = block
-        unsafe freeLists[place].count &+= 1
+        unsafe block.storeBytes(of: freeLists[position].first, toByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+        // SAFETY: nghttp2 no longer uses the block. `position` is a valid index of `freeLists`.
+        unsafe freeLists[position].first = block
+        unsafe freeLists[position].count &+= 1
     }
 
     /// Returns a block of at least `bytes` bytes with the same content. It may be the same block.

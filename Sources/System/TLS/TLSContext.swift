@@ -347,8 +347,8 @@ struct RevokedSerials: Sendable {
         defer { unsafe X509_CRL_free(list) }
         guard let entries = unsafe X509_CRL_get_REVOKED(list) else { return }
         // SAFETY: the entries belong to the list, which exists until the end of this function.
-        for place in unsafe 0..<OPENSSL_sk_num(entries) {
-            guard let entry = unsafe OPENSSL_sk_value(entries, place) else { continue }
+        for position in unsafe 0..<OPENSSL_sk_num(entries) {
+            guard let entry = unsafe OPENSSL_sk_value(entries, position) else { continue }
             serials.insert(unsafe Certificate.hex(X509_REVOKED_get0_serialNumber(OpaquePointer(entry))))
         }
     }

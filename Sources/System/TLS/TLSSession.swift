@@ -267,9 +267,9 @@ package final class TLSSession: @unchecked Sendable {
         }
         // SAFETY: the list exists during the verification.
         let stack = unsafe X509_STORE_CTX_get0_chain(store)
-        let chain = unsafe (0..<tls_chain_count(stack)).compactMap { place in
+        let chain = unsafe (0..<tls_chain_count(stack)).compactMap { position in
             // Retain each certificate, because the list does not belong to us.
-            unsafe tls_chain_at(stack, place).map { x509 in
+            unsafe tls_chain_at(stack, position).map { x509 in
                 _ = unsafe X509_up_ref(x509)
                 return unsafe Certificate(owning: x509)
             }

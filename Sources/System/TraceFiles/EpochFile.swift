@@ -41,7 +41,7 @@ package struct TraceNames: Sendable {
     }
 
     /// The epoch and number in a trace file's name; nil if it is not a trace file of this member.
-    package func place(ofFileNamed name: String) -> (epoch: BootEpoch, number: Int)? {
+    package func position(ofFileNamed name: String) -> (epoch: BootEpoch, number: Int)? {
         let parts = name.split(separator: "-")
         guard parts.count == 3, parts[0] == "\(member)", parts[2].hasSuffix(".ndjson") else { return nil }
         guard let epoch = UInt64(parts[1]), let number = Int(parts[2].dropLast(7)) else { return nil }
@@ -50,7 +50,7 @@ package struct TraceNames: Sendable {
 
     package func traceFiles(on disk: some Disk) throws(DiskError) -> [String] {
         var places: [(epoch: BootEpoch, number: Int)] = []
-        for name in try disk.list(directory) { if let place = place(ofFileNamed: name) { places.append(place) } }
+        for name in try disk.list(directory) { if let position = position(ofFileNamed: name) { places.append(position) } }
         return places.sorted { ($0.epoch, $0.number) < ($1.epoch, $1.number) }.map { traceFile($0.epoch, $0.number) }
     }
 
@@ -59,7 +59,7 @@ package struct TraceNames: Sendable {
         try disk.createDirectories(directory)
         var last = BootEpoch(rawValue: 0)
         for name in try disk.list(directory) {
-            if let place = place(ofFileNamed: name) { last = max(last, place.epoch) }
+            if let position = position(ofFileNamed: name) { last = max(last, position.epoch) }
         }
         if try disk.status(of: epochFile) != nil {
             let text = try disk.contents(of: epochFile, limit: 64).lossyText

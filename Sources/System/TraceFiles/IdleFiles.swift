@@ -40,9 +40,9 @@ enum IdleFiles {
         var kept = ByteBuffer()
         kept.append(lines[0].text.view)
         var end = 1
-        for place in lines.indices where lines[place].isNews {
-            let first = max(end, place - context)
-            end = min(lines.count, place + context + 1)
+        for position in lines.indices where lines[position].isNews {
+            let first = max(end, position - context)
+            end = min(lines.count, position + context + 1)
             for line in lines[first..<end] { kept.append(line.text.view) }
         }
         if kept.count < text.count { try disk.replace(path, with: kept.view) }
@@ -50,9 +50,9 @@ enum IdleFiles {
 
     private static func occurs(_ pattern: ByteView, in line: ByteView) -> Bool {
         var rest = line
-        while let place = rest.firstIndex(of: pattern[0]) {
-            if rest.dropFirst(place).starts(with: pattern) { return true }
-            rest = rest.dropFirst(place + 1)
+        while let position = rest.firstIndex(of: pattern[0]) {
+            if rest.dropFirst(position).starts(with: pattern) { return true }
+            rest = rest.dropFirst(position + 1)
         }
         return false
     }

@@ -85,11 +85,11 @@ private struct Declaration<Descriptor: TypeDescriptor> {
     let path: Path
 
     /// `outer` is the message that contains this type.
-    init(_ descriptor: Descriptor, in file: FileDescriptor, _ outer: Declaration<MessageDescriptor>?, _ place: Path) {
+    init(_ descriptor: Descriptor, in file: FileDescriptor, _ outer: Declaration<MessageDescriptor>?, _ location: Path) {
         self.descriptor = descriptor
         fullName = (outer?.fullName ?? file.package) + "." + descriptor.name
         swiftName = (outer.map { $0.swiftName + "." } ?? "") + (descriptor.swiftName ?? descriptor.name)
-        path = (outer?.path ?? []) + place
+        path = (outer?.path ?? []) + location
     }
 }
 
@@ -149,13 +149,13 @@ struct Model {
             let (descriptor, fullName) = (declaration.descriptor, declaration.fullName)
             var fields: [Field] = []
             for (index, field) in descriptor.fields.enumerated() {
-                let place = declaration.path + [2, UInt64(index)]
-                fields.append(try resolve(field, of: descriptor, named: fullName, file, place))
+                let location = declaration.path + [2, UInt64(index)]
+                fields.append(try resolve(field, of: descriptor, named: fullName, file, location))
             }
             var oneofs: [(name: String, comment: String)] = []
             for (index, name) in descriptor.oneofs.enumerated() where fields.contains(where: { $0.oneof == name }) {
-                let place = declaration.path + [8, UInt64(index)]
-                oneofs.append((name, try comment(at: place, of: "\(fullName).\(name)", in: file)))
+                let location = declaration.path + [8, UInt64(index)]
+                oneofs.append((name, try comment(at: location, of: "\(fullName).\(name)", in: file)))
             }
             found.append(
                 Message(
@@ -173,8 +173,8 @@ struct Model {
             let (descriptor, fullName) = (declaration.descriptor, declaration.fullName)
             var cases: [(name: String, number: Int32, comment: String)] = []
             for (index, value) in descriptor.values.enumerated() {
-                let place = declaration.path + [2, UInt64(index)]
-                let text = try comment(at: place, of: "\(fullName).\(value.name)", in: file)
+                let location = declaration.path + [2, UInt64(index)]
+                let text = try comment(at: location, of: "\(fullName).\(value.name)", in: file)
                 cases.append((caseName(value, prefix: descriptor.prefix), value.number, text))
             }
             found.append(
@@ -198,33 +198,33 @@ struct Model {
         _ field: FieldDescriptor, of message: MessageDescriptor, named fullName: String,
         _ file: FileDescriptor, _ path: Path
     ) throws(GeneratorError) -> Field {
-        let place = "\(file.name): \(fullName).\(field.name)"
+        let location = "\(file.name): \(fullName).\(field.name)"
         guard let kind = field.kind else {
-            throw GeneratorError(description: "\(place) has a type that is not supported (see options.proto)")
+            throw GeneratorError(description: "\(location) has a type that is not supported (see options.proto)")
         }
         var type = field.swiftType ?? ""
         var zeroCase: String?
         if kind == .message || kind == .enumeration {
             guard let named = types[field.typeName] else {
-                throw GeneratorError(description: "\(place): there is no \(field.typeName) in this module")
+                throw GeneratorError(description: "\(location): there is no \(field.typeName) in this module")
             }
             type = named.swiftName
             zeroCase = named.zeroCase
             if message.hasView, kind == .message, !named.hasView {
-                throw GeneratorError(description: "\(place): \(type) has no view, so \(fullName) cannot have one")
+                throw GeneratorError(description: "\(location): \(type) has no view, so \(fullName) cannot have one")
             }
         } else if let wanted = field.swiftType {
             let unsigned = ["Term", "LogIndex", "MemberID", "ClusterID"].contains(wanted)
             let signed = ["Revision", "LeaseID"].contains(wanted)
             guard unsigned && kind == .uint64 || signed && kind == .int64 else {
-                throw GeneratorError(description: "\(place) cannot be a \(wanted)")
+                throw GeneratorError(description: "\(location) cannot be a \(wanted)")
             }
         } else {
             type = swiftScalar(kind)
         }
-        let presence = try presence(of: field, kind, file, place)
+        let presence = try presence(of: field, kind, file, location)
         if message.hasView, presence == .packed || (presence == .repeated && kind.isNumber) {
-            throw GeneratorError(description: "\(place): a message with repeated numbers cannot have a view")
+            throw GeneratorError(description: "\(location): a message with repeated numbers cannot have a view")
         }
         return Field(
             descriptor: field, kind: kind, presence: presence, name: field.swiftName ?? lowerCamel(field.name),
@@ -233,13 +233,13 @@ struct Model {
     }
 
     private func presence(
-        of field: FieldDescriptor, _ kind: FieldDescriptor.Kind, _ file: FileDescriptor, _ place: String
+        of field: FieldDescriptor, _ kind: FieldDescriptor.Kind, _ file: FileDescriptor, _ location: String
     ) throws(GeneratorError) -> Field.Presence {
         if field.isAbsentAsEmpty, field.label != .required || kind != .message {
-            throw GeneratorError(description: "\(place): swift.absent_as_empty is for required messages")
+            throw GeneratorError(description: "\(location): swift.absent_as_empty is for required messages")
         }
         if field.isImplicit, file.isProto3 || field.label != .optional || kind == .message {
-            throw GeneratorError(description: "\(place): swift.implicit is for optional scalars of proto2")
+            throw GeneratorError(description: "\(location): swift.implicit is for optional scalars of proto2")
         }
         switch field.label {
         case .required: return field.isAbsentAsEmpty ? .emptyWhenAbsent : .required

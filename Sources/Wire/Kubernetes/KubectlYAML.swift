@@ -104,17 +104,17 @@ package struct KubectlYAML {
         word(quote)
         // kubectl escapes every character of a text that begins with a byte order mark.
         let escapesAll = characters.first == "\u{FEFF}"
-        for (place, character) in characters.enumerated() {
-            let isInside = place > 0 && place < characters.count - 1
-            let isBreakable = mayBreak && character == " " && isInside && characters[place - 1] != " "
+        for (position, character) in characters.enumerated() {
+            let isInside = position > 0 && position < characters.count - 1
+            let isBreakable = mayBreak && character == " " && isInside && characters[position - 1] != " "
             if style == .doubleQuoted, escapesAll || character.needsEscape {
                 put(all: character.escaped)
-            } else if isBreakable, column > Self.width, style == .doubleQuoted || characters[place + 1] != " " {
+            } else if isBreakable, column > Self.width, style == .doubleQuoted || characters[position + 1] != " " {
                 // A reader turns the line break into the space again, and ignores spaces at the start of a line.
                 startLine(at: indent)
-                if characters[place + 1] == " " { put("\\") }
+                if characters[position + 1] == " " { put("\\") }
             } else {
-                if column == 0, place > 0, !character.isLineBreak { startLine(at: indent) }
+                if column == 0, position > 0, !character.isLineBreak { startLine(at: indent) }
                 if style == .singleQuoted, character == "'" { put("'") }
                 put(character)
             }

@@ -107,9 +107,9 @@ extension JSONValue {
             new = self[name]
             new?.set(Array(path.dropFirst()), to: value)
         }
-        let place = members.firstIndex { $0.name == name } ?? members.count
+        let position = members.firstIndex { $0.name == name } ?? members.count
         members.removeAll { $0.name == name }
-        if let new { members.insert(Member(name, new), at: place) }
+        if let new { members.insert(Member(name, new), at: position) }
         self = .object(members)
     }
 }

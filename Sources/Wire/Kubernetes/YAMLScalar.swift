@@ -124,18 +124,18 @@ struct YAMLScalar {
     /// At the first difference, letters come after all other characters, and digits are compared as whole numbers.
     func precedes(_ other: YAMLScalar) -> Bool {
         let (ours, theirs) = (characters, other.characters)
-        guard let place = zip(ours.indices, theirs).first(where: { ours[$0] != $1 })?.0 else {
+        guard let position = zip(ours.indices, theirs).first(where: { ours[$0] != $1 })?.0 else {
             return ours.count < theirs.count
         }
-        let (one, two) = (ours[place], theirs[place])
+        let (one, two) = (ours[position], theirs[position])
         if one.isLetter || two.isLetter { return one.isLetter && two.isLetter ? one < two : two.isLetter }
         // A zero is a leading one only if the number has no other digit before it.
         let hasBegun =
-            (one == "0" || two == "0") && ours[..<place].reversed().prefix(while: \.isDigit).contains { $0 != "0" }
+            (one == "0" || two == "0") && ours[..<position].reversed().prefix(while: \.isDigit).contains { $0 != "0" }
         func rank(_ key: [Unicode.Scalar]) -> (Int64, Int, Unicode.Scalar) {
             // One key can be compared with all others, so this must not read a million digits.
-            let digits = key[place...].prefix(64).prefix(while: \.isDigit)
-            return (digits.reduce(hasBegun ? 1 : 0) { $0 &* 10 &+ Int64($1.value - 48) }, digits.count, key[place])
+            let digits = key[position...].prefix(64).prefix(while: \.isDigit)
+            return (digits.reduce(hasBegun ? 1 : 0) { $0 &* 10 &+ Int64($1.value - 48) }, digits.count, key[position])
         }
         return rank(ours) < rank(theirs)
     }

@@ -69,7 +69,7 @@ private func withSpecialCharacters(_ view: ByteView) -> String {
     var text: [UInt8] = []
     text.reserveCapacity(bytes.count)
     var (parser, input) = (Unicode.UTF8.ForwardParser(), bytes.makeIterator())
-    var place = 0
+    var position = 0
     while true {
         let length: Int
         var isKept = false
@@ -80,11 +80,11 @@ private func withSpecialCharacters(_ view: ByteView) -> String {
         case .error(let count): length = count
         case .emptyInput: return String(decoding: text, as: UTF8.self)
         }
-        for byte in bytes[place..<(place + length)] {
+        for byte in bytes[position..<(position + length)] {
             // The UTF-8 of a special character. Its last eight bits are those of the byte.
             if isKept { text.append(byte) } else { text += [lead, 0x8F, 0xBC | byte >> 6, 0x80 | byte & 0x3F] }
         }
-        place += length
+        position += length
     }
 }
 

@@ -51,8 +51,8 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     public var description: String {
-        let place = path.isEmpty ? "" : ", in field " + path.map { String($0) }.joined(separator: ".")
-        return "at byte \(offset)\(place): \(reason)"
+        let location = path.isEmpty ? "" : ", in field " + path.map { String($0) }.joined(separator: ".")
+        return "at byte \(offset)\(location): \(reason)"
     }
 
     private var reason: String {

@@ -132,10 +132,10 @@ public struct WireReader: Sendable {
     @inlinable
     mutating func length(_ field: WireField) throws(WireError) -> Int {
         guard field.wireType == 2 else { throw mismatch(field, expected: 2) }
-        let place = position
-        let length = try varint(field: field.number, from: place)
+        let slot = position
+        let length = try varint(field: field.number, from: slot)
         guard length <= UInt64(end - position) else {
-            throw WireError(.truncated, at: place, field: field.number)
+            throw WireError(.truncated, at: slot, field: field.number)
         }
         return Int(length)
     }

@@ -185,7 +185,7 @@ struct StoreBenchmarks {
                 while progress != .finished {
                     let before = cpuNanoseconds()
                     slice = Budget(WorkLimits().slice)
-                    progress = try work.store.step(cursor, from: work.backend, &slice)
+                    progress = try work.store.runSlice(cursor, from: work.backend, &slice)
                     longest = max(longest, cpuNanoseconds() - before)
                 }
                 if cursor.isLong {

@@ -144,7 +144,7 @@ struct CompactionTests {
         #expect(try rejection { _ = try fixture.range(request) } == .compacted)
         for _ in 0..<20 { try fixture.compactionStep() }
         #expect(fixture.store.isCompacting && fixture.store.isCompactionWaiting)
-        while try !fixture.step(cursor, budget: 1) {}
+        while try !fixture.runSlice(cursor, budget: 1) {}
         let reply = try fixture.wholeReply(of: cursor)
         #expect(try RangeResponse(decoding: reply).kvs == expected)
         #expect(fixture.store.isCompactionWaiting == false)
@@ -170,7 +170,7 @@ struct CompactionTests {
         var isDone = false
         while !isDone {
             var slice = Budget(4)
-            isDone = try fixture.store.step(cursor, from: fixture.backend, &slice) == .finished
+            isDone = try fixture.store.runSlice(cursor, from: fixture.backend, &slice) == .finished
             var buffer = ByteBuffer()
             cursor.takePiece(header: isDone ? whole.header : nil, into: &buffer)
             guard !buffer.isEmpty else { continue }

@@ -83,7 +83,7 @@ final class Fixture {
         guard let cursor = try store.range(view, header, from: backend, &slice, into: &buffer) else {
             return try RangeResponse(decoding: buffer.slice())
         }
-        while try !step(cursor, budget: budget) {}
+        while try !runSlice(cursor, budget: budget) {}
         return try RangeResponse(decoding: wholeReply(of: cursor, budget: budget))
     }
 
@@ -107,14 +107,14 @@ final class Fixture {
     }
 
     /// Returns whether the response is complete.
-    func step(_ cursor: ResponseCursor, budget: Int) throws -> Bool {
+    func runSlice(_ cursor: ResponseCursor, budget: Int) throws -> Bool {
         var slice = Budget(budget)
-        return try store.step(cursor, from: backend, &slice) == .finished
+        return try store.runSlice(cursor, from: backend, &slice) == .finished
     }
 
-    func step(_ cursor: HashCursor, budget: Int) throws -> Bool {
+    func runSlice(_ cursor: HashCursor, budget: Int) throws -> Bool {
         var slice = Budget(budget)
-        return try store.step(cursor, from: backend, &slice) == .finished
+        return try store.runSlice(cursor, from: backend, &slice) == .finished
     }
 
     func compactionStep(budget: Int = 1000) throws {
@@ -165,7 +165,7 @@ final class Fixture {
         }
         let count = buffer.count
         #expect(count == 0)
-        repeat { try whileResponding(self) } while try !step(cursor, budget: budget)
+        repeat { try whileResponding(self) } while try !runSlice(cursor, budget: budget)
         return try wholeReply(of: cursor, budget: budget)
     }
 
@@ -183,7 +183,7 @@ final class Fixture {
 
     func hash(_ revision: Int64 = 0, budget: Int = 1000) throws -> (hash: UInt32, compacted: Int64) {
         let cursor = try store.openHash(at: Revision(rawValue: revision))
-        while try !step(cursor, budget: budget) {}
+        while try !runSlice(cursor, budget: budget) {}
         return (cursor.result.hash, cursor.result.compacted.rawValue)
     }
 

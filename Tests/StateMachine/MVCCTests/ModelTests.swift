@@ -156,7 +156,7 @@ private final class Trial {
                 fixture.store.abandon(range.cursor)
                 return false
             }
-            guard try fixture.step(range.cursor, budget: 1 + random.roll(4)) else {
+            guard try fixture.runSlice(range.cursor, budget: 1 + random.roll(4)) else {
                 return true
             }
             let reply = try fixture.wholeReply(of: range.cursor)
@@ -164,7 +164,7 @@ private final class Trial {
             return false
         }
         hashes = try hashes.filter { hash in
-            guard try fixture.step(hash.cursor, budget: 1 + random.roll(9)) else {
+            guard try fixture.runSlice(hash.cursor, budget: 1 + random.roll(9)) else {
                 return true
             }
             #expect(hash.cursor.result.hash == hash.expected, "\(label)")

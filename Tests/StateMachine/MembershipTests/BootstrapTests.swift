@@ -140,7 +140,7 @@ struct AnnouncementTests {
     func decision(current: String, target: String, servers: [String], step: ClusterVersion.Step?) {
         let servers = servers.map { ClusterVersion($0) }
         #expect(
-            ClusterVersion.step(from: ClusterVersion(current), downgrade: ClusterVersion(target), servers: servers)
+            ClusterVersion.decide(from: ClusterVersion(current), downgrade: ClusterVersion(target), servers: servers)
                 == step)
     }
 }

@@ -62,7 +62,7 @@ struct GoldenBackendTests {
         // The result does not depend on the number of steps.
         var slow = try WholeHash(of: frozen, .server)
         var slice = Budget(3)
-        while try slow.step(&slice) != .finished { slice = Budget(3) }
+        while try slow.runSlice(&slice) != .finished { slice = Budget(3) }
         #expect(slow.hash == expect["maintenanceHash"]?.integer())
     }
 

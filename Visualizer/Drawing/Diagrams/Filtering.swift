@@ -71,9 +71,9 @@ extension Filter {
         var first: Int?
         var last = range.lowerBound
         for position in range {
-            let place = Int(history.order[position])
-            if let selection, !selection.isAbout(place) { continue }
-            let event = history.record(at: place).event
+            let slot = Int(history.order[position])
+            if let selection, !selection.isAbout(slot) { continue }
+            let event = history.record(at: slot).event
             let isMatch =
                 (terms.map { terms in event.terms.contains { terms.contains($0.rawValue) } } ?? true)
                 && (indexes.map { indexes in event.indexes.map { $0.overlaps(indexes) } ?? false } ?? true)

@@ -90,7 +90,7 @@ package struct MVCCPicture {
     private var requests: [Revision: TraceMethod] = [:]
     private var listed: [ListedRequest] = []
     /// For each watcher, the position of its request in `listed`.
-    private var watchers: [WatcherName: (place: Int, created: WatcherCreated)] = [:]
+    private var watchers: [WatcherName: (position: Int, created: WatcherCreated)] = [:]
     /// The records that each compaction removed.
     private var removed: [Revision: [TraceRevision]] = [:]
     /// The gRPC status code for a revision that was compacted or does not exist yet.
@@ -293,19 +293,19 @@ package struct MVCCPicture {
 
     /// Events up to a revision were sent to a watcher.
     private mutating func add(_ sent: WatchEventsSent) {
-        guard let (place, watcher) = watchers[WatcherName(stream: sent.stream, watcher: sent.watcher)] else { return }
+        guard let (position, watcher) = watchers[WatcherName(stream: sent.stream, watcher: sent.watcher)] else { return }
         let delivered = space.records.filter {
             $0.written.main >= watcher.start && $0.written.main <= sent.revision && watcher.watches($0.key)
                 && request.filter.allows(key: $0.written.key)
         }
-        if delivered.isEmpty { return listed[place].reply = "only changes that are not drawn" }
+        if delivered.isEmpty { return listed[position].reply = "only changes that are not drawn" }
         let events = delivered.prefix(2).map { record in
             let type = record.written.change == .delete ? "DELETE" : "PUT"
             return "\(name(of: record))  →  event \(type) \(content(of: record))"
         }
         let more = delivered.count > 2 ? ["\(delivered.count - 2) more"] : []
-        listed[place].reply = (events + more).joined(separator: "  ·  ")
-        listed[place].target = delivered.first?.revision
+        listed[position].reply = (events + more).joined(separator: "  ·  ")
+        listed[position].target = delivered.first?.revision
     }
 
     /// The name of the record in the file: `5.0`, or `6.0 t` for a tombstone.
@@ -373,7 +373,7 @@ package struct MVCCPicture {
     private func paintHead(_ sheet: inout Sheet) {
         sheet.cell(0, 0, Words("revision →", size: 10, isBold: true), alignment: .left)
         sheet.cell(0, 1, Words("request", color: Palette.quiet), alignment: .left)
-        for (place, revision) in columns.enumerated() {
+        for (position, revision) in columns.enumerated() {
             let isLimit = revision == space.compacted
             let color = isCompacted(revision) && !isLimit ? Palette.faint : nil
             var runs = [Run("\(revision)", color: color, isBold: true, size: 12)]
@@ -381,8 +381,8 @@ package struct MVCCPicture {
             let marks = marks { $0.column == revision }
             if !marks.isEmpty { runs.append(Run("  " + marks, isBold: true, size: 10)) }
             let name = Words(name(ofRequestAt: revision), size: 8.5, color: Palette.quiet)
-            sheet.cell(place + 1, 0, Words(lines: [runs]), ground(revision), classes: "revision")
-            sheet.cell(place + 1, 1, name, ground(revision))
+            sheet.cell(position + 1, 0, Words(lines: [runs]), ground(revision), classes: "revision")
+            sheet.cell(position + 1, 1, name, ground(revision))
         }
     }
 
@@ -414,15 +414,15 @@ package struct MVCCPicture {
         let state = last?.written.change == .delete ? "\(generations), deleted" : generations
         let head = [[Run(shown(key), isBold: true, size: 12)], [Run(state, color: Palette.quiet, size: 8)]]
         sheet.cell(0, row, Words(lines: head), alignment: .left, tooltip: key.view.quoted)
-        for (place, revision) in columns.enumerated() {
+        for (position, revision) in columns.enumerated() {
             if let record = records[revision]?.last(where: { $0.key == key }) {
                 sheet.cell(
-                    place + 1, row, words(record), look(record), tooltip: tooltip(record), classes: classes(record))
+                    position + 1, row, words(record), look(record), tooltip: tooltip(record), classes: classes(record))
             } else {
                 // A line for as long as the key exists. Nothing before it was created or after it was deleted.
                 let exists = space.record(of: key, at: revision) != nil
                 let line = exists ? Words("────────", size: 8, color: Palette.rule) : " "
-                sheet.cell(place + 1, row, line, ground(revision))
+                sheet.cell(position + 1, row, line, ground(revision))
             }
         }
     }
@@ -484,7 +484,7 @@ package struct MVCCPicture {
             [Run("in the file, by main.sub", color: Palette.quiet, size: 8)],
         ]
         sheet.cell(0, row, Words(lines: head), alignment: .left)
-        for (place, revision) in columns.enumerated() {
+        for (position, revision) in columns.enumerated() {
             let all = records[revision] ?? []
             let lines = all.prefix(3).map { record in
                 let color = record.isRemoved ? Palette.faint : nil
@@ -495,7 +495,7 @@ package struct MVCCPicture {
             let more = all.count > 3 ? [[Run("+ \(all.count - 3)", color: Palette.quiet, size: 8)]] : []
             let look = BoxLook(fill: Palette.paper, line: Palette.text, lineWidth: 1.2)
             let isGone = all.allSatisfy(\.isRemoved)
-            sheet.cell(place + 1, row, Words(lines: lines + more), isGone ? Self.removedLook : look, classes: "bucket")
+            sheet.cell(position + 1, row, Words(lines: lines + more), isGone ? Self.removedLook : look, classes: "bucket")
         }
     }
 

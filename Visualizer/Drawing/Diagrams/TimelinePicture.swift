@@ -80,17 +80,17 @@ package struct TimelinePicture: ClusterScene {
     mutating func walk() {
         let shown = history.shown()
         start = shown.first?.moment ?? 0
-        for place in shown where !history.isSuspended(place.event) {
-            (now, current) = (place.moment, place.event)
-            let record = history.record(at: place.event)
+        for slot in shown where !history.isSuspended(slot.event) {
+            (now, current) = (slot.moment, slot.event)
+            let record = history.record(at: slot.event)
             replicas[record.member, default: Replica(record.member)].apply(record.event)
             guard let lane = lanes[record.member] else {
-                if range.contains(place.position) { footnotes.omit("unselected event") }
+                if range.contains(slot.position) { footnotes.omit("unselected event") }
                 continue
             }
             looks[lane] = look(after: record)?.drawn(isInferred: history.isInferred(record.member)) ?? looks[lane]
-            guard range.contains(place.position) else { continue }
-            process(record, place.event, lane)
+            guard range.contains(slot.position) else { continue }
+            process(record, slot.event, lane)
         }
         foldHere()
         isCoarse = now &- start > 10_000_000_000 || lines.allSatisfy { ($0.moment &- start) % 1_000_000 == 0 }
@@ -229,7 +229,7 @@ package struct TimelinePicture: ClusterScene {
                 pieces[pieces.count - 1].append(TextSpan(line.aside, .quiet))
             }
             for (number, piece) in pieces.enumerated() {
-                let time = TextSpan(number == 0 ? step(line) : "        ", .quiet)
+                let time = TextSpan(number == 0 ? timeColumn(line) : "        ", .quiet)
                 page.line([time] + columns(line, pitch, isFirst: number == 0) + piece)
             }
         }
@@ -249,7 +249,7 @@ package struct TimelinePicture: ClusterScene {
             Double(microseconds) / 1000, microseconds < 100_000 ? 3 : microseconds < 1_000_000 ? 2 : 1)
     }
 
-    private func step(_ line: Line) -> String {
+    private func timeColumn(_ line: Line) -> String {
         let text = line.lane == nil ? ".." : number(line)
         return String(repeating: " ", count: max(0, 6 - text.count)) + text + "  "
     }

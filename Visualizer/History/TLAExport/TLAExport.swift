@@ -253,7 +253,7 @@ package struct TLAExport: ~Copyable {
         case .raftMessageReceived(let received): receive(received.message, event, &node)
         case .raftMessageSent(let sent): send(sent.message, event, &node)
         case .roleChanged(let changed): change(changed, &node)
-        case .changeProposed(let change): propose(change, &node)
+        case .changeProposed(let change): noteProposal(change, &node)
         case .entriesAppended(let appended): append(appended, &node)
         case .configurationChanged(let changed): reconfigure(changed.configuration, at: changed.index, record, &node)
         case .snapshotRestored(let snapshot):
@@ -388,8 +388,8 @@ package struct TLAExport: ~Copyable {
     private func firstConfigurations(after event: Int, through last: LogIndex) -> [(LogIndex, TraceConfiguration)] {
         var found: [(LogIndex, TraceConfiguration)] = []
         let lane = history.lanes[history.lane(of: event)]
-        for place in (event + 1)..<max(lane.events.upperBound, event + 1) {
-            guard let changed = history.payload(ConfigurationChanged.self, at: place) else { continue }
+        for position in (event + 1)..<max(lane.events.upperBound, event + 1) {
+            guard let changed = history.payload(ConfigurationChanged.self, at: position) else { continue }
             if changed.index > last { break }
             found.append((changed.index, changed.configuration))
         }
@@ -434,7 +434,7 @@ package struct TLAExport: ~Copyable {
 
     // MARK: The leader's log
 
-    private mutating func propose(_ change: ChangeProposed, _ node: inout Node) {
+    private mutating func noteProposal(_ change: ChangeProposed, _ node: inout Node) {
         if change.joint || change.changes.count != 1 { remarkJoint(node.replica.member, change.index) }
         node.proposed[change.index] = change
     }

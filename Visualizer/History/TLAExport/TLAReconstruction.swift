@@ -153,10 +153,10 @@ extension TLAExport {
         let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(sending.entries.count))
         (reply.reject, reply.index) = (false, max(last, node.commit))
         if message.index < node.commit { return reply.index = node.commit }
-        for (place, entry) in sending.entries.enumerated() {
-            let index = LogIndex(rawValue: message.index.rawValue &+ UInt64(place) &+ 1)
+        for (position, entry) in sending.entries.enumerated() {
+            let index = LogIndex(rawValue: message.index.rawValue &+ UInt64(position) &+ 1)
             if term(at: index, node) == entry.term { continue }
-            let rest = Array(sending.entries[place...])
+            let rest = Array(sending.entries[position...])
             node.replica.apply(.entriesAppended(EntriesAppended(first: index, last: last, entries: rest)))
             break
         }
@@ -190,7 +190,7 @@ extension TLAExport {
     /// Lets a member receive requests until it has the reply that another member received.
     private mutating func findReply(_ message: TraceMessage, _ node: inout Node) -> TraceMessage? {
         while true {
-            let place = node.replies.firstIndex { reply in
+            let position = node.replies.firstIndex { reply in
                 guard (reply.type, reply.to, reply.term) == (message.type, message.to, message.term) else {
                     return false
                 }
@@ -202,7 +202,7 @@ extension TLAExport {
                 default: return true
                 }
             }
-            if let place { return node.replies.remove(at: place) }
+            if let position { return node.replies.remove(at: position) }
             let request = nextMessage(to: node.replica.member) {
                 $0.from == message.to && ($0.type == .vote) == (message.type == .voteResp)
                     && [.vote, .app, .heartbeat].contains($0.type)
@@ -346,8 +346,8 @@ extension TLAExport {
     /// The entries that a leader sends.
     func entries(of message: TraceMessage, _ node: Node) -> [TraceEntry] {
         guard message.type == .app, 1...Int(Self.limit) ~= message.entries else { return [] }
-        return (1...UInt64(message.entries)).map { place in
-            let index = LogIndex(rawValue: message.index.rawValue &+ place)
+        return (1...UInt64(message.entries)).map { position in
+            let index = LogIndex(rawValue: message.index.rawValue &+ position)
             let kind = configurations[index] == nil ? TraceEntryKind.normal : .change
             return TraceEntry(term: term(at: index, node) ?? .zero, kind: kind, sizeBytes: 0)
         }

@@ -47,8 +47,8 @@ private struct Redactor: FieldVisiting {
 
     mutating func numberKeys() {
         let digits = String(keys.count).count
-        for (place, key) in keys.keys.map(\.slice).sorted().enumerated() {
-            let number = String(place + 1)
+        for (position, key) in keys.keys.map(\.slice).sorted().enumerated() {
+            let number = String(position + 1)
             keys[TraceBytes(key)] = TraceBytes(
                 stringLiteral: String(repeating: "0", count: digits - number.count) + number)
         }
@@ -77,7 +77,7 @@ private struct Redactor: FieldVisiting {
     mutating func list<Element>(
         _ name: StaticString?, _ values: inout [Element], blank: Element, _ element: (inout Element, inout Self) -> Void
     ) {
-        for place in values.indices { element(&values[place], &self) }
+        for position in values.indices { element(&values[position], &self) }
     }
 
     mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) { body(&self) }

@@ -32,11 +32,11 @@ package struct Explanation {
     mutating func cite(_ facts: [Fact], label: String = "") {
         let (first, last) = (facts[0], facts[facts.count - 1])
         let time = first.time == 0 ? "" : (first["is-later"] == nil ? "" : "after ") + first.clock
-        let place = [label + first.file + (first.line > 0 ? ":\(first.line)" : ""), time, first.member]
+        let location = [label + first.file + (first.line > 0 ? ":\(first.line)" : ""), time, first.member]
         let more =
             facts.count == 1
             ? "" : "(and \(facts.count - 1) more\(last.clock == first.clock ? "" : " until \(last.clock)"))"
-        item((place + [more]).filter { !$0.isEmpty }.joined(separator: "  "), first.quote)
+        item((location + [more]).filter { !$0.isEmpty }.joined(separator: "  "), first.quote)
     }
 
     package func text(width: Int) -> String {

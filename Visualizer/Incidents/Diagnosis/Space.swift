@@ -30,7 +30,7 @@ extension Diagnosis {
         guard !alarms.isEmpty || !told.isEmpty || store != nil else { return }
         let measured = store ?? evidence.stores.last { !$0.isSnapshot && $0.databaseDamage == nil }
         guard let usage = measured.map(usage(of:)) ?? newestMetrics.last.map(usage(on:)) else { return }
-        let place = usage.prefix.map { " under \($0)" } ?? ""
+        let location = usage.prefix.map { " under \($0)" } ?? ""
         let (title, steps): (String, [String]) =
             switch usage.largest {
             case .freePages:
@@ -40,12 +40,12 @@ extension Diagnosis {
                 )
             case .oldRevisions:
                 (
-                    "the database is full of old revisions\(place)",
+                    "the database is full of old revisions\(location)",
                     ["It needs a compaction now, and --auto-compaction-retention=1h from then on."]
                 )
             case .liveKeys:
                 (
-                    "the database is full of live keys\(place)",
+                    "the database is full of live keys\(location)",
                     [
                         "Raise --quota-backend-bytes, restart the members one by one, and disarm the alarm. Only the "
                             + "program that owns these keys knows whether they are needed. This counts them:",

@@ -112,8 +112,8 @@ extension String {
 
     /// The host of a URL, or of an address with a port.
     package var host: String {
-        let place = text(after: "://", until: "/") ?? self
-        return place[..<(place.lastIndex(of: ":") ?? place.endIndex)].filter { $0 != "[" && $0 != "]" }
+        let address = text(after: "://", until: "/") ?? self
+        return address[..<(address.lastIndex(of: ":") ?? address.endIndex)].filter { $0 != "[" && $0 != "]" }
     }
 
     var firstURL: String? { text(after: "http", until: "\", ").map { "http" + $0 } }

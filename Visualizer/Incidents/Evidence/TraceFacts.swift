@@ -19,8 +19,8 @@ extension Evidence {
             for event in lane.events {
                 let record = history.record(at: event)
                 run.end = record.time.map { Double($0.wall) / 1e9 } ?? run.end
-                let place = "\(file), event \(record.sequence.rawValue)"
-                Self.translate(record.event.payload) { run.facts.append(Fact($0, $1, $2, file: place, time: run.end)) }
+                let location = "\(file), event \(record.sequence.rawValue)"
+                Self.translate(record.event.payload) { run.facts.append(Fact($0, $1, $2, file: location, time: run.end)) }
             }
             runs.append(run)
         }

@@ -94,24 +94,24 @@ extension [Step] {
         guard let winner = lastIndex(where: { $0.write.key == refusal.key && ($0.revision ?? .max) <= refusal.after }),
             case let write = self[winner].write, refusal.actual == (write.isDeletion ? 0 : write.revision)
         else { return }
-        let place = firstIndex { ($0.revision ?? 0) > refusal.after } ?? count
+        let position = firstIndex { ($0.revision ?? 0) > refusal.after } ?? count
         var step = Step(refusal, blockedBy: write)
         step.readStep = firstIndex { $0.revision == refusal.wanted }
         if refusal.wanted > 0 {
             showComparison(of: winner, readAt: firstIndex { $0.revision == write.previousRevision })
         }
-        let next = self[place...].firstIndex { $0.write.key == refusal.key && $0.revision != nil }
+        let next = self[position...].firstIndex { $0.write.key == refusal.key && $0.revision != nil }
         if !refusal.isSupposed, refusal.wanted > 0, refusal.actual > 0, let next,
             self[next].write.revision - 10 <= refusal.after
         {
             step.writer = self[next].writer.inferred(
                 "A comparison names no writer. This one writes the key next, so it has probably tried again.")
-            showComparison(of: next, readAt: place)
+            showComparison(of: next, readAt: position)
         }
         for index in indices {
-            if let read = self[index].readStep, read > place { self[index].readStep = read + 1 }
+            if let read = self[index].readStep, read > position { self[index].readStep = read + 1 }
         }
-        insert(step, at: place)
+        insert(step, at: position)
     }
 
     private mutating func showComparison(of index: Int, readAt read: Int?) {

@@ -118,9 +118,9 @@ package struct KeyHistory {
             let key = ByteSlice(copying: pair.key)
             if revision >= first {
                 var previous: (ByteSlice, Int)?
-                if let place = latest[key] {
-                    let earlier = try History(of: backend, from: place)
-                    previous = (ByteSlice(copying: try earlier.pair().value), Self.number(place.main))
+                if let position = latest[key] {
+                    let earlier = try History(of: backend, from: position)
+                    previous = (ByteSlice(copying: try earlier.pair().value), Self.number(position.main))
                 }
                 let value = isDeletion ? nil : ByteSlice(copying: pair.value)
                 add(Change(revision: revision, key: key, value: value, previous: previous))
@@ -134,7 +134,7 @@ package struct KeyHistory {
 
     /// Writes nothing. The user must be allowed to read all keys.
     package init(asking settings: ClientSettings, around wanted: ClosedRange<Int>?) throws(StoryError) {
-        let place = settings.endpoints.joined(separator: ",")
+        let position = settings.endpoints.joined(separator: ",")
         do {
             let client = try EtcdCaller(settings)
             defer { client.close() }
@@ -149,8 +149,8 @@ package struct KeyHistory {
                 (compacted, changes, byteCount) = (compaction, [], 0)
             }
         } catch let status as GRPCStatus {
-            throw StoryError("cannot read the history from \(place): \(status.message)")
-        } catch { throw StoryError("cannot read the history from \(place): \(error)") }
+            throw StoryError("cannot read the history from \(position): \(status.message)")
+        } catch { throw StoryError("cannot read the history from \(position): \(error)") }
     }
 
     /// Returns the revision of the compaction that has ended the watch, or nil after the last change.

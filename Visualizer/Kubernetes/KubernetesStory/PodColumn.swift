@@ -50,14 +50,14 @@ struct PodColumn {
         }
     }
 
-    func drawHead(on canvas: inout Canvas, at place: Point) {
-        if !pods.isEmpty { canvas.text(Words("pods", size: 8.5, isBold: true), at: place, classes: "lane") }
+    func drawHead(on canvas: inout Canvas, at point: Point) {
+        if !pods.isEmpty { canvas.text(Words("pods", size: 8.5, isBold: true), at: point, classes: "lane") }
     }
 
-    func draw(step: Int, on canvas: inout Canvas, at place: Point) {
+    func draw(step: Int, on canvas: inout Canvas, at point: Point) {
         for (index, state) in (rows[step] ?? []).enumerated() {
             guard let state else { continue }
-            let (pod, middle) = (pods[index], Point(place.x + 6 + 13 * Double(index), place.y))
+            let (pod, middle) = (pods[index], Point(point.x + 6 + 13 * Double(index), point.y))
             Self.draw(state, tint: tint(of: pod), on: &canvas, at: middle, tooltip: pod.name, classes: "step-\(step)")
         }
     }
@@ -65,11 +65,11 @@ struct PodColumn {
     /// Returns the y below it.
     func drawLegend(on canvas: inout Canvas, at corner: Point) -> Double {
         guard let first = pods.first else { return corner.y }
-        var place = Point(corner.x + 12, corner.y + 4)
+        var point = Point(corner.x + 12, corner.y + 4)
         func add(_ state: State, _ tint: UInt64, _ label: String) {
-            Self.draw(state, tint: tint, on: &canvas, at: place)
-            canvas.text(Words(label, size: 8.5, color: Palette.quiet), at: Point(place.x + 9, place.y))
-            place.x += Lettering.width(label, size: 8.5) + 36
+            Self.draw(state, tint: tint, on: &canvas, at: point)
+            canvas.text(Words(label, size: 8.5, color: Palette.quiet), at: Point(point.x + 9, point.y))
+            point.x += Lettering.width(label, size: 8.5) + 36
         }
         for state in State.allCases where rows.values.contains(where: { $0.contains(state) }) {
             add(state, tint(of: first), state.rawValue)
@@ -79,7 +79,7 @@ struct PodColumn {
                 add(.ready, tint(of: pod), "of " + Lettering.shortened(pod.owner?.name ?? "no owner", limit: 24))
             }
         }
-        return place.y + 14
+        return point.y + 14
     }
 
     /// The four tints of terms serve for owners here.
@@ -88,13 +88,13 @@ struct PodColumn {
     }
 
     private static func draw(
-        _ state: State, tint: UInt64, on canvas: inout Canvas, at place: Point, tooltip: String = "",
+        _ state: State, tint: UInt64, on canvas: inout Canvas, at point: Point, tooltip: String = "",
         classes: String = ""
     ) {
         let ink = Palette.line(ofTerm: tint)
         let fill = state == .ready ? ink : state == .scheduled ? Palette.ground(ofTerm: tint) : Palette.paper
         canvas.box(
-            at: place, width: 10, height: 10,
+            at: point, width: 10, height: 10,
             .square(fill: fill, line: ink),
             words: state == .terminating ? Words("×", color: ink, isBold: true) : nil, tooltip: tooltip,
             classes: classes)

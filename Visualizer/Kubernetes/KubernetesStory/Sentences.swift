@@ -12,8 +12,8 @@ import Kubernetes
 extension Write {
     /// Such as "pod web-vznqd" or "Deployment shop/web".
     var subject: String {
-        let place = namespace.isEmpty || namespace == "default" ? "" : namespace + "/"
-        return "\(kind == "Pod" ? "pod" : kind) \(Lettering.shortened(place + name, limit: 60))"
+        let location = namespace.isEmpty || namespace == "default" ? "" : namespace + "/"
+        return "\(kind == "Pod" ? "pod" : kind) \(Lettering.shortened(location + name, limit: 60))"
     }
 
     /// The sentence without its writer.

@@ -166,12 +166,12 @@ struct StoryPicture {
             at: Point(width / 2, (tops[index] + tops[index + 1]) / 2), width: width,
             height: tops[index + 1] - tops[index] - 1, .square(fill: ground, line: nil), isGround: true,
             classes: "row \(classes)")
-        let place = Point(x(lane: lane, slot: threads.first { $0.ends.contains(index) }?.slot ?? 0), y)
+        let position = Point(x(lane: lane, slot: threads.first { $0.ends.contains(index) }?.slot ?? 0), y)
         let marks: [Certainty: Mark] = [.recorded: .dot, .inferred: .ring, .unknown: .question]
         let tip = Lettering.printable(step.writer.reason)
-        canvas.mark(marks[step.writer.certainty]!, at: place, colors.ink, tooltip: tip, classes: classes)
+        canvas.mark(marks[step.writer.certainty]!, at: position, colors.ink, tooltip: tip, classes: classes)
         let end = Point(etcdX - (step.revision == nil ? 7 : pillWidth / 2), y)
-        line(place, end, ArrowLook(color: colors.ink, width: step.isMinor ? 0.6 : 1.5), classes: classes)
+        line(position, end, ArrowLook(color: colors.ink, width: step.isMinor ? 0.6 : 1.5), classes: classes)
         if let revision = step.revision {
             let words = Words("\(revision)", color: step.isMinor ? Palette.quiet : Palette.text, isBold: !step.isMinor)
             let look = BoxLook.rounded(fill: step.isMinor ? Palette.paper : colors.ground, line: colors.ink)

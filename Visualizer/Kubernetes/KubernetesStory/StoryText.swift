@@ -70,7 +70,7 @@ extension Story {
         var cells = Array(String(repeating: "│  ", count: lanes.count))
         let end = 3 * lane(of: step)
         if let start = triggerStep(of: step).map({ 3 * lane(of: steps[$0]) }), start != end {
-            for place in min(start, end)...max(start, end) { cells[place] = "╌" }
+            for position in min(start, end)...max(start, end) { cells[position] = "╌" }
             (cells[start], cells[start < end ? end - 1 : end + 1]) = start < end ? ("├", "▸") : ("┤", "◂")
         }
         let signs: [Certainty: String] = [.recorded: "●", .inferred: "○", .unknown: "?"]

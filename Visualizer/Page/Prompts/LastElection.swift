@@ -37,17 +37,17 @@ struct LastElection {
         /// The events that gave up a leader, since the last election and before it.
         var (steps, lastSteps): ([Int], [Int]) = ([], [])
         var writes: [TraceOrigin: Set<EventSequence>] = [:]
-        for (place, event) in events.enumerated() {
+        for (slot, event) in events.enumerated() {
             let record = history.record(at: event.event)
             let origin = TraceOrigin(member: record.member, epoch: record.epoch)
             if Self.givesUp(on: leader, record) { steps.append(event.event) }
             switch record.event {
-            case .faultInjected, .transferChanged, .quorumLost: if record.member == leader?.member { fault = place }
+            case .faultInjected, .transferChanged, .quorumLost: if record.member == leader?.member { fault = slot }
             // A timeout in an earlier term belongs to the previous election, whose candidates may time out again.
-            case .timeoutFired(let fired) where fired.term >= leader?.term ?? .zero: timeout = timeout ?? place
+            case .timeoutFired(let fired) where fired.term >= leader?.term ?? .zero: timeout = timeout ?? slot
             case .roleChanged(let change) where change.isElection:
                 (oldLeader, leader) = (leader, (record.member, change.term))
-                (reason, elected, firstWrite) = (fault ?? timeout ?? place, place, nil)
+                (reason, elected, firstWrite) = (fault ?? timeout ?? slot, slot, nil)
                 (fault, timeout, steps, lastSteps) = (nil, nil, [], steps)
             // The part that was read may begin during a leadership.
             case .roleChanged(let change) where change.role == .leader && change.term > leader?.term ?? .zero:
@@ -55,7 +55,7 @@ struct LastElection {
             case .requestReceived(let request) where request.method == .put:
                 writes[origin, default: []].insert(record.sequence)
             case .requestCompleted(let reply) where reply.code == 0 && leader != nil && firstWrite == nil:
-                if writes[origin]?.contains(reply.request) == true { firstWrite = place }
+                if writes[origin]?.contains(reply.request) == true { firstWrite = slot }
             default: break
             }
         }

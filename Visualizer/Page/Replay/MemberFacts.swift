@@ -78,8 +78,8 @@ struct MemberFacts: Sendable {
             entries.end(of: step.member, at: step.number) { $0.first < first || $0.first > last }
         default: return
         }
-        for place in replica.entries.indices.suffix(new) {
-            let (index, entry) = (LogIndex(rawValue: replica.first.rawValue &+ UInt64(place)), replica.entries[place])
+        for position in replica.entries.indices.suffix(new) {
+            let (index, entry) = (LogIndex(rawValue: replica.first.rawValue &+ UInt64(position)), replica.entries[position])
             entries.set(
                 Facts.Subject(member: step.member, first: Int(clamping: index.rawValue)), at: step.number,
                 [

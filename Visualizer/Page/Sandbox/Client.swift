@@ -76,8 +76,8 @@ extension Sandbox {
 
     /// Tells the referee which entry a confirmed request has become. A read makes no entry.
     private func notePromise(for line: Int) {
-        guard !lines[line].label.isEmpty, let place = entries.first(where: { $0.line == line })?.place else { return }
-        referee.promise(place, label: lines[line].label)
+        guard !lines[line].label.isEmpty, let position = entries.first(where: { $0.line == line })?.position else { return }
+        referee.promise(position, label: lines[line].label)
     }
 
     /// A watch ends with its member. Unlike etcdctl, this client does not connect again.

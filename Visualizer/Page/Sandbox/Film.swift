@@ -46,7 +46,7 @@ extension Sandbox {
             }
         }
         json.list("labels", labels) { json, label in
-            json.field("entry", "\(label.place.term)/\(label.place.index)")
+            json.field("entry", "\(label.position.term)/\(label.position.index)")
             json.field("text", label.text)
         }
         json.list("losses", referee.loss.map { [$0] } ?? []) { json, loss in
@@ -59,15 +59,15 @@ extension Sandbox {
     }
 
     /// An entry about a lease that no client has asked for is the leader's revocation of an expired one.
-    private var labels: [(place: Raft.Position, text: String)] {
-        let asked = entries.map { (place: $0.place, text: lines[$0.line].label) }
+    private var labels: [(position: Raft.Position, text: String)] {
+        let asked = entries.map { (position: $0.position, text: lines[$0.line].label) }
         let leases = trace.records.compactMap { EntryApplied.payload(of: $0.event) }.filter { $0.method == .lease }
-        let places = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(asked.map(\.place))
+        let places = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(asked.map(\.position))
         return asked + places.sorted { $0.index < $1.index }.map { ($0, "revoke") }
     }
 
     /// The entry that each request has become. A follower that forwards a request learns this when it applies the entry.
-    var entries: [(line: Int, place: Raft.Position)] {
+    var entries: [(line: Int, position: Raft.Position)] {
         var asked: [MemberID: [EventSequence: Int]] = [:]
         var proposed: [UInt64: Int] = [:]
         var places: [Int: Raft.Position] = [:]

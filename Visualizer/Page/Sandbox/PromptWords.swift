@@ -20,10 +20,10 @@ struct Words {
 
     /// The value of `--name=value` or `--name value`.
     mutating func value(_ name: String) -> String? {
-        guard let place = rest.firstIndex(where: { $0 == name || $0.hasPrefix(name + "=") }) else { return nil }
-        let flag = rest.remove(at: place)
+        guard let position = rest.firstIndex(where: { $0 == name || $0.hasPrefix(name + "=") }) else { return nil }
+        let flag = rest.remove(at: position)
         if flag != name { return String(flag.dropFirst(name.count + 1)) }
-        return place < rest.count ? rest.remove(at: place) : ""
+        return position < rest.count ? rest.remove(at: position) : ""
     }
 
     mutating func number(_ name: String) throws(Mistake) -> Int64 {

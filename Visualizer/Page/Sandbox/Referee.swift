@@ -15,20 +15,20 @@ struct Referee {
         let words: String
     }
 
-    private var promised: [(place: Raft.Position, label: String)] = []
+    private var promised: [(position: Raft.Position, label: String)] = []
     private(set) var loss: Loss?
 
     /// A member has confirmed a write, which has this index and term.
-    mutating func promise(_ place: Raft.Position, label: String) { promised.append((place, label)) }
+    mutating func promise(_ position: Raft.Position, label: String) { promised.append((position, label)) }
 
     mutating func inspect(_ cluster: Cluster) {
         guard loss == nil, !promised.isEmpty else { return }
         for id in cluster.ids {
             guard let log = cluster.member(id).raft?.log else { continue }
-            for (place, label) in promised where log.first <= place.index && place.index <= log.committed {
-                guard !log.contains(place) else { continue }
+            for (position, label) in promised where log.first <= position.index && position.index <= log.committed {
+                guard !log.contains(position) else { continue }
                 let words =
-                    "The write `\(label)` was confirmed as entry \(place.index). "
+                    "The write `\(label)` was confirmed as entry \(position.index). "
                     + "But \(cluster.name(of: id)) has committed another entry with that index."
                 return loss = Loss(time: cluster.now, words: words)
             }

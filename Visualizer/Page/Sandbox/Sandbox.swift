@@ -116,8 +116,8 @@ package final class Sandbox {
     private func isDropped(on link: Link) -> Bool {
         let now = cluster.now
         drops.removeAll { $0.time ?? now < now }
-        guard let place = drops.firstIndex(where: { $0.link == link && $0.time ?? now == now }) else { return false }
-        if drops[place].time == nil { drops.remove(at: place) }
+        guard let position = drops.firstIndex(where: { $0.link == link && $0.time ?? now == now }) else { return false }
+        if drops[position].time == nil { drops.remove(at: position) }
         return true
     }
 }

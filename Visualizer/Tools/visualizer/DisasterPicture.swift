@@ -47,7 +47,7 @@ struct DisasterPicture {
         let top = y
         y += 30
         drawHeads(story.beginning, at: 0)
-        for place in story.withoutRule.indices { drawRow(place) }
+        for position in story.withoutRule.indices { drawRow(position) }
         drawLanes(story.withoutRule, from: 0, at: 0)
         drawLanes(story.withRule, from: disaster.fork, at: right)
         let same = disaster.fork == 0 ? "" : "The same as on the left, until step \(disaster.fork + 1)."
@@ -135,12 +135,12 @@ struct DisasterPicture {
         }
     }
 
-    private mutating func drawRow(_ place: Int) {
-        let isFork = place == disaster.fork
+    private mutating func drawRow(_ position: Int) {
+        let isFork = position == disaster.fork
         let top = y
         if isFork {
-            drawHeads(place == 0 ? story.beginning : story.withRule[place - 1].cards, at: right)
-            let label = "Step \(place + 1) is the first that the rule changes"
+            drawHeads(position == 0 ? story.beginning : story.withRule[position - 1].cards, at: right)
+            let label = "Step \(position + 1) is the first that the rule changes"
             y +=
                 6
                 + write(
@@ -148,8 +148,8 @@ struct DisasterPicture {
                     isBold: true)
         }
         rows.append((top, y + 18))
-        var height = draw(story.withoutRule[place], number: place + 1, at: 0)
-        if place >= disaster.fork { height = max(height, draw(story.withRule[place], number: place + 1, at: right)) }
+        var height = draw(story.withoutRule[position], number: position + 1, at: 0)
+        if position >= disaster.fork { height = max(height, draw(story.withRule[position], number: position + 1, at: right)) }
         y += height
         if isFork { frame(Palette.fork, x: 0, top: top + 1, width: width, height: y - top - 2) }
     }
@@ -205,8 +205,8 @@ struct DisasterPicture {
         let look = card.role == .leader ? Palette.applying : Self.look(of: card.role)
         let words = card.log.isEmpty ? Words(isGone ? "gone" : "no entry", size: 7.5, color: Palette.text) : nil
         canvas.box(at: center, width: Self.cardWidth(card), height: 30, look, words: words)
-        for (place, box) in card.log.enumerated() {
-            let x = center.x + (Double(place) - Double(card.log.count - 1) / 2) * Self.boxWidth
+        for (position, box) in card.log.enumerated() {
+            let x = center.x + (Double(position) - Double(card.log.count - 1) / 2) * Self.boxWidth
             drawBox(box, at: Point(x, center.y))
         }
     }
@@ -223,13 +223,13 @@ struct DisasterPicture {
         for column in 0..<disaster.size {
             var role = (first == 0 ? story.beginning : rows[first - 1].cards)[column].role
             var top = self.rows[first].top
-            for place in first..<rows.count where rows[place].cards[column].role != role || place == rows.count - 1 {
-                let bottom = self.rows[place].middle
+            for position in first..<rows.count where rows[position].cards[column].role != role || position == rows.count - 1 {
+                let bottom = self.rows[position].middle
                 let width = role == .leader ? 9.0 : 4
                 frame(
                     Self.look(of: role), x: lane(column, in: panel) - width / 2, top: top, width: width,
                     height: bottom - top)
-                (role, top) = (rows[place].cards[column].role, bottom)
+                (role, top) = (rows[position].cards[column].role, bottom)
             }
         }
     }

@@ -101,8 +101,8 @@ enum Visualizer {
     static func play(_ demo: KnownScenario, seed: UInt64, whatIf: WhatIf? = nil) throws(Failure) -> CausalHistory {
         let trace = ClusterTrace()
         do { _ = try Scenario(tracingTo: trace, whatIf: whatIf).run(demo.script(seed: seed)) } catch {
-            let place = "line \(error.line) of the scenario `\(demo.name)`"
-            throw Failure(reason: "with seed \(seed), \(place) does not happen as expected: \(error.reason)")
+            let location = "line \(error.line) of the scenario `\(demo.name)`"
+            throw Failure(reason: "with seed \(seed), \(location) does not happen as expected: \(error.reason)")
         }
         return history(of: trace, named: demo.name)
     }

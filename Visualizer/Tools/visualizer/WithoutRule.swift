@@ -60,8 +60,8 @@ extension Disaster {
             }
         }
         func list(_ rows: [Story.Row], from first: Int) {
-            for (place, row) in rows.enumerated().dropFirst(first) {
-                paragraph(row.text, start: (place == fork ? "> " : "  ") + TextPage.fitted("\(place + 1)", 4))
+            for (position, row) in rows.enumerated().dropFirst(first) {
+                paragraph(row.text, start: (position == fork ? "> " : "  ") + TextPage.fitted("\(position + 1)", 4))
                 for reply in row.replies { paragraph(reply, start: "      * ") }
             }
             for (column, card) in (rows.last?.cards ?? []).enumerated() {

@@ -125,16 +125,16 @@ struct OldStoreImport {
             Revision(rawValue: max(2, index.rawValue) + revision.rawValue - 1)
         }
         var nodes = old.nodes(below: OldStoreReplay.keys)
-        for place in nodes.indices { nodes[place].path = NodePath(names: Array(nodes[place].path.names.dropFirst())) }
+        for position in nodes.indices { nodes[position].path = NodePath(names: Array(nodes[position].path.names.dropFirst())) }
         if invocation.isOn("no-ttl") { nodes = Self.permanent(nodes) }
         var pairs = try plainKeys(of: nodes.filter { !$0.path.isHidden(below: 0) })
-        for (place, var node) in nodes.enumerated() {
+        for (position, var node) in nodes.enumerated() {
             guard node.path.isWithinLimits else {
                 throw CommandFailure("the key \(node.path.text) is too long for the v2 API")
             }
             let created = node.created
             node.created = shifted(created)
-            if node.expiration > 0 { node.lease = try grantLease(for: node, at: place, in: &backend) }
+            if node.expiration > 0 { node.lease = try grantLease(for: node, at: position, in: &backend) }
             let put = node.put
             pairs.append(
                 KeyValue(
@@ -147,11 +147,11 @@ struct OldStoreImport {
                 key: V2Keys.accounts, createRevision: old.index, modRevision: old.index,
                 value: try old.accounts().encoded()))
         try checkAreNew(pairs.map(\.key), in: backend)
-        for (place, var pair) in pairs.enumerated() {
+        for (position, var pair) in pairs.enumerated() {
             (pair.createRevision, pair.modRevision, pair.version) = (
                 shifted(pair.createRevision), shifted(pair.modRevision), 1
             )
-            let (key, value) = (StoredKey(KeyRevision(main: pair.modRevision, sub: Int64(place))).bytes, pair.encoded())
+            let (key, value) = (StoredKey(KeyRevision(main: pair.modRevision, sub: Int64(position))).bytes, pair.encoded())
             try key.withView { (key) throws(BoltError) in try backend.put(key, value.view, in: .key) }
         }
         try database.commit(&backend)
@@ -164,8 +164,8 @@ struct OldStoreImport {
     }
 
     /// All members choose the same ID, from the place of the node in the tree. It begins with the letters "v2".
-    private func grantLease(for node: TreeNode, at place: Int, in backend: inout Backend) throws -> LeaseID {
-        let id = LeaseID(rawValue: 0x7632 << 48 + Int64(place))
+    private func grantLease(for node: TreeNode, at position: Int, in backend: inout Backend) throws -> LeaseID {
+        let id = LeaseID(rawValue: 0x7632 << 48 + Int64(position))
         var key = ByteBuffer()
         key.append(bigEndian: id.rawValue)
         guard try backend.get(key.view, in: .lease) == nil else {
@@ -244,8 +244,8 @@ struct OldStoreImport {
         var memory = Raft.PersistentState()
         memory.hardState = contents.state ?? HardState()
         var entries = contents.entries
-        for place in entries.indices where entries[place].oldRequest?.path.hasPrefix("/0/") == false {
-            entries[place].data = ByteSlice()
+        for position in entries.indices where entries[position].oldRequest?.path.hasPrefix("/0/") == false {
+            entries[position].data = ByteSlice()
         }
         let empty = FirstEntries(of: owner.nodeID, in: owner.clusterID, [], HardState())
         var storage = try files.open(database, beginningWith: empty, acceptsAnyDatabase: true)

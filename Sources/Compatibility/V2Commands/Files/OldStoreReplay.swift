@@ -117,9 +117,9 @@ struct OldStoreReplay {
             case .endObject: depth -= 1
             case .string(let text):
                 var rest = text
-                while let place = rest.firstIndex(of: UInt8(ascii: "\\")) {
-                    if rest.dropFirst(place).starts(with: "\\ufffd") { return text.lossyText }
-                    rest = rest.dropFirst(place + 2)
+                while let position = rest.firstIndex(of: UInt8(ascii: "\\")) {
+                    if rest.dropFirst(position).starts(with: "\\ufffd") { return text.lossyText }
+                    rest = rest.dropFirst(position + 2)
                 }
             default: break
             }

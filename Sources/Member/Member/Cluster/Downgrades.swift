@@ -26,48 +26,48 @@ import Trace
 
 extension ServingHalf {
     mutating func checkDowngrade(
-        _ message: ByteView, _ id: RequestID, name: EventSequence, into output: inout Output
+        _ message: ByteView, _ id: RequestID, arrival: EventSequence, into output: inout Output
     ) throws(WireError) {
         let request = try DowngradeRequest(decoding: message)
         if case .unrecognized = request.action {
-            reject(id, .unknownMethod, name: name, into: &output)
+            reject(id, .unknownMethod, arrival: arrival, into: &output)
         } else if request.action != .cancel, ClusterVersion(request.version) == nil {
-            reject(id, .wrongDowngradeFormat, name: name, into: &output)
+            reject(id, .wrongDowngradeFormat, arrival: arrival, into: &output)
         } else if isCurrent {
-            serveDowngrade(request, id, name: name, into: &output)
+            serveDowngrade(request, id, arrival: arrival, into: &output)
         } else {
-            waitForReadIndex(.downgrade, message, id, name, into: &output)
+            waitForReadIndex(.downgrade, message, id, arrival, into: &output)
         }
     }
 
     mutating func serveDowngrade(
-        _ request: DowngradeRequest, _ id: RequestID, name: EventSequence, into output: inout Output
+        _ request: DowngradeRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
     ) {
-        guard let version = state.membership.version else { return reject(id, .notCapable, name: name, into: &output) }
+        guard let version = state.membership.version else { return reject(id, .notCapable, arrival: arrival, into: &output) }
         let (target, isDowngrading) = (version.previous, versions.downgrade != nil)
         switch request.action {
-        case .cancel where isDowngrading: proposeDowngrade(to: nil, id, name, into: &output)
+        case .cancel where isDowngrading: proposeDowngrade(to: nil, id, arrival, into: &output)
         case .cancel where !versions.announced.has(.newReplies):
-            reject(id, .noDowngradeInProgress, name: name, into: &output)
+            reject(id, .noDowngradeInProgress, arrival: arrival, into: &output)
         case .validate where ClusterVersion(request.version) != target,
             .enable where ClusterVersion(request.version) != target:
-            reject(id, .invalidDowngradeTarget, name: name, into: &output)
+            reject(id, .invalidDowngradeTarget, arrival: arrival, into: &output)
         case .validate where isDowngrading, .enable where isDowngrading:
-            reject(id, .downgradeInProgress, name: name, into: &output)
+            reject(id, .downgradeInProgress, arrival: arrival, into: &output)
         // As in etcd 3.5, there is no way back to 3.4.
         case .enable where !ClusterVersion.supported.contains(target): output.effects.append(.unimplemented(id))
-        case .enable: proposeDowngrade(to: target, id, name, into: &output)
+        case .enable: proposeDowngrade(to: target, id, arrival, into: &output)
         default:
             let start = output.bytes.count
             state.membership.downgradeResponse(responseHeader).encode(into: &output.bytes)
-            reply(id, since: start, name: name, because: trace.cause, into: &output)
+            reply(id, since: start, arrival: arrival, because: trace.cause, into: &output)
         }
     }
 
     private mutating func proposeDowngrade(
-        to target: ClusterVersion?, _ id: RequestID, _ name: EventSequence, into output: inout Output
+        to target: ClusterVersion?, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
     ) {
         let number = numbers.next()
-        propose(Membership.downgradeCommand(target, requestID: number), number, id, name, for: .client, into: &output)
+        queueEntry(Membership.downgradeCommand(target, requestID: number), number, id, arrival, for: .client, into: &output)
     }
 }

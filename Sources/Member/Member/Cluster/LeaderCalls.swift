@@ -58,13 +58,13 @@ extension ServingHalf {
 
     mutating func moveLeader(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
         let target = try MoveLeaderRequest(decoding: message).targetID
-        let name = name(RequestReceivedOf(method: .moveLeader, call: id.rawValue, sizeBytes: message.count))
+        let arrival = recordArrival(RequestReceivedOf(method: .moveLeader, call: id.rawValue, sizeBytes: message.count))
         if let error = rejection() ?? (isLeader ? nil : .notLeader) {
-            reject(id, error, name: name, into: &output)
+            reject(id, error, arrival: arrival, into: &output)
         } else if !state.membership.voters.contains(target) {
-            reject(id, .badLeaderTransferee, name: name, into: &output)
+            reject(id, .badLeaderTransferee, arrival: arrival, into: &output)
         } else {
-            waitForLeader(.move(to: target, hasBegun: false), id, name)
+            waitForLeader(.move(to: target, hasBegun: false), id, arrival)
         }
     }
 
@@ -96,8 +96,8 @@ extension ServingHalf {
     // MARK: Waiting
 
     /// Lets a request wait until another member leads, or the leader has promoted a learner.
-    mutating func waitForLeader(_ call: LeaderCall, _ id: RequestID, _ name: EventSequence) {
-        waiting.add(id, name, at: now, .leader(call))
+    mutating func waitForLeader(_ call: LeaderCall, _ id: RequestID, _ arrival: EventSequence) {
+        waiting.add(id, arrival, at: now, .leader(call))
         leaderCalls.waiting.append(id)
         leaderCalls.nextAttempt = now
     }
@@ -122,7 +122,7 @@ extension ServingHalf {
         _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf,
         into output: inout Output
     ) -> Bool {
-        let (id, name) = (request.id, request.name)
+        let (id, arrival) = (request.id, request.arrival)
         switch call {
         case .move(let target, let hasBegun):
             if !hasBegun, isLeader {
@@ -132,12 +132,12 @@ extension ServingHalf {
             guard raft.leader == target else { return false }
             waiting.take(id)
             // The response is an empty message, in etcd too.
-            reply(id, since: output.bytes.count, name: name, into: &output)
+            reply(id, since: output.bytes.count, arrival: arrival, into: &output)
         case .promote(let learner, _) where isLeader:
             waiting.take(id)
             switch promotion(of: learner, whichHas: consensus.match(of: learner)) {
-            case .failure(let error): reject(id, error, name: name, into: &output)
-            case .success(let change): propose(change, id, name, into: &output)
+            case .failure(let error): reject(id, error, arrival: arrival, into: &output)
+            case .success(let change): queueChange(change, id, arrival, into: &output)
             }
         case .promote(_, isForwarded: true): return false
         case .promote(let learner, _):
@@ -165,10 +165,10 @@ extension ServingHalf {
             let start = output.bytes.count
             MemberPromoteResponse(header: header.response(at: .zero), members: members.map(\.message))
                 .encode(into: &output.bytes)
-            reply(id, since: start, name: request.name, into: &output)
+            reply(id, since: start, arrival: request.arrival, into: &output)
         } else if let error = APIError(promotionStatus: status, body.lossyText) {
             waiting.take(id)
-            reject(id, error, name: request.name, into: &output)
+            reject(id, error, arrival: request.arrival, into: &output)
         } else {
             waiting.update(id, .leader(.promote(learner, isForwarded: false)))
             leaderCalls.nextAttempt = now + LeaderCalls.retryMilliseconds

@@ -35,8 +35,8 @@ extension ServingHalf {
     mutating func changeMembers(
         _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
     ) throws(WireError) {
-        let name = name(RequestReceivedOf(method: .memberChange, call: id.rawValue, sizeBytes: message.count))
-        if let error = rejection() { return reject(id, error, name: name, into: &output) }
+        let arrival = recordArrival(RequestReceivedOf(method: .memberChange, call: id.rawValue, sizeBytes: message.count))
+        if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
         let change: Result<ConfChange, APIError>
         switch method {
         case .memberAdd: change = addition(try MemberAddRequest(decoding: message))
@@ -44,18 +44,18 @@ extension ServingHalf {
         case .memberUpdate: change = update(try MemberUpdateRequest(decoding: message))
         default:
             let learner = try MemberPromoteRequest(decoding: message).id
-            return waitForLeader(.promote(learner, isForwarded: false), id, name)
+            return waitForLeader(.promote(learner, isForwarded: false), id, arrival)
         }
         switch change {
-        case .failure(let error): reject(id, error, name: name, into: &output)
-        case .success(let change): propose(change, id, name, into: &output)
+        case .failure(let error): reject(id, error, arrival: arrival, into: &output)
+        case .success(let change): queueChange(change, id, arrival, into: &output)
         }
     }
 
-    mutating func propose(_ change: ConfChange, _ id: RequestID, _ name: EventSequence, into output: inout Output) {
+    mutating func queueChange(_ change: ConfChange, _ id: RequestID, _ arrival: EventSequence, into output: inout Output) {
         var change = change
         change.id = numbers.next()
-        propose(change.encoded(), change.id, id, name, for: .client, as: .confChange, into: &output)
+        queueEntry(change.encoded(), change.id, id, arrival, for: .client, as: .confChange, into: &output)
     }
 
     private mutating func addition(_ request: MemberAddRequest) -> Result<ConfChange, APIError> {

@@ -36,7 +36,7 @@ import Work
 /// A renewal or a question.
 struct LeaseCall {
     let request: RequestID
-    let name: EventSequence
+    let arrival: EventSequence
     let lease: LeaseID
     /// Nil for a renewal. Otherwise the client wants to know the remaining time, and perhaps the attached keys.
     var wantsKeys: Bool?
@@ -53,9 +53,9 @@ struct LeaseCall {
         case found(ByteSlice, at: Revision)
     }
 
-    init(_ lease: LeaseID, _ request: RequestID, _ name: EventSequence) {
+    init(_ lease: LeaseID, _ request: RequestID, _ arrival: EventSequence) {
         self.request = request
-        self.name = name
+        self.arrival = arrival
         self.lease = lease
     }
 
@@ -147,7 +147,7 @@ struct LeaseCalls {
         _ call: LeaseCall, by milliseconds: Int64, _ facts: LeaseFacts, into output: inout Member.Output
     ) {
         guard retries.count < options.waitingRequests else {
-            return facts.trace.reject(call.request, .tooManyRequests, name: call.name, into: &output)
+            return facts.trace.reject(call.request, .tooManyRequests, arrival: call.arrival, into: &output)
         }
         nextAttempt = min(retries.isEmpty ? .max : nextAttempt, facts.now + milliseconds)
         retries.append(call.request)
@@ -179,7 +179,7 @@ struct LeaseCalls {
     mutating func expire(at now: Int64, hasLeader: Bool, _ trace: Tracer, into output: inout Member.Output) {
         for _ in 0..<options.work.slice {
             guard let first = oldest, first.deadline <= now, let call = remove(first.request) else { return }
-            trace.reject(call.request, hasLeader ? .timeout : .noLeader, name: call.name, into: &output)
+            trace.reject(call.request, hasLeader ? .timeout : .noLeader, arrival: call.arrival, into: &output)
         }
     }
 
@@ -198,8 +198,8 @@ struct LeaseCalls {
 
     private mutating func add(_ call: LeaseCall, at now: Int64) {
         calls[call.request.rawValue] = call
-        let place = (call.request, now + options.requestMilliseconds)
-        if oldest == nil { oldest = place } else { younger.append(place) }
+        let position = (call.request, now + options.requestMilliseconds)
+        if oldest == nil { oldest = position } else { younger.append(position) }
     }
 
     private enum Progress { case finished, forwarded, blocked }
@@ -230,8 +230,8 @@ struct LeaseCalls {
             .encode(into: &output.bytes)
         let size = output.bytes.count - start
         facts.trace.emit(
-            RequestCompleted(request: renewal.name, revision: facts.revision, code: 0, sizeBytes: size),
-            because: renewal.name)
+            RequestCompleted(request: renewal.arrival, revision: facts.revision, code: 0, sizeBytes: size),
+            because: renewal.arrival)
         output.reply(renewal.request, since: start)
     }
 
@@ -263,7 +263,7 @@ struct LeaseCalls {
         }
         guard isRenewed, !facts.revoked.contains(call.lease) else { return .blocked }
         renewedCount += 1
-        facts.trace.emit(LeaseRenewed(lease: call.lease), because: call.name)
+        facts.trace.emit(LeaseRenewed(lease: call.lease), because: call.arrival)
         reply(to: call, ttl: lease.ttl, facts, into: &output)
         return .finished
     }

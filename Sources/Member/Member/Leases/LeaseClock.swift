@@ -332,11 +332,11 @@ extension ServingHalf {
             let left = (leaseClock.deadline(of: id) ?? 0) - now
             return left > Self.checkpointMilliseconds ? LeaseCheckpoint(id: id, remainingTTL: left / 1000) : nil
         }
-        propose(checkpoints, &consensus, into: &output)
+        proposeCheckpoints(checkpoints, &consensus, into: &output)
     }
 
     /// If Raft rejects them, the older checkpoints remain valid.
-    mutating func propose(_ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output)
+    mutating func proposeCheckpoints(_ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output)
     {
         guard !checkpoints.isEmpty else { return }
         let request = LeaseCheckpointRequest(checkpoints: checkpoints)

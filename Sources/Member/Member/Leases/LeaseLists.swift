@@ -63,7 +63,7 @@ final class LeaseList {
             budget.spend()
             // Moving a lease is much faster than visiting a key.
             for _ in 0..<8 {
-                switch merge.step(by: <) {
+                switch merge.next(by: <) {
                 case .moved: break
                 case .next((_, let lease)): next.append(LeaseStatus(id: lease))
                 case .finished: return .finished
@@ -122,20 +122,20 @@ final class LeaseKeys {
 }
 
 extension ServingHalf {
-    mutating func listLeases(_ id: RequestID, _ name: EventSequence, into output: inout Output) {
+    mutating func listLeases(_ id: RequestID, _ arrival: EventSequence, into output: inout Output) {
         if checksUsers, let error = state.auth.rejectionUnlessUser(identity.caller) {
-            return reject(id, error, name: name, into: &output)
+            return reject(id, error, arrival: arrival, into: &output)
         }
         let check = checksUsers ? LeaseCheck(nil, .read, for: identity) : nil
         let list = LeaseList(of: state.leases, check, responseHeader)
         var slice = turn.firstSlice
         defer { turn.count(slice) }
         do throws(StoreError) {
-            guard try step(list, &slice) == .finished else { return read(.leases(list), id, name, because: name) }
+            guard try runSlice(list, &slice) == .finished else { return read(.leases(list), id, arrival, because: arrival) }
             let start = output.bytes.count
             list.reply.takeAll(into: &output.bytes)
-            reply(id, since: start, name: name, because: name, into: &output)
-        } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
+            reply(id, since: start, arrival: arrival, because: arrival, into: &output)
+        } catch { readFailed(error, id, since: output.bytes.count, arrival: arrival, into: &output) }
     }
 
     /// Renews a lease if the user may write all of its keys.
@@ -144,19 +144,19 @@ extension ServingHalf {
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
             let count = state.leases[call.lease]?.keyCount ?? 0
             guard count <= (turn.isOverworked ? 16 : options.work.slice) else {
-                return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.name, because: call.name)
+                return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.arrival, because: call.arrival)
             }
             turn.budget.spend(2 * count)
             error = state.rejection(of: identity.caller, writingKeysOf: [call.lease])
         }
-        if let error { return reject(call.request, error, name: call.name, into: &output) }
+        if let error { return reject(call.request, error, arrival: call.arrival, into: &output) }
         begin(call, into: &output)
     }
 
     // MARK: Slices
 
     /// Checks the next keys.
-    func step(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Completion {
+    func runSlice(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Completion {
         var error: APIError?
         let (wanted, access, caller) = (check.lease, check.access, check.identity.caller)
         let progress = state.store.forEachKey(from: &check.resumeAt, &budget) { (row, key) in
@@ -169,8 +169,8 @@ extension ServingHalf {
 
     /// Sorts the next leases by their deadlines. Only the leader knows these; the other members list the leases in the
     /// order of their IDs.
-    func step(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Completion {
-        if var check = list.check.take(), try step(&check, &budget) != .finished {
+    func runSlice(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Completion {
+        if var check = list.check.take(), try runSlice(&check, &budget) != .finished {
             list.check = check
             return .unfinished
         }
@@ -182,7 +182,7 @@ extension ServingHalf {
     }
 
     /// Adds the next keys to the response.
-    func step(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Completion {
+    func runSlice(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Completion {
         if let error = rejection(ofWaiting: .leaseTimeToLive, by: keys.identity) { throw .rejected(error) }
         var error: APIError?
         let (checksUsers, caller) = (checksUsers, keys.identity.caller)

@@ -28,37 +28,37 @@ extension ServingHalf {
     mutating func leaseCall(
         _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
     ) throws(WireError) {
-        let name = name(RequestReceivedOf(method: .lease, call: id.rawValue, sizeBytes: message.count))
-        if method == .leaseGrant { return try grantLease(message, id, name, into: &output) }
+        let arrival = recordArrival(RequestReceivedOf(method: .lease, call: id.rawValue, sizeBytes: message.count))
+        if method == .leaseGrant { return try grantLease(message, id, arrival, into: &output) }
         if method == .leaseRevoke {
             // The keys are checked when the entry is applied.
             let error = checksUsers ? state.auth.rejectionUnlessUser(identity.caller) : nil
-            return try propose(.leaseRevoke, message, id, name, unless: error, into: &output)
+            return try queueRequest(.leaseRevoke, message, id, arrival, unless: error, into: &output)
         }
-        if let error = rejection() { return reject(id, error, name: name, into: &output) }
+        if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
         if method == .leaseLeases {
             _ = try LeaseLeasesRequest(decoding: message)
-            return listLeases(id, name, into: &output)
+            return listLeases(id, arrival, into: &output)
         }
         if method == .leaseTimeToLive {
             let request = try LeaseTimeToLiveRequest(decoding: message)
-            var call = LeaseCall(request.id, id, name)
+            var call = LeaseCall(request.id, id, arrival)
             (call.wantsKeys, call.identity) = (request.keys, identity)
             return begin(call, into: &output)
         }
-        let call = LeaseCall(try LeaseKeepAliveRequest(decoding: message).id, id, name)
+        let call = LeaseCall(try LeaseKeepAliveRequest(decoding: message).id, id, arrival)
         let isAllowed = !checksUsers || state.leasePermissions.surelyAllow(identity.caller, toChange: call.lease)
         if isAllowed { begin(call, into: &output) } else { checkAndBegin(call, into: &output) }
     }
 
     private mutating func grantLease(
-        _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
+        _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
     ) throws(WireError) {
         var request = try LeaseGrantRequest(decoding: message)
-        guard hasSpace(for: Quota.leaseBytes) else { return rejectForSpace(id, name, into: &output) }
+        guard hasSpace(for: Quota.leaseBytes) else { return rejectForSpace(id, arrival, into: &output) }
         while request.id == .none { request.id = LeaseID(rawValue: Int64(numbers.next() & UInt64(Int64.max))) }
         let command = request.encoded()
-        try propose(.leaseGrant, command.view, id, name, into: &output)
+        try queueRequest(.leaseGrant, command.view, id, arrival, into: &output)
     }
 
     // MARK: The calls for the leader
@@ -85,7 +85,7 @@ extension ServingHalf {
         leaseCalls.examine(leaseFacts, &leaseClock, into: &output)
         meetNeedsOfLeaseCalls(into: &output)
         let leases = leaseCalls.takeCheckpointed()
-        if measuresLeases { propose(leases.map { LeaseCheckpoint(id: $0) }, &consensus, into: &output) }
+        if measuresLeases { proposeCheckpoints(leases.map { LeaseCheckpoint(id: $0) }, &consensus, into: &output) }
     }
 
     private mutating func meetNeedsOfLeaseCalls(into output: inout Output) {
@@ -113,7 +113,7 @@ extension ServingHalf {
         if wantsKeys, lease.keyCount > options.work.slice {
             response.header = responseHeader
             let keys = LeaseKeys(of: question.lease, after: response, for: question.identity)
-            return read(.leaseKeys(keys), question.request, question.name, because: question.name)
+            return read(.leaseKeys(keys), question.request, question.arrival, because: question.arrival)
         }
         let keys = wantsKeys ? state.leases.keys(of: question.lease) : []
         turn.budget.spend(8 * keys.count)
@@ -126,7 +126,7 @@ extension ServingHalf {
         if body.count > LeaseKeys.shortBytes,
             let keys = try? LeaseKeys(forwarded: body, for: question.identity, responseHeader)
         {
-            return read(.leaseKeys(keys), question.request, question.name, because: question.name)
+            return read(.leaseKeys(keys), question.request, question.arrival, because: question.arrival)
         }
         reply(to: question, (try? LeaseInternalResponse(decoding: body))?.leaseTimeToLiveResponse, into: &output)
     }
@@ -134,13 +134,13 @@ extension ServingHalf {
     /// Replies with the state of the lease. Nil if it does not exist, which is not an error.
     private mutating func reply(to question: LeaseCall, _ state: LeaseTimeToLiveResponse?, into output: inout Output) {
         if checksUsers, let error = rejection(of: question, state) {
-            return reject(question.request, error, name: question.name, into: &output)
+            return reject(question.request, error, arrival: question.arrival, into: &output)
         }
         let start = output.bytes.count
         var response = state ?? LeaseTimeToLiveResponse(id: question.lease, ttl: -1)
         response.header = responseHeader
         response.encode(into: &output.bytes)
-        reply(question.request, since: start, name: question.name, because: question.name, into: &output)
+        reply(question.request, since: start, arrival: question.arrival, because: question.arrival, into: &output)
     }
 
     /// The error for a client that may not read all keys in the response.

@@ -100,9 +100,9 @@ struct LeaseStandIn {
             if let token = user.token { usedTokens[token] = facts.now }
         }
         note(raft)
-        let name = facts.trace.emit(
+        let arrival = facts.trace.emit(
             RequestReceivedOf<ByteView>(method: .lease, call: id.rawValue, sizeBytes: message.count))
-        calls.begin(LeaseCall(lease, id, name), facts, &clock, into: &output)
+        calls.begin(LeaseCall(lease, id, arrival), facts, &clock, into: &output)
         return true
     }
 

@@ -20,7 +20,7 @@ import Trace
 
 extension ServingHalf {
     mutating func alarm(
-        _ message: ByteView, _ id: RequestID, name: EventSequence, into output: inout Output
+        _ message: ByteView, _ id: RequestID, arrival: EventSequence, into output: inout Output
     ) throws(WireError) {
         let request = try AlarmRequest(decoding: message)
         var error: APIError?
@@ -28,12 +28,12 @@ extension ServingHalf {
         if case .unrecognized = request.alarm { error = .unknownAlarm }
         // Every user may list alarms.
         if checksUsers, request.action != .get { error = error ?? state.auth.rejectionUnlessRoot(identity.caller) }
-        try propose(.alarm, message, id, name, unless: error, into: &output)
+        try queueRequest(.alarm, message, id, arrival, unless: error, into: &output)
     }
 
     /// Raises or clears an alarm.
-    mutating func propose(_ action: AlarmRequest.AlarmAction, _ alarm: AlarmType, of member: MemberID) {
-        propose(.alarm(AlarmRequest(action: action, memberID: member, alarm: alarm)))
+    mutating func queueAlarm(_ action: AlarmRequest.AlarmAction, _ alarm: AlarmType, of member: MemberID) {
+        queueOwnCommand(.alarm(AlarmRequest(action: action, memberID: member, alarm: alarm)))
     }
 
     /// Logs that an alarm was raised or cleared, and what the operator should do.

@@ -101,7 +101,7 @@ extension ServingHalf {
     mutating func compactAutomatically() {
         let (revision, compacted) = (state.store.revision, state.store.compacted)
         if let target = autoCompaction.target(at: now, revision, compacted: compacted, isLeader: isLeader) {
-            propose(.compaction(CompactionRequest(revision: target)))
+            queueOwnCommand(.compaction(CompactionRequest(revision: target)))
         }
     }
 }

@@ -71,12 +71,12 @@ extension ServingHalf {
     /// Lets the client of an applied compaction wait for the removal. The response is everything in `output.bytes` from
     /// `start` on.
     mutating func waitForRemoval(
-        _ id: RequestID, _ name: EventSequence, since start: Int, because cause: EventSequence, in output: inout Output
+        _ id: RequestID, _ arrival: EventSequence, since start: Int, because cause: EventSequence, in output: inout Output
     ) {
         let reply = ByteSlice(copying: output.bytes.view.dropFirst(start))
         let compaction = PhysicalCompaction(reply: reply, revision: state.store.compacted, cause: cause)
         output.bytes.truncate(to: start)
-        waiting.add(id, name, at: now, .compaction(compaction))
+        waiting.add(id, arrival, at: now, .compaction(compaction))
         compacting.physical.append(id)
     }
 
@@ -119,13 +119,13 @@ extension ServingHalf {
         guard let request = waiting.take(id), case .compaction(let compaction) = request.work else { return }
         let start = output.bytes.count
         output.bytes.append(compaction.reply)
-        reply(id, since: start, name: request.name, because: compaction.cause, into: &output)
+        reply(id, since: start, arrival: request.arrival, because: compaction.cause, into: &output)
     }
 
     /// Ends the requests of physical compactions, because the database is replaced.
     mutating func endCompactions(into output: inout Output) {
         for id in compacting.physical {
-            if let request = waiting.take(id) { reject(id, .leaderChanged, name: request.name, into: &output) }
+            if let request = waiting.take(id) { reject(id, .leaderChanged, arrival: request.arrival, into: &output) }
         }
         compacting.physical = []
     }

@@ -96,7 +96,7 @@ extension ServingHalf {
         let count = state.membership.peers.count
         let suspects = Self.suspects(in: hashes, of: count)
         for member in suspects where !state.alarms.contains(.corrupt, of: member) {
-            propose(.activate, .corrupt, of: member)
+            queueAlarm(.activate, .corrupt, of: member)
         }
         if suspects.isEmpty, hashes.count < count, state.store.compactionHashes.contains(own) {
             compareCompaction(before: own.revision, into: &output)

@@ -60,8 +60,8 @@ extension ServingHalf {
         isDefragmenting && !defragmenting.isWriting && !defragmenting.isBlocked && mayIssuePages && !pages.isClosing
     }
 
-    mutating func defragment(for id: RequestID, name: EventSequence) {
-        waiting.add(id, name, at: now, .defragmentation)
+    mutating func defragment(for id: RequestID, arrival: EventSequence) {
+        waiting.add(id, arrival, at: now, .defragmentation)
         defragmenting.clients.append(id)
         beginDefragmentation()
     }
@@ -125,7 +125,7 @@ extension ServingHalf {
         for id in defragmenting.clients {
             // The response is an empty message, in etcd too.
             guard let request = waiting.take(id) else { continue }
-            reply(id, since: output.bytes.count, name: request.name, into: &output)
+            reply(id, since: output.bytes.count, arrival: request.arrival, into: &output)
         }
         let startsWhenFull = defragmenting.startsWhenFull
         defragmenting = Defragmenting()

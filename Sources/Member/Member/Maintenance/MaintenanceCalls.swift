@@ -23,13 +23,13 @@ extension ServingHalf {
     /// The header of responses about members has no revision.
     private var membersHeader: ResponseHeader { header.response(at: .zero) }
 
-    mutating func serveMembers(_ id: RequestID, name: EventSequence, into output: inout Output) {
+    mutating func serveMembers(_ id: RequestID, arrival: EventSequence, into output: inout Output) {
         let start = output.bytes.count
         MemberListResponse(header: membersHeader, members: state.membership.list).encode(into: &output.bytes)
-        reply(id, since: start, name: name, because: trace.cause, into: &output)
+        reply(id, since: start, arrival: arrival, because: trace.cause, into: &output)
     }
 
-    mutating func serveStatus(_ id: RequestID, name: EventSequence, into output: inout Output) {
+    mutating func serveStatus(_ id: RequestID, arrival: EventSequence, into output: inout Output) {
         let start = output.bytes.count
         var status = StatusResponse()
         status.header = responseHeader
@@ -50,6 +50,6 @@ extension ServingHalf {
                 enabled: versions.downgrade != nil, targetVersion: versions.downgrade?.description ?? "")
         }
         status.encode(into: &output.bytes)
-        reply(id, since: start, name: name, because: name, into: &output)
+        reply(id, since: start, arrival: arrival, because: arrival, into: &output)
     }
 }

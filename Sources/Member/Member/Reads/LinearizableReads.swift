@@ -138,19 +138,19 @@ extension ServingHalf {
 
     /// Adds a read to those that wait for the next ReadIndex request.
     mutating func waitForReadIndex(
-        _ method: Method, _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
+        _ method: Method, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
     ) {
         if reads.areFull(limit: options.waitingRequests, for: connection) {
-            return reject(id, .tooManyRequests, name: name, into: &output)
+            return reject(id, .tooManyRequests, arrival: arrival, into: &output)
         }
         let event = trace.emit(
-            ReadQueued(request: name, batch: confirmations.next, applied: applied), because: name)
+            ReadQueued(request: arrival, batch: confirmations.next, applied: applied), because: arrival)
         let read = LinearizableRead(
             method: method, message: ByteSlice(copying: message), identity: identity, connection: connection,
             waitEvent: event)
         reads.add(read)
         reads.gathering.append(id)
-        waiting.add(id, name, at: now, .readIndex(read))
+        waiting.add(id, arrival, at: now, .readIndex(read))
     }
 
     /// Updates the limits after a read was cancelled.
@@ -233,7 +233,7 @@ extension ServingHalf {
             for id in readers {
                 guard let (request, read) = takeRead(id) else { continue }
                 if let error = known.error ?? rejection(ofWaiting: read.method, by: read.identity) {
-                    reject(id, error, name: request.name, into: &output)
+                    reject(id, error, arrival: request.arrival, into: &output)
                 } else {
                     trace.cause = known.event
                     serve(read, request, into: &output)
@@ -253,7 +253,7 @@ extension ServingHalf {
     private mutating func serve(
         _ read: LinearizableRead, _ request: WaitingRequests.Request, into output: inout Output
     ) {
-        let (id, name, message) = (request.id, request.name, read.message)
+        let (id, arrival, message) = (request.id, request.arrival, read.message)
         (identity, connection) = (read.identity, read.connection)
         defer { identity = Identity() }
         do throws(WireError) {
@@ -261,18 +261,18 @@ extension ServingHalf {
             case .range, .rangeStream:
                 serveRange(
                     try RangeRequest.View(decoding: message.view), id, isStream: read.method == .rangeStream,
-                    name: name, because: read.waitEvent, into: &output)
+                    arrival: arrival, because: read.waitEvent, into: &output)
             case .txn:
                 let txn = try TxnRequest.View(decoding: message.view)
                 if RequestCheck.isReadOnly(txn) {
-                    serveTxn(txn, message.view, id, name: name, because: read.waitEvent, into: &output)
+                    serveTxn(txn, message.view, id, arrival: arrival, because: read.waitEvent, into: &output)
                 } else {
-                    try proposeDisputed(txn, message.view, id, name, into: &output)
+                    try proposeDisputed(txn, message.view, id, arrival, into: &output)
                 }
             case .downgrade:
-                serveDowngrade(try DowngradeRequest(decoding: message.view), id, name: name, into: &output)
-            case .command: logIn(try AuthenticateRequest(decoding: message.view), id, name: name, into: &output)
-            default: serveMembers(id, name: name, into: &output)
+                serveDowngrade(try DowngradeRequest(decoding: message.view), id, arrival: arrival, into: &output)
+            case .command: logIn(try AuthenticateRequest(decoding: message.view), id, arrival: arrival, into: &output)
+            default: serveMembers(id, arrival: arrival, into: &output)
             }
         } catch {
             preconditionFailure("a request that was decoded before cannot be decoded again: \(error)")

@@ -122,32 +122,32 @@ extension ServingHalf {
 
     /// Serves a range from this member's data: at once if it is short, otherwise in slices.
     mutating func serveRange(
-        _ request: RangeRequest.View, _ id: RequestID, isStream: Bool, name: EventSequence,
+        _ request: RangeRequest.View, _ id: RequestID, isStream: Bool, arrival: EventSequence,
         because cause: EventSequence = .none, into output: inout Output
     ) {
         if checksUsers, let error = state.auth.rejection(of: identity.caller, request) {
-            return reject(id, error, name: name, into: &output)
+            return reject(id, error, arrival: arrival, into: &output)
         }
         let (start, header) = (output.bytes.count, header)
         var slice = turn.firstSlice
         do throws(StoreError) {
             if isStream {
                 return read(
-                    .stream(try state.store.openRange(streaming: request), responseHeader), id, name, because: cause)
+                    .stream(try state.store.openRange(streaming: request), responseHeader), id, arrival, because: cause)
             }
             let cursor = try state.range(request, header, &slice, into: &output.bytes)
-            reply(id, name, since: start, orContinue: cursor, because: cause, into: &output)
-        } catch { readFailed(error, id, since: start, name: name, into: &output) }
+            reply(id, arrival, since: start, orContinue: cursor, because: cause, into: &output)
+        } catch { readFailed(error, id, since: start, arrival: arrival, into: &output) }
         turn.count(slice)
     }
 
     /// Serves a transaction that only reads.
     mutating func serveTxn(
-        _ request: TxnRequest.View, _ message: ByteView, _ id: RequestID, name: EventSequence,
+        _ request: TxnRequest.View, _ message: ByteView, _ id: RequestID, arrival: EventSequence,
         because cause: EventSequence = .none, into output: inout Output
     ) {
         if checksUsers, let error = state.auth.rejection(of: identity.caller, request) {
-            return reject(id, error, name: name, into: &output)
+            return reject(id, error, arrival: arrival, into: &output)
         }
         // In a long turn, even comparisons that would be cheap by themselves add up to too much.
         var cost = Budget(turn.isOverworked ? min(options.work.expensive, 50) : options.work.expensive)
@@ -155,13 +155,13 @@ extension ServingHalf {
         turn.count(cost)
         guard !cost.isSpent else {
             if expensive.add(transaction: id, message, over: connection) {
-                return waiting.add(id, name, at: now, .job(for: identity))
+                return waiting.add(id, arrival, at: now, .job(for: identity))
             }
-            return reject(id, .tooManyRequests, name: name, into: &output)
+            return reject(id, .tooManyRequests, arrival: arrival, into: &output)
         }
         do throws(StoreError) {
-            respond(with: try state.readTxn(request), to: id, name, because: cause, into: &output)
-        } catch { readFailed(error, id, since: output.bytes.count, name: name, into: &output) }
+            respond(with: try state.readTxn(request), to: id, arrival, because: cause, into: &output)
+        } catch { readFailed(error, id, since: output.bytes.count, arrival: arrival, into: &output) }
     }
 
     /// In a job: evaluates the next transaction whose client still waits, if its user may still read the keys.
@@ -187,44 +187,44 @@ extension ServingHalf {
         guard let request = waiting.take(transaction.id) else { return }
         switch transaction.result {
         case .success(let result):
-            respond(with: result, to: request.id, request.name, because: request.name, into: &output)
+            respond(with: result, to: request.id, request.arrival, because: request.arrival, into: &output)
         case .failure(let error):
-            readFailed(error, request.id, since: output.bytes.count, name: request.name, into: &output)
+            readFailed(error, request.id, since: output.bytes.count, arrival: request.arrival, into: &output)
         }
     }
 
     /// Responds with the result of the operation that the store has executed last.
     mutating func respond(
-        with result: OperationResult, to id: RequestID, _ name: EventSequence, because cause: EventSequence,
+        with result: OperationResult, to id: RequestID, _ arrival: EventSequence, because cause: EventSequence,
         into output: inout Output
     ) {
         let (start, header) = (output.bytes.count, header)
         var slice = turn.firstSlice
         do throws(StoreError) {
             let cursor = try state.respond(with: result, header, &slice, into: &output.bytes)
-            reply(id, name, since: start, orContinue: cursor, because: cause, into: &output)
-        } catch { readFailed(error, id, since: start, name: name, into: &output) }
+            reply(id, arrival, since: start, orContinue: cursor, because: cause, into: &output)
+        } catch { readFailed(error, id, since: start, arrival: arrival, into: &output) }
         turn.count(slice)
     }
 
     /// Sends what was written since `start`, or lets the cursor write the response in slices.
     private mutating func reply(
-        _ id: RequestID, _ name: EventSequence, since start: Int, orContinue cursor: ResponseCursor?,
+        _ id: RequestID, _ arrival: EventSequence, since start: Int, orContinue cursor: ResponseCursor?,
         because cause: EventSequence, into output: inout Output
     ) {
-        guard let cursor else { return reply(id, since: start, name: name, because: cause, into: &output) }
-        read(.response(cursor), id, name, because: cause)
+        guard let cursor else { return reply(id, since: start, arrival: arrival, because: cause, into: &output) }
+        read(.response(cursor), id, arrival, because: cause)
         if cursor.heldBytes > 0 { limitMemory(after: id, into: &output) }
     }
 
     /// Begins to compute the hash of all keys.
     mutating func beginHash(
-        _ request: HashKVRequest, _ id: RequestID, name: EventSequence, into output: inout Output
+        _ request: HashKVRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
     ) {
         do throws(StoreError) {
-            read(.keys(try state.store.openHash(at: request.revision)), id, name, because: name)
+            read(.keys(try state.store.openHash(at: request.revision)), id, arrival, because: arrival)
         } catch {
-            readFailed(error, id, since: output.bytes.count, name: name, into: &output)
+            readFailed(error, id, since: output.bytes.count, arrival: arrival, into: &output)
         }
     }
 
@@ -233,7 +233,7 @@ extension ServingHalf {
         guard let request = takeReader(id, of: .hash, into: &output) else { return }
         let version = pinned()
         do throws(BoltError) {
-            read(.file(try FileHash(of: version)), id, request.name, because: request.name)
+            read(.file(try FileHash(of: version)), id, request.arrival, because: request.arrival)
         } catch {
             fail("the database cannot be read: \(error)", into: &output)
         }
@@ -241,10 +241,10 @@ extension ServingHalf {
 
     /// Executes an operation in slices, from the next turn on.
     mutating func read(
-        _ operation: LongRead.Operation, _ id: RequestID, _ name: EventSequence, because cause: EventSequence
+        _ operation: LongRead.Operation, _ id: RequestID, _ arrival: EventSequence, because cause: EventSequence
     ) {
         let read = LongRead(operation: operation, cause: cause, connection: connection)
-        waiting.add(id, name, at: now, .slices(read))
+        waiting.add(id, arrival, at: now, .slices(read))
         longReads.heldBytes += read.heldBytes
         schedule(read, id)
     }
@@ -255,11 +255,11 @@ extension ServingHalf {
 
     /// Rejects an invalid read. If the file could not be read, stops the member.
     mutating func readFailed(
-        _ error: StoreError, _ id: RequestID, since start: Int, name: EventSequence, into output: inout Output
+        _ error: StoreError, _ id: RequestID, since start: Int, arrival: EventSequence, into output: inout Output
     ) {
         output.bytes.truncate(to: start)
         if case .rejected(let rejection) = error {
-            reject(id, rejection, name: name, into: &output)
+            reject(id, rejection, arrival: arrival, into: &output)
         } else {
             fail("the database cannot be read: \(error)", into: &output)
         }
@@ -276,18 +276,18 @@ extension ServingHalf {
         while !rest.isSpent, !hasFailed, let (_, id) = longReads.queue.popFirst() {
             var slice = Budget(options.work.slice)
             if let request = waiting[id], case .slices(let read) = request.work {
-                step(read, request, &slice, into: &output)
+                runSlice(read, request, &slice, into: &output)
             }
             rest.spend(1 + slice.spent)
         }
         turn.count(rest)
     }
 
-    private mutating func step(
+    private mutating func runSlice(
         _ read: LongRead, _ request: WaitingRequests.Request, _ slice: inout Budget, into output: inout Output
     ) {
         let (before, start) = (read.heldBytes, output.bytes.count)
-        let result = Result { () throws(StoreError) in try step(read.operation, request.id, &slice, into: &output) }
+        let result = Result { () throws(StoreError) in try runSlice(read.operation, request.id, &slice, into: &output) }
         longReads.heldBytes += read.heldBytes - before
         switch result {
         case .success(.finished): finish(read, request, into: &output)
@@ -297,30 +297,30 @@ extension ServingHalf {
             if read.heldBytes > before { limitMemory(after: request.id, into: &output) }
         case .failure(let error):
             end(read, request.id)
-            readFailed(error, request.id, since: start, name: request.name, into: &output)
+            readFailed(error, request.id, since: start, arrival: request.arrival, into: &output)
         }
     }
 
-    private mutating func step(
+    private mutating func runSlice(
         _ operation: LongRead.Operation, _ id: RequestID, _ slice: inout Budget, into output: inout Output
     ) throws(StoreError) -> Completion {
         switch operation {
         case .response(let cursor) where cursor.byteCount != nil:
             return try sendPiece(of: cursor, to: id, &slice, into: &output)
         case .response(let cursor):
-            guard try state.step(cursor, &slice) == .finished else { return .unfinished }
+            guard try state.runSlice(cursor, &slice) == .finished else { return .unfinished }
             guard cursor.isLong else { return .finished }
             announce(cursor, to: id, into: &output)
             return .unfinished
         case .stream(let cursor, _):
-            let progress = try state.step(cursor, &slice)
+            let progress = try state.runSlice(cursor, &slice)
             if progress != .finished { sendMessage(of: cursor, to: id, into: &output) }
             return progress
-        case .keys(let cursor): return try state.step(cursor, &slice)
-        case .file(let file): return try file.step(&slice)
-        case .leases(let list): return try step(list, &slice)
-        case .leaseKeys(let keys): return try step(keys, &slice)
-        case .renewal(let renewal): return try step(&renewal.check, &slice)
+        case .keys(let cursor): return try state.runSlice(cursor, &slice)
+        case .file(let file): return try file.runSlice(&slice)
+        case .leases(let list): return try runSlice(list, &slice)
+        case .leaseKeys(let keys): return try runSlice(keys, &slice)
+        case .renewal(let renewal): return try runSlice(&renewal.check, &slice)
         }
     }
 
@@ -335,7 +335,7 @@ extension ServingHalf {
                 break
             }
             // The last piece was its reply.
-            return reportCompletion(of: request.name, byteCount: size, because: read.cause)
+            return reportCompletion(of: request.arrival, byteCount: size, because: read.cause)
         case .stream(let cursor, let header): cursor.takePiece(header: header, into: &response.bytes)
         case .keys(let cursor):
             var hash = cursor.response(header)
@@ -347,11 +347,11 @@ extension ServingHalf {
         case .renewal(let renewal): return begin(renewal.call, into: &output)
         }
         if response.isLong {
-            return reply(request.id, with: response, name: request.name, because: read.cause, into: &output)
+            return reply(request.id, with: response, arrival: request.arrival, because: read.cause, into: &output)
         }
         let start = output.bytes.count
         response.takeAll(into: &output.bytes)
-        reply(request.id, since: start, name: request.name, because: read.cause, into: &output)
+        reply(request.id, since: start, arrival: request.arrival, because: read.cause, into: &output)
     }
 
     private mutating func stepComparison(into output: inout Output) {
@@ -359,7 +359,7 @@ extension ServingHalf {
         var slice = Budget(options.work.slice)
         defer { turn.count(slice) }
         do throws(StoreError) {
-            guard try state.step(cursor, &slice) == .finished else { return }
+            guard try state.runSlice(cursor, &slice) == .finished else { return }
             output.effects.append(.compareHash(cursor.result))
             longReads.comparison = nil
         } catch { fail("the database cannot be read: \(error)", into: &output) }
@@ -389,7 +389,7 @@ extension ServingHalf {
     private mutating func endForLackOfMemory(_ id: RequestID, into output: inout Output) {
         guard let request = waiting[id], case .slices(let read) = request.work else { return }
         end(read, id)
-        reject(id, read.operation.lackOfMemory, name: request.name, into: &output)
+        reject(id, read.operation.lackOfMemory, arrival: request.arrival, into: &output)
     }
 
     // MARK: Ending
@@ -419,7 +419,7 @@ extension ServingHalf {
         for id in ids {
             guard let request = waiting.take(id), case .slices(let read) = request.work else { continue }
             abandon(read, id)
-            reject(id, .leaderChanged, name: request.name, into: &output)
+            reject(id, .leaderChanged, arrival: request.arrival, into: &output)
         }
         if let cursor = longReads.comparison { state.store.abandon(cursor) }
         longReads = LongReads()
@@ -428,7 +428,7 @@ extension ServingHalf {
 
 extension FileHash {
     /// Hashes the next keys.
-    fileprivate func step(_ budget: inout Budget) throws(StoreError) -> Completion {
-        do throws(BoltError) { return try hash.step(&budget) } catch { throw .file(error) }
+    fileprivate func runSlice(_ budget: inout Budget) throws(StoreError) -> Completion {
+        do throws(BoltError) { return try hash.runSlice(&budget) } catch { throw .file(error) }
     }
 }

@@ -100,7 +100,7 @@ extension ServingHalf {
             else { continue }
             waiting.take(id)
             abandon(read, id)
-            reject(id, error, name: request.name, into: &output)
+            reject(id, error, arrival: request.arrival, into: &output)
         }
     }
 

@@ -43,12 +43,12 @@ extension ServingHalf {
         // The old and the new database may have pinned transactions with the same number. Then the first release counts
         // for the old one, so pages of the new one stay pinned until both are released.
         let transaction = version.meta.transaction
-        if let place = pins.replaced.firstIndex(of: transaction) {
-            pins.replaced.remove(at: place)
+        if let position = pins.replaced.firstIndex(of: transaction) {
+            pins.replaced.remove(at: position)
             return
         }
-        guard let place = pins.current.firstIndex(of: transaction) else { return }
-        pins.current.remove(at: place)
+        guard let position = pins.current.firstIndex(of: transaction) else { return }
+        pins.current.remove(at: position)
         state.backend.unpin(version)
     }
 
@@ -64,7 +64,7 @@ extension ServingHalf {
     {
         guard let request = waiting.take(id), case .pages(let identity) = request.work else { return nil }
         guard let error = rejection(ofWaiting: method, by: identity) else { return request }
-        reject(id, error, name: request.name, into: &output)
+        reject(id, error, arrival: request.arrival, into: &output)
         return nil
     }
 

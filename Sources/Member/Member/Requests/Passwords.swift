@@ -53,7 +53,7 @@ struct PasswordCall {
 
     var kind: Kind
     var request: RequestID
-    var name: EventSequence
+    var arrival: EventSequence
     /// The user who sent the request. The entry is proposed in this user's name.
     var identity: Identity
     /// For a login: the auth revision when the user's stored hash was read.
@@ -87,53 +87,53 @@ struct Passwords {
 extension ServingHalf {
     /// Begins a call that contains a password.
     mutating func takePassword(
-        _ kind: Command.Kind, _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
+        _ kind: Command.Kind, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
     ) throws(WireError) {
-        if let error = rejection() { return reject(id, error, name: name, into: &output) }
+        if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
         switch kind {
         case .authenticate:
             let request = try AuthenticateRequest(decoding: message)
-            guard isCurrent else { return waitForReadIndex(.command(kind), message, id, name, into: &output) }
-            logIn(request, id, name: name, into: &output)
+            guard isCurrent else { return waitForReadIndex(.command(kind), message, id, arrival, into: &output) }
+            logIn(request, id, arrival: arrival, into: &output)
         case .authUserAdd:
             let request = try AuthUserAddRequest(decoding: message)
             if let error = Auth.check(newName: request.name) { return reject(id, error, name: name, into: &output) }
             guard request.options?.noPassword != true else {
-                return try propose(kind, message, id, name, into: &output)
+                return try queueRequest(kind, message, id, arrival, into: &output)
             }
-            let call = PasswordCall(kind: .addUser(request), request: id, name: name, identity: identity)
+            let call = PasswordCall(kind: .addUser(request), request: id, arrival: arrival, identity: identity)
             begin(call, .hash(ByteSlice(wire: request.password)), into: &output)
         default:
             let request = try AuthUserChangePasswordRequest(decoding: message)
-            guard !request.password.isEmpty else { return try propose(kind, message, id, name, into: &output) }
-            let call = PasswordCall(kind: .changePassword(request), request: id, name: name, identity: identity)
+            guard !request.password.isEmpty else { return try queueRequest(kind, message, id, arrival, into: &output) }
+            let call = PasswordCall(kind: .changePassword(request), request: id, arrival: arrival, identity: identity)
             begin(call, .hash(ByteSlice(wire: request.password)), into: &output)
         }
     }
 
     private mutating func begin(_ call: PasswordCall, _ task: PasswordTask, into output: inout Output) {
         guard !passwords.areFull(for: connection) else {
-            return reject(call.request, .tooManyRequests, name: call.name, into: &output)
+            return reject(call.request, .tooManyRequests, arrival: call.arrival, into: &output)
         }
         var call = call
         call.connection = connection
         passwords.count += 1
         passwords.byteCount += call.byteCount
-        waiting.add(call.request, call.name, at: now, .password(call))
+        waiting.add(call.request, call.arrival, at: now, .password(call))
         output.effects.append(.password(call.request, output.passwords.count))
         output.passwords.append(task)
     }
 
     /// Begins to compare the password with the user's stored hash.
     mutating func logIn(
-        _ request: AuthenticateRequest, _ id: RequestID, name: EventSequence, into output: inout Output
+        _ request: AuthenticateRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
     ) {
         do throws(APIError) {
             let hash = try state.auth.password(of: request.name)
             let call = PasswordCall(
-                kind: .logIn(request), request: id, name: name, identity: Identity(), revision: state.auth.revision)
+                kind: .logIn(request), request: id, arrival: arrival, identity: Identity(), revision: state.auth.revision)
             begin(call, .compare(ByteSlice(wire: request.password), with: hash), into: &output)
-        } catch { reject(id, error, name: name, into: &output) }
+        } catch { reject(id, error, arrival: arrival, into: &output) }
     }
 
     private mutating func takeCall(_ id: RequestID) -> PasswordCall? {
@@ -151,7 +151,7 @@ extension ServingHalf {
 
     mutating func passwordHashed(_ id: RequestID, _ hash: ByteSlice?, into output: inout Output) {
         guard let call = takeCall(id) else { return }
-        guard let hash else { return reject(id, .invalidAuthManagement, name: call.name, into: &output) }
+        guard let hash else { return reject(id, .invalidAuthManagement, arrival: call.arrival, into: &output) }
         identity = call.identity
         defer { identity = Identity() }
         let text = Base64.encode(hash.view)
@@ -160,11 +160,11 @@ extension ServingHalf {
         case .addUser(var request):
             request.hashedPassword = text
             if !hasOlderMembers { request.password = "" }
-            propose(.authUserAdd, request, call, into: &output)
+            queueRewritten(.authUserAdd, request, call, into: &output)
         case .changePassword(var request):
             request.hashedPassword = text
             if !hasOlderMembers { request.password = "" }
-            propose(.authUserChangePassword, request, call, into: &output)
+            queueRewritten(.authUserChangePassword, request, call, into: &output)
         }
     }
 
@@ -172,21 +172,21 @@ extension ServingHalf {
         _ id: RequestID, isRight: Bool, token: String, into output: inout Output
     ) {
         guard var call = takeCall(id), case .logIn(let request) = call.kind else { return }
-        guard isRight else { return reject(id, .authenticationFailed, name: call.name, into: &output) }
+        guard isRight else { return reject(id, .authenticationFailed, arrival: call.arrival, into: &output) }
         call.isSigned = token.isEmpty
         let login = InternalAuthenticateRequest(name: request.name, simpleToken: token)
         // The entry keeps the call: if users change before it is applied, the password must be compared again.
-        propose(.authenticate, login, call, for: .login(call), into: &output)
+        queueRewritten(.authenticate, login, call, for: .login(call), into: &output)
     }
 
-    private mutating func propose(
+    private mutating func queueRewritten(
         _ kind: Command.Kind, _ request: some WireMessage, _ call: PasswordCall,
         for purpose: ProposedEntry.Purpose = .client,
         into output: inout Output
     ) {
         let message = request.encoded()
         do throws(WireError) {
-            try propose(kind, message.view, call.request, call.name, for: purpose, into: &output)
+            try queueRequest(kind, message.view, call.request, call.arrival, for: purpose, into: &output)
         } catch { preconditionFailure("a request of this member cannot be decoded: \(error)") }
         withExtendedLifetime(message) {}
     }
@@ -201,9 +201,9 @@ extension ServingHalf {
         guard call.revision == state.auth.revision else {
             output.bytes.truncate(to: start)
             connection = call.connection
-            return logIn(request, id, name: call.name, into: &output)
+            return logIn(request, id, arrival: call.arrival, into: &output)
         }
-        guard call.isSigned else { return reply(id, since: start, name: call.name, because: event, into: &output) }
+        guard call.isSigned else { return reply(id, since: start, arrival: call.arrival, because: event, into: &output) }
         output.effects.append(.signToken(id, output.logIns.count))
         output.logIns.append(
             LogIn(user: request.name, revision: call.revision, response: start..<output.bytes.count))

@@ -38,7 +38,7 @@ extension ServingHalf {
     mutating func expireRequests(into output: inout Output) {
         for _ in 0..<options.work.slice {
             guard let request = waiting.takeOldest(since: now - options.requestMilliseconds) else { return }
-            reject(request.id, error(for: request), name: request.name, into: &output)
+            reject(request.id, error(for: request), arrival: request.arrival, into: &output)
         }
     }
 

@@ -77,8 +77,8 @@ struct RequestNumbers {
     /// the entry.
     @discardableResult
     mutating func take(_ number: UInt64) -> RequestID? {
-        guard let place = place(of: number), let request = ring[place] else { return nil }
-        ring[place] = nil
+        guard let position = position(of: number), let request = ring[position] else { return nil }
+        ring[position] = nil
         while span > 0, ring[head] == nil {
             head = (head + 1) & (ring.count - 1)
             first += 1
@@ -88,7 +88,7 @@ struct RequestNumbers {
         return request
     }
 
-    private func place(of number: UInt64) -> Int? {
+    private func position(of number: UInt64) -> Int? {
         guard number >= first, number - first < UInt64(span) else { return nil }
         return (head + Int(number - first)) & (ring.count - 1)
     }

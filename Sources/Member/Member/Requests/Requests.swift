@@ -81,18 +81,18 @@ extension ServingHalf {
                 try maintain(method, message, id, credentials, into: &output)
             case .command(let kind):
                 guard kind.isSupported else { return output.effects.append(.unimplemented(id)) }
-                let name = name(RequestReceivedOf(method: kind.traced, call: id.rawValue, sizeBytes: message.count))
+                let arrival = recordArrival(RequestReceivedOf(method: kind.traced, call: id.rawValue, sizeBytes: message.count))
                 switch kind {
                 case .authenticate, .authUserAdd, .authUserChangePassword:
-                    try takePassword(kind, message, id, name, into: &output)
+                    try takePassword(kind, message, id, arrival, into: &output)
                 case .authRoleAdd:
                     let error = Auth.check(newName: try AuthRoleAddRequest(decoding: message).name)
-                    try propose(kind, message, id, name, unless: error, into: &output)
+                    try queueRequest(kind, message, id, arrival, unless: error, into: &output)
                 case .authStatus:
                     // Members with etcd 3.4 would crash when they apply this command.
                     let error: APIError? = hasOlderMembers ? .notCapable : nil
-                    try propose(kind, message, id, name, unless: error, into: &output)
-                default: try propose(kind, message, id, name, into: &output)
+                    try queueRequest(kind, message, id, arrival, unless: error, into: &output)
+                default: try queueRequest(kind, message, id, arrival, into: &output)
                 }
             }
         } catch {
@@ -105,8 +105,8 @@ extension ServingHalf {
 
     mutating func cancel(_ id: RequestID) {
         let request = waiting.take(id)
-        guard let name = request?.name ?? leaseCalls.remove(id)?.name else { return }
-        if name != .none { trace.emit(RequestCancelled(request: name), because: name) }
+        guard let arrival = request?.arrival ?? leaseCalls.remove(id)?.arrival else { return }
+        if arrival != .none { trace.emit(RequestCancelled(request: arrival), because: arrival) }
         switch request?.work {
         case .entry(let entry): drop(entry)
         case .readIndex(let read): forget(read)
@@ -127,32 +127,32 @@ extension ServingHalf {
         return nil
     }
 
-    mutating func reject(_ id: RequestID, _ error: APIError, name: EventSequence, into output: inout Output) {
-        trace.reject(id, error, name: name, into: &output)
+    mutating func reject(_ id: RequestID, _ error: APIError, arrival: EventSequence, into output: inout Output) {
+        trace.reject(id, error, arrival: arrival, into: &output)
     }
 
     /// Completes a call. The response is everything in `output.bytes` from `start` on.
     mutating func reply(
-        _ id: RequestID, since start: Int, name: EventSequence, because cause: EventSequence = .none,
+        _ id: RequestID, since start: Int, arrival: EventSequence, because cause: EventSequence = .none,
         into output: inout Output
     ) {
-        reportCompletion(of: name, byteCount: output.bytes.count - start, because: cause)
+        reportCompletion(of: arrival, byteCount: output.bytes.count - start, because: cause)
         output.reply(id, since: start)
     }
 
     @inline(__always)
-    func reportCompletion(of name: EventSequence, byteCount: Int, because cause: EventSequence) {
+    func reportCompletion(of arrival: EventSequence, byteCount: Int, because cause: EventSequence) {
         trace.emit(
-            RequestCompleted(request: name, revision: state.store.revision, code: 0, sizeBytes: byteCount),
+            RequestCompleted(request: arrival, revision: state.store.revision, code: 0, sizeBytes: byteCount),
             because: cause)
     }
 
     /// Completes a call with a long response, which stays in the buffers in which it was written.
     func reply(
-        _ id: RequestID, with parts: ReplyParts, name: EventSequence, because cause: EventSequence,
+        _ id: RequestID, with parts: ReplyParts, arrival: EventSequence, because cause: EventSequence,
         into output: inout Output
     ) {
-        reportCompletion(of: name, byteCount: parts.byteCount, because: cause)
+        reportCompletion(of: arrival, byteCount: parts.byteCount, because: cause)
         output.effects.append(.replyLong(id, output.longReplies.count))
         output.longReplies.append(parts)
     }
@@ -160,11 +160,11 @@ extension ServingHalf {
     /// Reports a new request. Its event identifies the request in the trace, and is the cause of all events until the
     /// call to `request` returns.
     @inline(__always)
-    func name(_ event: @autoclosure () -> RequestReceivedOf<ByteView>) -> EventSequence {
+    func recordArrival(_ event: @autoclosure () -> RequestReceivedOf<ByteView>) -> EventSequence {
         guard trace.isOn else { return .none }
-        let name = trace.emit(event())
-        trace.cause = name
-        return name
+        let arrival = trace.emit(event())
+        trace.cause = arrival
+        return arrival
     }
 
     // MARK: Keys
@@ -173,69 +173,69 @@ extension ServingHalf {
         _ message: ByteView, _ id: RequestID, _ credentials: Credentials, isStream: Bool, into output: inout Output
     ) throws(WireError) {
         let request = try RangeRequest.View(decoding: message)
-        let name = name(
+        let arrival = recordArrival(
             RequestReceivedOf(
                 method: .range, call: id.rawValue, key: request.key, rangeEnd: request.rangeEnd,
                 revision: request.revision, serializable: request.serializable, sizeBytes: message.count))
         let problem = isStream ? RequestCheck.checkStream(request) : RequestCheck.check(request)
         let isAllowed = request.serializable || isLearner && credentials.isServer
         if let error = rejection(isSerializable: isAllowed) ?? problem {
-            reject(id, error, name: name, into: &output)
+            reject(id, error, arrival: arrival, into: &output)
         } else if request.serializable || isCurrent {
             // With this event, a diagram can show why the read did not have to wait.
             if trace.isOn, !request.serializable {
                 trace.emit(ReadIndexKnown(batch: 0, index: raft.committed, applied: applied))
             }
-            serveRange(request, id, isStream: isStream, name: name, into: &output)
+            serveRange(request, id, isStream: isStream, arrival: arrival, into: &output)
         } else {
-            waitForReadIndex(isStream ? .rangeStream : .range, message, id, name, into: &output)
+            waitForReadIndex(isStream ? .rangeStream : .range, message, id, arrival, into: &output)
         }
     }
 
     private mutating func put(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
         let request = try PutRequest.View(decoding: message)
-        let name = name(
+        let arrival = recordArrival(
             RequestReceivedOf(method: .put, call: id.rawValue, key: request.key, sizeBytes: message.count))
         guard hasSpace(for: Quota.cost(request)) else {
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, .write, request.key) : nil
-            return rejectForSpace(id, name, unless: denied, into: &output)
+            return rejectForSpace(id, arrival, unless: denied, into: &output)
         }
         if let error = rejection() ?? RequestCheck.check(request) ?? backlogRejection(of: .put) {
-            reject(id, error, name: name, into: &output)
+            reject(id, error, arrival: arrival, into: &output)
             return
         }
         // The fast path has no field for a user.
-        if checksUsers { return try propose(.put, message, id, name, into: &output) }
+        if checksUsers { return try queueRequest(.put, message, id, arrival, into: &output) }
         let number = numbers.next()
-        propose(Command.put(request, number: number), number, id, name, for: .client, into: &output)
+        queueEntry(Command.put(request, number: number), number, id, arrival, for: .client, into: &output)
     }
 
     private mutating func deleteRange(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError)
     {
         let request = try DeleteRangeRequest.View(decoding: message)
-        let name = name(
+        let arrival = recordArrival(
             RequestReceivedOf(
                 method: .deleteRange, call: id.rawValue, key: request.key,
                 rangeEnd: request.rangeEnd, sizeBytes: message.count))
-        try propose(.deleteRange, message, id, name, unless: RequestCheck.check(request), into: &output)
+        try queueRequest(.deleteRange, message, id, arrival, unless: RequestCheck.check(request), into: &output)
     }
 
     private mutating func txn(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
         let request = try TxnRequest.View(decoding: message)
-        let name = name(
+        let arrival = recordArrival(
             RequestReceivedOf(method: .txn, call: id.rawValue, key: request.firstKey, sizeBytes: message.count))
         let isRead = RequestCheck.isReadOnly(request)
         guard isRead || hasSpace(for: request, bytes: message.count) else {
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil
-            return rejectForSpace(id, name, unless: denied, into: &output)
+            return rejectForSpace(id, arrival, unless: denied, into: &output)
         }
         if let error = rejection() ?? RequestCheck.check(request, maximumOperations: options.txnOperations) {
-            reject(id, error, name: name, into: &output)
+            reject(id, error, arrival: arrival, into: &output)
         } else if isRead {
             if isCurrent || RequestCheck.isSerializable(request) {
-                serveTxn(request, message, id, name: name, into: &output)
+                serveTxn(request, message, id, arrival: arrival, into: &output)
             } else {
-                waitForReadIndex(.txn, message, id, name, into: &output)
+                waitForReadIndex(.txn, message, id, arrival, into: &output)
             }
         } else {
             // All members reject a put while the database is full. But etcd before 3.5.33 does not find a nested one.
@@ -244,22 +244,22 @@ extension ServingHalf {
             let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil
             let error = lacksSpace ? .noSpace : denied
             if error != nil || !isDisputed(request) {
-                try propose(.txn, message, id, name, unless: error, into: &output)
+                try queueRequest(.txn, message, id, arrival, unless: error, into: &output)
             } else if isCurrent {
-                try proposeDisputed(request, message, id, name, into: &output)
+                try proposeDisputed(request, message, id, arrival, into: &output)
             } else {
-                waitForReadIndex(.txn, message, id, name, into: &output)
+                waitForReadIndex(.txn, message, id, arrival, into: &output)
             }
         }
     }
 
     private mutating func compact(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
         let request = try CompactionRequest(decoding: message)
-        let name = name(
+        let arrival = recordArrival(
             RequestReceivedOf(
                 method: .compact, call: id.rawValue, revision: request.revision, sizeBytes: message.count))
-        try propose(
-            .compaction, message, id, name, for: request.physical ? .physicalCompaction : .client, into: &output)
+        try queueRequest(
+            .compaction, message, id, arrival, for: request.physical ? .physicalCompaction : .client, into: &output)
     }
 
     // MARK: Other calls
@@ -267,39 +267,39 @@ extension ServingHalf {
     private mutating func maintain(
         _ method: Method, _ message: ByteView, _ id: RequestID, _ credentials: Credentials, into output: inout Output
     ) throws(WireError) {
-        let name = name(RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
+        let arrival = recordArrival(RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
         // Some of these requests have no fields. They must be valid messages all the same.
         _ = try StatusRequest(decoding: message)
         // The leader also compares the data of learners.
         let isLocal = method == .status || method == .hashKV && credentials.isServer
         if let error = rejection(isSerializable: isLocal) {
-            reject(id, error, name: name, into: &output)
+            reject(id, error, arrival: arrival, into: &output)
             return
         }
         switch method {
         case .memberList:
             let request = try MemberListRequest(decoding: message)
             if !request.linearizable || isCurrent {
-                serveMembers(id, name: name, into: &output)
+                serveMembers(id, arrival: arrival, into: &output)
             } else {
-                waitForReadIndex(.memberList, message, id, name, into: &output)
+                waitForReadIndex(.memberList, message, id, arrival, into: &output)
             }
-        case .status: serveStatus(id, name: name, into: &output)
+        case .status: serveStatus(id, arrival: arrival, into: &output)
         case .hash where isBusyWithFile, .defragment where isBusyWithFile:
-            reject(id, .tooManyRequests, name: name, into: &output)
-        case .hash: waitForPages(to: .hash(id), id, name)
-        case .hashKV: beginHash(try HashKVRequest(decoding: message), id, name: name, into: &output)
-        case .downgrade: try checkDowngrade(message, id, name: name, into: &output)
-        case .defragment: defragment(for: id, name: name)
-        default: try alarm(message, id, name: name, into: &output)
+            reject(id, .tooManyRequests, arrival: arrival, into: &output)
+        case .hash: waitForPages(to: .hash(id), id, arrival)
+        case .hashKV: beginHash(try HashKVRequest(decoding: message), id, arrival: arrival, into: &output)
+        case .downgrade: try checkDowngrade(message, id, arrival: arrival, into: &output)
+        case .defragment: defragment(for: id, arrival: arrival)
+        default: try alarm(message, id, arrival: arrival, into: &output)
         }
     }
 }
 
 extension Tracer {
     /// Rejects a call, and reports that.
-    func reject(_ id: RequestID, _ error: APIError, name: EventSequence, into output: inout Member.Output) {
-        emit(RequestRejected(request: name, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: name)
+    func reject(_ id: RequestID, _ error: APIError, arrival: EventSequence, into output: inout Member.Output) {
+        emit(RequestRejected(request: arrival, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: arrival)
         output.reject(id, error)
     }
 }

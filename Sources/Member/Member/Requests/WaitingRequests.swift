@@ -32,7 +32,7 @@ struct WaitingRequests {
     struct Request {
         let id: RequestID
         /// The trace event that identifies the request.
-        let name: EventSequence
+        let arrival: EventSequence
         /// When it began to wait for this, in milliseconds.
         let since: Int64
         var work: Work
@@ -71,7 +71,7 @@ struct WaitingRequests {
 
     private struct Slot {
         var id: RequestID = free
-        var name = EventSequence.none
+        var arrival = EventSequence.none
         var since: Int64 = 0
         var work: Work?
         /// The neighbours in the list of deadlines, or `end`.
@@ -79,9 +79,9 @@ struct WaitingRequests {
         var newer = end
         var hasDeadline = false
 
-        mutating func fill(_ id: RequestID, _ name: EventSequence, _ now: Int64, _ work: consuming Work) {
+        mutating func fill(_ id: RequestID, _ arrival: EventSequence, _ now: Int64, _ work: consuming Work) {
             self.id = id
-            self.name = name
+            self.arrival = arrival
             since = now
             self.work = work
         }
@@ -106,7 +106,7 @@ struct WaitingRequests {
     private(set) var taken = 0
 
     /// Adds a request, or changes what it waits for from now on.
-    mutating func add(_ id: RequestID, _ name: EventSequence, at now: Int64, _ work: Work) {
+    mutating func add(_ id: RequestID, _ arrival: EventSequence, at now: Int64, _ work: Work) {
         let slot = id.slot
         while slots.count <= slot { slots.append(Slot()) }
         if slots[slot].id == Self.free {
@@ -116,13 +116,13 @@ struct WaitingRequests {
             unlink(slot)
         }
         if work.hasDeadline { link(slot) }
-        slots[slot].fill(id, name, now, work)
+        slots[slot].fill(id, arrival, now, work)
     }
 
     /// The request with this number. Nil if it was cancelled or has its response.
     subscript(id: RequestID) -> Request? {
         guard contains(id), let work = slots[id.slot].work else { return nil }
-        return Request(id: id, name: slots[id.slot].name, since: slots[id.slot].since, work: work)
+        return Request(id: id, arrival: slots[id.slot].arrival, since: slots[id.slot].since, work: work)
     }
 
     /// Visits all slots.
@@ -141,15 +141,15 @@ struct WaitingRequests {
     mutating func take(_ id: RequestID) -> Request? {
         guard contains(id), let work = slots[id.slot].work.take() else { return nil }
         free(id.slot)
-        return Request(id: id, name: slots[id.slot].name, since: slots[id.slot].since, work: work)
+        return Request(id: id, arrival: slots[id.slot].arrival, since: slots[id.slot].since, work: work)
     }
 
     /// The same for a request that waits for its entry. Copies only what that needs, because it happens for every
     /// write.
-    mutating func takeEntry(_ id: RequestID) -> (name: EventSequence, entry: ProposedEntry)? {
+    mutating func takeEntry(_ id: RequestID) -> (arrival: EventSequence, entry: ProposedEntry)? {
         guard contains(id), let entry = slots[id.slot].takeEntry() else { return nil }
         free(id.slot)
-        return (slots[id.slot].name, entry)
+        return (slots[id.slot].arrival, entry)
     }
 
     private mutating func free(_ slot: Int) {

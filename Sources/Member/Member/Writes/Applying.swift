@@ -205,22 +205,22 @@ extension ServingHalf {
         }
         if let error {
             output.bytes.truncate(to: start)
-            return reject(request.id, error, name: request.name, into: &output)
+            return reject(request.id, error, arrival: request.arrival, into: &output)
         }
         switch request.entry.purpose {
         case .client:
             if case .applied(let result?) = outcome {
-                respond(with: result, to: request.id, request.name, because: event, into: &output)
+                respond(with: result, to: request.id, request.arrival, because: event, into: &output)
             } else if let long {
-                reply(request.id, with: long, name: request.name, because: event, into: &output)
+                reply(request.id, with: long, arrival: request.arrival, because: event, into: &output)
             } else {
-                reply(request.id, since: start, name: request.name, because: event, into: &output)
+                reply(request.id, since: start, arrival: request.arrival, because: event, into: &output)
             }
         case .login(let call): finishLogin(call, since: start, because: event, into: &output)
         case .outOfSpace:
             output.bytes.truncate(to: start)
-            reject(request.id, .noSpace, name: request.name, into: &output)
-        case .physicalCompaction: waitForRemoval(request.id, request.name, since: start, because: event, in: &output)
+            reject(request.id, .noSpace, arrival: request.arrival, into: &output)
+        case .physicalCompaction: waitForRemoval(request.id, request.arrival, since: start, because: event, in: &output)
         }
     }
 }

@@ -35,7 +35,7 @@ extension ServingHalf {
 
     /// Proposes a disputed transaction, unless it would be rejected now. The member must be up to date.
     mutating func proposeDisputed(
-        _ txn: TxnRequest.View, _ message: ByteView, _ id: RequestID, _ name: EventSequence, into output: inout Output
+        _ txn: TxnRequest.View, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
     ) throws(WireError) {
         var cost = Budget(options.work.expensive)
         state.store.estimate(txn, &cost)
@@ -44,6 +44,6 @@ extension ServingHalf {
         // All versions report an alarm first, and agree on it.
         let hasAlarm = state.alarms.contains(.corrupt) || state.alarms.contains(.nospace) && RequestCheck.hasPut(txn)
         let error = denied ?? (cost.isSpent || hasAlarm ? nil : state.rejection(ofTxn: txn))
-        try propose(.txn, message, id, name, unless: error, into: &output)
+        try queueRequest(.txn, message, id, arrival, unless: error, into: &output)
     }
 }

@@ -128,11 +128,11 @@ extension Member {
 
     /// Sends the serving half in a job if it has expensive work. A member that shuts down leaves that work to its
     /// next start.
-    mutating func leaveIfNecessary(into output: inout Output) {
+    mutating func startJobForExpensiveWork(into output: inout Output) {
         guard !serving.expensive.isEmpty, !serving.pages.isClosing, !hasFailed else { return }
         inbox.summary = summary
         standIn = LeaseStandIn(for: &serving)
-        let job = Job(servingIfHere.take())
+        let job = Job(servingUnlessAway.take())
         if trace.isOn { job.serving?.report(to: job.events.makeTracer()) }
         output.job = job
         output.effects.append(.job)
@@ -142,17 +142,17 @@ extension Member {
     package mutating func takeBack(_ job: Job, into output: inout Output) {
         precondition(isAway, "no job is in progress")
         inbox.summary = nil
-        servingIfHere = job.serving.take()
-        standIn?.giveBack(to: &servingIfHere!)
+        servingUnlessAway = job.serving.take()
+        standIn?.giveBack(to: &serving)
         standIn = nil
-        servingIfHere?.report(to: trace)
+        servingUnlessAway?.report(to: trace)
         guard !hasFailed else { return }
         trace.cause = job.entry?.cause ?? .none
         trace.join(job.events)
-        servingIfHere?.finish(job, &consensus, into: &output)
+        servingUnlessAway?.finish(job, &consensus, into: &output)
         trace.cause = .none
         reactToRaft(into: &output)
-        servingIfHere?.advance(toMilliseconds: consensus.now, into: &output)
+        servingUnlessAway?.advance(toMilliseconds: consensus.now, into: &output)
     }
 
     /// Delivers the oldest inputs: `count` of them, or as many as a turn can handle.

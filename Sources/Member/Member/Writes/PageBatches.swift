@@ -79,8 +79,8 @@ extension ServingHalf {
     mutating func waitForPages(to operation: PageOperation) { pages.waiting.append(.init(operation: operation)) }
 
     /// The same for the operation of a client.
-    mutating func waitForPages(to operation: PageOperation, _ id: RequestID, _ name: EventSequence) {
-        waiting.add(id, name, at: now, .pages(for: identity))
+    mutating func waitForPages(to operation: PageOperation, _ id: RequestID, _ arrival: EventSequence) {
+        waiting.add(id, arrival, at: now, .pages(for: identity))
         waitForPages(to: operation)
     }
 
@@ -110,10 +110,10 @@ extension ServingHalf {
             return
         }
         guard reason != nil else { return }
-        for place in pages.waiting.indices where pages.waiting[place].transaction == nil {
-            pages.waiting[place].transaction = pages.issued
-            switch pages.waiting[place].operation {
-            case .offer, .save: pages.waiting[place].members = memberSnapshot(consensus)
+        for position in pages.waiting.indices where pages.waiting[position].transaction == nil {
+            pages.waiting[position].transaction = pages.issued
+            switch pages.waiting[position].operation {
+            case .offer, .save: pages.waiting[position].members = memberSnapshot(consensus)
             case .copy, .hash, .reply, .defragmentation: break
             }
         }

@@ -89,8 +89,8 @@ private struct PendingEntries {
     }
 
     mutating func append(_ others: PendingEntries) {
-        for place in others.entries.indices {
-            add(others.entries[place], others.origins[place].number, for: others.origins[place].request)
+        for position in others.entries.indices {
+            add(others.entries[position], others.origins[position].number, for: others.origins[position].request)
         }
     }
 
@@ -113,9 +113,9 @@ private struct PendingEntries {
 
     /// Removes a command of the member itself, if it is still here.
     mutating func withdraw(_ number: UInt64) {
-        guard let place = origins.firstIndex(where: { $0.number == number }) else { return }
-        byteCount -= entries.remove(at: place).data.count
-        origins.remove(at: place)
+        guard let position = origins.firstIndex(where: { $0.number == number }) else { return }
+        byteCount -= entries.remove(at: position).data.count
+        origins.remove(at: position)
     }
 
     /// Removes the dropped entries.
@@ -123,13 +123,13 @@ private struct PendingEntries {
         guard droppedCount > 0 else { return }
         steps += entries.count
         var kept = 0
-        for place in entries.indices {
-            if let request = origins[place].request, !waiting.isWaiting(request, forEntry: origins[place].number) {
+        for position in entries.indices {
+            if let request = origins[position].request, !waiting.isWaiting(request, forEntry: origins[position].number) {
                 continue
             }
-            if kept < place {
-                entries[kept] = entries[place]
-                origins[kept] = origins[place]
+            if kept < position {
+                entries[kept] = entries[position]
+                origins[kept] = origins[position]
             }
             kept += 1
         }
@@ -183,12 +183,12 @@ extension ServingHalf {
     // MARK: Requests of clients
 
     /// Turns a client's request into a command and adds it to the batch, unless a check rejects it.
-    mutating func propose(
-        _ kind: Command.Kind, _ request: ByteView, _ id: RequestID, _ name: EventSequence,
+    mutating func queueRequest(
+        _ kind: Command.Kind, _ request: ByteView, _ id: RequestID, _ arrival: EventSequence,
         unless error: APIError? = nil, for purpose: ProposedEntry.Purpose = .client, into output: inout Output
     ) throws(WireError) {
         if let error = rejection() ?? error ?? backlogRejection(of: kind) {
-            reject(id, error, name: name, into: &output)
+            reject(id, error, arrival: arrival, into: &output)
             return
         }
         let number = numbers.next()
@@ -196,20 +196,20 @@ extension ServingHalf {
             kind == .txn
             ? Command.txn(request, number: number, from: caller)
             : try Command.data(kind, request, number: number, from: caller)
-        propose(data, number, id, name, for: purpose, into: &output)
+        queueEntry(data, number, id, arrival, for: purpose, into: &output)
     }
 
     /// Adds a client's entry to the batch that `finishTurn` proposes.
-    mutating func propose(
-        _ data: ByteSlice, _ number: UInt64, _ id: RequestID, _ name: EventSequence,
+    mutating func queueEntry(
+        _ data: ByteSlice, _ number: UInt64, _ id: RequestID, _ arrival: EventSequence,
         for purpose: ProposedEntry.Purpose, as type: EntryType = .normal, into output: inout Output
     ) {
         guard data.count <= options.requestLimitBytes else {
-            reject(id, .requestTooLarge, name: name, into: &output)
+            reject(id, .requestTooLarge, arrival: arrival, into: &output)
             return
         }
         let entry = ProposedEntry(number: number, purpose: purpose, byteCount: data.count)
-        waiting.add(id, name, at: now, .entry(entry))
+        waiting.add(id, arrival, at: now, .entry(entry))
         numbers.add(number, for: id)
         proposals.pending.add(Entry(type: type, data: data), number, for: id)
     }
@@ -218,9 +218,9 @@ extension ServingHalf {
     /// or the request was cancelled or has expired.
     mutating func takeRequest(
         forEntry number: UInt64
-    ) -> (id: RequestID, name: EventSequence, entry: ProposedEntry)? {
-        guard let id = numbers.take(number), let (name, entry) = waiting.takeEntry(id) else { return nil }
-        return (id, name, entry)
+    ) -> (id: RequestID, arrival: EventSequence, entry: ProposedEntry)? {
+        guard let id = numbers.take(number), let (arrival, entry) = waiting.takeEntry(id) else { return nil }
+        return (id, arrival, entry)
     }
 
     /// Forgets the entry of a request that was cancelled or has expired. Returns false if the entry was proposed, and
@@ -240,12 +240,12 @@ extension ServingHalf {
     // MARK: Commands of this member
 
     /// Adds a command of this member itself, which no request waits for.
-    mutating func propose(_ command: InternalRaftRequest.Command) {
+    mutating func queueOwnCommand(_ command: InternalRaftRequest.Command) {
         let (data, number) = encode(command)
-        propose(data, number)
+        queueOwnCommand(data, number)
     }
 
-    mutating func propose(_ data: ByteSlice, _ number: UInt64) {
+    mutating func queueOwnCommand(_ data: ByteSlice, _ number: UInt64) {
         proposals.pending.add(Entry(data: data), number, for: nil)
     }
 
@@ -309,14 +309,14 @@ extension ServingHalf {
     /// Reports each proposed entry: with its index if this member leads, and without one if it was sent to the leader.
     private mutating func reportProposed(_ batch: PendingEntries, after last: LogIndex, _ raft: RaftStatus) {
         let isOurs = raft.isLeader && raft.last >= last + batch.entries.count
-        for place in batch.entries.indices {
-            let origin = batch.origins[place]
+        for position in batch.entries.indices {
+            let origin = batch.origins[position]
             let request = origin.request.flatMap { waiting[$0] }
-            let name = request?.name ?? .none
+            let arrival = request?.arrival ?? .none
             let event = trace.emit(
                 RequestProposed(
-                    request: name, id: origin.number, index: isOurs ? last + (place + 1) : .zero,
-                    term: isOurs ? raft.term : .zero, sizeBytes: batch.entries[place].data.count), because: name)
+                    request: arrival, id: origin.number, index: isOurs ? last + (position + 1) : .zero,
+                    term: isOurs ? raft.term : .zero, sizeBytes: batch.entries[position].data.count), because: arrival)
             if let request, case .entry(var entry) = request.work {
                 entry.event = event
                 waiting.update(request.id, .entry(entry))

@@ -125,7 +125,7 @@ extension ServingHalf {
                 name: options.name, clientURLs: options.clientURLs, requestID: number, as: versions.form)
         else { return true }
         publishing.nameEntry = OwnEntry(number: number, since: now)
-        propose(command, number)
+        queueOwnCommand(command, number)
         return false
     }
 
@@ -161,7 +161,7 @@ extension ServingHalf {
         let own = versions.announced.version
         let servers = state.membership.peers.map { $0.id == id ? own : replies[$0.id].flatMap { ClusterVersion($0) } }
         guard
-            let step = ClusterVersion.step(
+            let step = ClusterVersion.decide(
                 from: state.membership.version, downgrade: versions.downgrade, servers: servers)
         else { return }
         let number = numbers.next()
@@ -169,8 +169,8 @@ extension ServingHalf {
         switch step {
         case .set(let version):
             let oldest = Release(servers.compactMap(\.self).min() ?? own)
-            propose(Membership.versionCommand(version, requestID: number, as: oldest.writes), number)
-        case .endDowngrade: propose(Membership.downgradeCommand(nil, requestID: number), number)
+            queueOwnCommand(Membership.versionCommand(version, requestID: number, as: oldest.writes), number)
+        case .endDowngrade: queueOwnCommand(Membership.downgradeCommand(nil, requestID: number), number)
         }
     }
 }

@@ -82,13 +82,13 @@ extension ServingHalf {
     /// the client gets the error when that entry is applied. `denied` is the error of a user who may not write this:
     /// the alarm would stop the writes of all others.
     mutating func rejectForSpace(
-        _ request: RequestID, _ name: EventSequence, unless denied: APIError? = nil, into output: inout Output
+        _ request: RequestID, _ arrival: EventSequence, unless denied: APIError? = nil, into output: inout Output
     ) {
         if let error = rejection() ?? (state.alarms.contains(.nospace, of: id) ? .noSpace : denied) {
-            return reject(request, error, name: name, into: &output)
+            return reject(request, error, arrival: arrival, into: &output)
         }
         let (data, number) = encode(.alarm(AlarmRequest(action: .activate, memberID: id, alarm: .nospace)))
-        propose(data, number, request, name, for: .outOfSpace, into: &output)
+        queueEntry(data, number, request, arrival, for: .outOfSpace, into: &output)
     }
 
     /// If the quota counts only the pages in use, proposes to clear an alarm as soon as a tenth of the quota is
@@ -102,7 +102,7 @@ extension ServingHalf {
         else { return }
         // If the proposal is lost, this member tries again after the request timeout.
         quota.nextClearing = now + options.requestMilliseconds
-        propose(.deactivate, .nospace, of: alarm.memberID)
+        queueAlarm(.deactivate, .nospace, of: alarm.memberID)
     }
 
     /// Compares the size of the file with the quota, once for each page batch.
@@ -118,6 +118,6 @@ extension ServingHalf {
         guard quota.isExceeded else { return }
         // The next page batch sets this again if the file is still too large, which limits the alarms to one per batch.
         quota.isExceeded = false
-        if try command.needsSpace(), !state.alarms.contains(.nospace) { propose(.activate, .nospace, of: id) }
+        if try command.needsSpace(), !state.alarms.contains(.nospace) { queueAlarm(.activate, .nospace, of: id) }
     }
 }

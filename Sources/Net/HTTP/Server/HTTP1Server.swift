@@ -98,7 +98,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         isWorking = true
         defer { isWorking = false }
         do throws(HTTP1Error) {
-            while !isEnded, try step() {}
+            while !isEnded, try parseMore() {}
         } catch {
             reject(error)
         }
@@ -112,7 +112,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         charge[.responses] = output.capacity + chunk.capacity
     }
 
-    private func step() throws(HTTP1Error) -> Bool {
+    private func parseMore() throws(HTTP1Error) -> Bool {
         if exchange == nil { return try beginRequest() }
         if replyDone, bodyIsRead { return finishExchange() }
         return try readBody()

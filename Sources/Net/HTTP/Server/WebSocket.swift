@@ -162,7 +162,7 @@ package struct WebSocketReader: ~Copyable {
         let end = start + 4 + Int(length)
         guard bytes.count >= end else { return nil }
         var payload = [UInt8](repeating: 0, count: Int(length))
-        for place in payload.indices { payload[place] = bytes[start + 4 + place] ^ bytes[start + (place & 3)] }
+        for position in payload.indices { payload[position] = bytes[start + 4 + position] ^ bytes[start + (position & 3)] }
         input.consume(end)
         return (frame, isLast, ByteSlice(payload))
     }

@@ -70,7 +70,7 @@ final class FirstContact {
                 if let own = server.member.membership[server.member.id],
                     let objection = cluster.objection(toReturnOf: own)
                 {
-                    server.ending.stopNow(because: objection)
+                    server.shutdown.stopNow(because: objection)
                 }
                 ignoredPeers[peer] = nil
             }

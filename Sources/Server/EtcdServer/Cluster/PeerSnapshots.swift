@@ -48,7 +48,7 @@ final class PeerSnapshots {
 
     /// Returns what stores the database that follows this message; nil if the snapshot is rejected.
     func receive(_ message: Message) -> (any SnapshotSink)? {
-        guard !server.ending.isClosing else { return nil }
+        guard !server.shutdown.isClosing else { return nil }
         server.log.info("receiving database snapshot") {
             $0.number("snapshot-index", message.snapshot?.metadata.index.rawValue ?? 0)
             $0.text("remote-peer-id", "\(message.from)")

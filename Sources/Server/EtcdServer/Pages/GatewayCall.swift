@@ -57,7 +57,7 @@ final class GatewayCall: HTTPReceiver {
     private var output: GatewayOutput!
     private var call: LocalCall?
     /// Its place in `Handlers.gatewayCalls`.
-    private var place: ObjectIdentifier?
+    private var position: ObjectIdentifier?
     /// Whether further messages of a WebSocket are ignored.
     private var hasAllMessages = false
     var isStream: Bool { schema.kind != .unary }
@@ -146,7 +146,7 @@ final class GatewayCall: HTTPReceiver {
         guard !exchange.isEnded else { return call }
         self.call = call
         if let inner = call.exchange {
-            place = ObjectIdentifier(inner)
+            position = ObjectIdentifier(inner)
             server.handlers.gatewayCalls[ObjectIdentifier(inner)] = self
         }
         return call
@@ -222,8 +222,8 @@ final class GatewayCall: HTTPReceiver {
 
     /// Call this when the gRPC call ends, because another one may get the address of its exchange.
     private func leaveServer() {
-        if let place { server.handlers.gatewayCalls[place] = nil }
-        place = nil
+        if let position { server.handlers.gatewayCalls[position] = nil }
+        position = nil
     }
 
     private func end(_ status: GRPCStatus) {

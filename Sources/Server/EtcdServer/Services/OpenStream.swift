@@ -32,7 +32,7 @@ final class OpenStream: GRPCCallHandler {
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
         // A client can open further streams until it learns that the server shuts down.
-        if server.ending.signal != nil { return call.finish(APIError.stopped.status) }
+        if server.shutdown.signal != nil { return call.finish(APIError.stopped.status) }
         handler.call(call, received: message)
     }
 

@@ -223,12 +223,12 @@ extension Truth {
         }
         let received = watcher.received.filter { $0.revision <= revision }
         guard received != expected else { return }
-        let place = zip(received, expected).prefix { $0 == $1 }.count
+        let position = zip(received, expected).prefix { $0 == $1 }.count
         func event(_ events: [WatchingClient.Received]) -> String {
-            place < events.count ? "\(events[place].change.key) at \(events[place].revision)" : "nothing more"
+            position < events.count ? "\(events[position].change.key) at \(events[position].revision)" : "nothing more"
         }
         throw RuleViolation(
             .watchersMissNothing,
-            "watcher \(watcher.name) received \(event(received)) as its event \(place) instead of \(event(expected))")
+            "watcher \(watcher.name) received \(event(received)) as its event \(position) instead of \(event(expected))")
     }
 }

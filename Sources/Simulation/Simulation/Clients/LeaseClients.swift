@@ -49,10 +49,10 @@ extension Cluster {
 
     /// A response has shown that the lease was granted or renewed. The client sent the request at `time`.
     func relyOn(_ lease: LeaseID, since time: Int) {
-        let place = Int(lease.rawValue) - 1
-        leases[place].grantedAt = min(leases[place].grantedAt, now)
-        leases[place].aliveUntil = max(leases[place].aliveUntil, time + leases[place].ttl)
-        checkEnd(of: leases[place])
+        let position = Int(lease.rawValue) - 1
+        leases[position].grantedAt = min(leases[position].grantedAt, now)
+        leases[position].aliveUntil = max(leases[position].aliveUntil, time + leases[position].ttl)
+        checkEnd(of: leases[position])
     }
 
     /// A client has learned that its lease does not exist. That is correct if it sent the request before it knew that
@@ -71,9 +71,9 @@ extension Cluster {
     func noteLeases(_ current: [LeaseID]) {
         for lease in newestLeases where !current.contains(lease) {
             counts[.expirations] += 1
-            let place = Int(lease.rawValue) - 1
-            leases[place].revokedAt = now
-            checkEnd(of: leases[place])
+            let position = Int(lease.rawValue) - 1
+            leases[position].revokedAt = now
+            checkEnd(of: leases[position])
         }
         newestLeases = current
     }

@@ -36,19 +36,19 @@ final class LockClient {
 
     enum State { case outside, waiting, owner, leaving, gone }
 
-    var place: LeaderKey
+    var ticket: LeaderKey
     var state = State.outside
 
-    init(lease: LeaseID) { place = LeaderKey(in: ByteSlice(utf8: "lock"), of: lease) }
+    init(lease: LeaseID) { ticket = LeaderKey(in: ByteSlice(utf8: "lock"), of: lease) }
 
     func message(_ step: Step) -> (method: Member.Method, bytes: ByteSlice) {
         switch step {
-        case .join(let value): return (.txn, place.join(ByteSlice(utf8: value)).encoded())
+        case .join(let value): return (.txn, ticket.join(ByteSlice(utf8: value)).encoded())
         case .ask(let serializable):
-            var request = place.previous
+            var request = ticket.previous
             request.serializable = serializable
             return (.range, request.encoded())
-        case .leave: return (.deleteRange, DeleteRangeRequest(key: place.key).encoded())
+        case .leave: return (.deleteRange, DeleteRangeRequest(key: ticket.key).encoded())
         }
     }
 }
@@ -60,13 +60,13 @@ extension Cluster {
         return lockClients.filter { $0.state != .gone && lease(of: $0).isActive && lease(of: $0).aliveUntil > 0 }
     }
 
-    private func lease(of client: LockClient) -> HeldLease { leases[Int(client.place.lease.rawValue) - 1] }
+    private func lease(of client: LockClient) -> HeldLease { leases[Int(client.ticket.lease.rawValue) - 1] }
 
     /// Sends the next request of a client. An owner leaves only if it `isDone`.
     func proceed(_ client: LockClient, isDone: Bool, at id: MemberID) {
         let step: LockClient.Step
         switch client.state {
-        case .outside: step = .join(value: "\(client.place.lease) at \(now)")
+        case .outside: step = .join(value: "\(client.ticket.lease) at \(now)")
         // The deliberate bug: the member does not check whether its data is current.
         case .waiting: step = .ask(serializable: settings.flaws.contains(.asksForLockLocally))
         case .owner where !isDone, .gone: return
@@ -85,7 +85,7 @@ extension Cluster {
             let response = try TxnResponse(decoding: bytes)
             // The client may have repeated this step and received the other response before.
             if client.state == .outside {
-                client.place.joined(response)
+                client.ticket.joined(response)
                 client.state = .waiting
             }
             return response.header
@@ -96,7 +96,7 @@ extension Cluster {
         case .leave:
             client.state = .gone
             // The client needs its lease only for the lock.
-            leases[Int(client.place.lease.rawValue) - 1].isActive = false
+            leases[Int(client.ticket.lease.rawValue) - 1].isActive = false
             return try DeleteRangeResponse(decoding: bytes).header
         }
     }
@@ -110,8 +110,8 @@ extension Cluster {
         for other in lockClients where other !== client && other.state == .owner && now < lease(of: other).aliveUntil {
             fail(
                 .locksHaveOneOwner,
-                "at \(now) ms the client of lease \(client.place.lease) got the lock, although that of lease "
-                    + "\(other.place.lease) can rely on it until \(lease(of: other).aliveUntil) ms")
+                "at \(now) ms the client of lease \(client.ticket.lease) got the lock, although that of lease "
+                    + "\(other.ticket.lease) can rely on it until \(lease(of: other).aliveUntil) ms")
         }
     }
 }

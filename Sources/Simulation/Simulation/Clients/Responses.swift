@@ -128,14 +128,14 @@ extension Cluster {
     }
 
     private func take(_ events: [Event], by watcher: WatchingClient) throws(RuleViolation) {
-        var place = 0
-        while place < events.count {
-            let revision = events[place].kv?.modRevision.rawValue ?? 0
+        var position = 0
+        while position < events.count {
+            let revision = events[position].kv?.modRevision.rawValue ?? 0
             var changes: [KeyChange] = []
-            while place < events.count, let kv = events[place].kv, kv.modRevision.rawValue == revision {
-                let state = events[place].type == .put ? KeyState(kv) : nil
+            while position < events.count, let kv = events[position].kv, kv.modRevision.rawValue == revision {
+                let state = events[position].type == .put ? KeyState(kv) : nil
                 changes.append(KeyChange(key: kv.key.lossyText, state: state))
-                place += 1
+                position += 1
             }
             guard revision > watcher.revision, !changes.isEmpty else {
                 throw RuleViolation(

@@ -82,10 +82,10 @@ package final class SimulatedFile: DiskFile {
     /// Writes the pieces one after the other. A crash can happen between them, as it can during the single call of a
     /// real system.
     package func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
-        var place = offset
+        var position = offset
         for piece in pieces {
-            try write(piece, at: place)
-            place += piece.count
+            try write(piece, at: position)
+            position += piece.count
         }
     }
 

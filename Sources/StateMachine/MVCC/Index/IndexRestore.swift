@@ -60,7 +60,7 @@ extension Store {
         in backend: borrowing Backend, _ body: (UInt32, LeaseID) -> Void
     ) throws(StoreError) {
         for row in 0..<UInt32(index.rowLimit) where index.table.isUsed(row) {
-            guard let found = index.table.find(row, at: revision.rawValue), found.place.hasLease else { continue }
+            guard let found = index.table.find(row, at: revision.rawValue), found.detail.hasLease else { continue }
             body(row, try pair(found, from: backend).lease)
         }
     }

@@ -66,15 +66,15 @@ struct KeyFinder: ~Copyable {
     @inline(__always)
     func find(_ key: ByteView, _ hash: UInt32, in keys: borrowing KeyTable) -> UInt32? {
         let first = table(of: hash) << Self.tableBits
-        var place = Int(truncatingIfNeeded: hash) & (Self.tableCount - 1)
+        var position = Int(truncatingIfNeeded: hash) & (Self.tableCount - 1)
         while true {
-            let word = places[first + place]
+            let word = places[first + position]
             if word == 0 { return nil }
             if UInt32(truncatingIfNeeded: word >> 32) == hash {
                 let row = UInt32(truncatingIfNeeded: word) - 1
                 if keys.key(row) == key { return row }
             }
-            place = (place + 1) & (Self.tableCount - 1)
+            position = (position + 1) & (Self.tableCount - 1)
         }
     }
 
@@ -90,9 +90,9 @@ struct KeyFinder: ~Copyable {
 
     private mutating func put(_ word: UInt64, into table: Int) {
         let first = table << Self.tableBits
-        var place = Int(truncatingIfNeeded: word >> 32) & (Self.tableCount - 1)
-        while places[first + place] != 0 { place = (place + 1) & (Self.tableCount - 1) }
-        places[first + place] = word
+        var position = Int(truncatingIfNeeded: word >> 32) & (Self.tableCount - 1)
+        while places[first + position] != 0 { position = (position + 1) & (Self.tableCount - 1) }
+        places[first + position] = word
         tables[table].taken += 1
     }
 
@@ -118,9 +118,9 @@ struct KeyFinder: ~Copyable {
         var words: [UInt64] = []
         words.reserveCapacity(Self.tableCount)
         let first = table << Self.tableBits
-        for place in 0..<Self.tableCount {
-            if places[first + place] != 0 { words.append(places[first + place]) }
-            places[first + place] = 0
+        for position in 0..<Self.tableCount {
+            if places[first + position] != 0 { words.append(places[first + position]) }
+            places[first + position] = 0
         }
         // The directory words of one table are adjacent. The upper half of them now refers to the new table.
         let share = 1 << (directoryBits - bits)
@@ -141,16 +141,16 @@ struct KeyFinder: ~Copyable {
             precondition(places[first + hole] != 0, "a row is not in the slots that its hash selects")
             hole = (hole + 1) & mask
         }
-        var place = hole
+        var position = hole
         while true {
-            place = (place + 1) & mask
-            let next = places[first + place]
+            position = (position + 1) & mask
+            let next = places[first + position]
             if next == 0 { break }
             // A row may move to the hole unless its preferred slot is between the hole and its current slot.
             let home = Int(truncatingIfNeeded: next >> 32) & mask
-            if (place - home) & mask >= (place - hole) & mask {
+            if (position - home) & mask >= (position - hole) & mask {
                 places[first + hole] = next
-                hole = place
+                hole = position
             }
         }
         places[first + hole] = 0

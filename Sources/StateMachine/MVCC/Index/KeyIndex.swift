@@ -107,7 +107,7 @@ struct KeyIndex: ~Copyable {
         let version = before.version + 1
         let created = before.version == 0 ? revision.main.rawValue : before.created
         table.record(row, at: revision, created: created, version: version, hasLease: hasLease)
-        return (row, created, version, before.place.hasLease)
+        return (row, created, version, before.detail.hasLease)
     }
 
     private mutating func add(_ key: ByteView, _ hash: UInt32) -> UInt32 {
@@ -118,7 +118,7 @@ struct KeyIndex: ~Copyable {
 
     /// Records a deletion. The key must exist. Returns whether it had a lease.
     mutating func delete(_ row: UInt32, at revision: KeyRevision) -> Bool {
-        let hadLease = table.rows[row].place.hasLease
+        let hadLease = table.rows[row].detail.hasLease
         precondition(table.rows[row].version > 0, "MVCC-K3: deleting a key that does not exist")
         table.record(row, at: revision, created: 0, version: 0, hasLease: false)
         return hadLease

@@ -67,9 +67,9 @@ struct KeyOrder: ~Copyable {
 
     init() { root = makeNode(isLeaf: true) }
 
-    private static func place(_ node: UInt32, _ index: Int) -> Int { Int(node) * capacity + index }
+    private static func cell(_ node: UInt32, _ index: Int) -> Int { Int(node) * capacity + index }
     private func count(_ node: UInt32) -> Int { Int(heads[node].count) }
-    private func id(_ node: UInt32, _ index: Int) -> UInt32 { ids[Self.place(node, index)] }
+    private func id(_ node: UInt32, _ index: Int) -> UInt32 { ids[Self.cell(node, index)] }
     private func child(_ node: UInt32, _ index: Int) -> UInt32 {
         children[Int(heads[node].link) * Self.capacity + index]
     }
@@ -93,7 +93,7 @@ struct KeyOrder: ~Copyable {
         let order = prefixOrder(node, key, keys)
         if order != 0 { return (order < 0 ? 0 : Int(head.count), false) }
         let wanted = key.word(after: Int(head.skip))
-        let first = Self.place(node, 0)
+        let first = Self.cell(node, 0)
         var low = 0
         var high = Int(head.count)
         while low < high {
@@ -182,7 +182,7 @@ struct KeyOrder: ~Copyable {
     private mutating func rewrite(_ node: UInt32, skip: Int, _ keys: borrowing KeyTable) {
         heads[node].skip = UInt16(skip)
         for index in 0..<count(node) {
-            words[Self.place(node, index)] = keys.key(id(node, index)).word(after: skip)
+            words[Self.cell(node, index)] = keys.key(id(node, index)).word(after: skip)
         }
     }
 
@@ -197,27 +197,27 @@ struct KeyOrder: ~Copyable {
             let common = min(skip, key.commonPrefix(with: keys.key(id(node, 0))))
             if common < skip { rewrite(node, skip: common, keys) }
         }
-        let place = Self.place(node, index)
-        words.move(from: place, to: place + 1, count: count - index)
-        ids.move(from: place, to: place + 1, count: count - index)
-        words[place] = key.word(after: Int(heads[node].skip))
-        ids[place] = row
+        let cell = Self.cell(node, index)
+        words.move(from: cell, to: cell + 1, count: count - index)
+        ids.move(from: cell, to: cell + 1, count: count - index)
+        words[cell] = key.word(after: Int(heads[node].skip))
+        ids[cell] = row
         if let child {
-            let place = Int(heads[node].link) * Self.capacity + index
-            children.move(from: place, to: place + 1, count: count - index)
-            children[place] = child
+            let cell = Int(heads[node].link) * Self.capacity + index
+            children.move(from: cell, to: cell + 1, count: count - index)
+            children[cell] = child
         }
         heads[node].count = UInt16(count + 1)
     }
 
     private mutating func removeElement(_ index: Int, from node: UInt32) {
         let count = count(node)
-        let place = Self.place(node, index)
-        words.move(from: place + 1, to: place, count: count - index - 1)
-        ids.move(from: place + 1, to: place, count: count - index - 1)
+        let cell = Self.cell(node, index)
+        words.move(from: cell + 1, to: cell, count: count - index - 1)
+        ids.move(from: cell + 1, to: cell, count: count - index - 1)
         if !heads[node].isLeaf {
-            let place = Int(heads[node].link) * Self.capacity + index
-            children.move(from: place + 1, to: place, count: count - index - 1)
+            let cell = Int(heads[node].link) * Self.capacity + index
+            children.move(from: cell + 1, to: cell, count: count - index - 1)
         }
         heads[node].count = UInt16(count - 1)
         if count == 1 { heads[node].skip = 0 }
@@ -227,12 +227,12 @@ struct KeyOrder: ~Copyable {
     private mutating func updateElement(_ index: Int, of node: UInt32, _ keys: borrowing KeyTable) {
         let first = id(child(node, index), 0)
         if id(node, index) == first { return }
-        ids[Self.place(node, index)] = first
+        ids[Self.cell(node, index)] = first
         let common = commonPrefix(of: node, keys)
         if common < Int(heads[node].skip) {
             rewrite(node, skip: common, keys)
         } else {
-            words[Self.place(node, index)] = keys.key(first).word(after: Int(heads[node].skip))
+            words[Self.cell(node, index)] = keys.key(first).word(after: Int(heads[node].skip))
         }
     }
 
@@ -272,8 +272,8 @@ struct KeyOrder: ~Copyable {
         let cut = isAscending ? most - 2 : most / 2
         let right = makeNode(isLeaf: isLeaf)
         let moved = most - cut
-        words.copy(from: Self.place(left, cut), to: Self.place(right, 0), count: moved)
-        ids.copy(from: Self.place(left, cut), to: Self.place(right, 0), count: moved)
+        words.copy(from: Self.cell(left, cut), to: Self.cell(right, 0), count: moved)
+        ids.copy(from: Self.cell(left, cut), to: Self.cell(right, 0), count: moved)
         if isLeaf {
             heads[right].link = heads[left].link
             heads[left].link = right
@@ -346,7 +346,7 @@ struct KeyOrder: ~Copyable {
     ) {
         heads[node].count = UInt16(elements.count)
         for (index, element) in elements.enumerated() {
-            ids[Self.place(node, index)] = element.id
+            ids[Self.cell(node, index)] = element.id
             if !heads[node].isLeaf { children[Int(heads[node].link) * Self.capacity + index] = element.child }
         }
         rewrite(node, skip: commonPrefix(of: node, keys), keys)
@@ -408,7 +408,7 @@ struct KeyOrder: ~Copyable {
             if key.count < skip || key.prefix(skip) != keys.key(id(node, 0)).prefix(skip) {
                 return "MVCC-O3: node \(node)"
             }
-            if words[Self.place(node, index)] != key.word(after: skip) {
+            if words[Self.cell(node, index)] != key.word(after: skip) {
                 return "MVCC-O3: word \(index) of \(node)"
             }
             if heads[node].isLeaf {

@@ -40,13 +40,13 @@ struct KeyRow: BitwiseCopyable {
     /// The number of puts in the current generation; 0 after a deletion.
     var version: Int64
     /// The sub revision and flags of the newest change.
-    var place: ChangePlace
+    var detail: ChangeDetail
     /// The previous change. If the row is free: the next free row.
     var older: UInt32
 }
 
 /// The place of a change within its revision (the sub revision, 30 bits) and two flags, in four bytes.
-struct ChangePlace: BitwiseCopyable {
+struct ChangeDetail: BitwiseCopyable {
     private var bits: UInt32
 
     init(sub: Int64, isTombstone: Bool, hasLease: Bool) {
@@ -60,7 +60,7 @@ struct ChangePlace: BitwiseCopyable {
 
 struct OlderChange: BitwiseCopyable {
     var main: Int64
-    var place: ChangePlace
+    var detail: ChangeDetail
     /// The previous change; `KeyTable.none` at the end.
     var older: UInt32
 }
@@ -68,14 +68,14 @@ struct OlderChange: BitwiseCopyable {
 /// The newest change of a key at some revision.
 struct FoundChange: BitwiseCopyable {
     var row: UInt32
-    var place: ChangePlace
+    var detail: ChangeDetail
     var main: Int64
     /// Both 0 if this is not the key's newest change. They must then be read from the file.
     var created: Int64 = 0
     var version: Int64 = 0
 
     var isNewest: Bool { version > 0 }
-    var revision: KeyRevision { KeyRevision(main: Revision(rawValue: main), sub: place.sub) }
+    var revision: KeyRevision { KeyRevision(main: Revision(rawValue: main), sub: detail.sub) }
 }
 
 /// The rows of all keys, identified by their number.
@@ -105,7 +105,7 @@ struct KeyTable: ~Copyable {
     mutating func add(_ key: ByteView) -> UInt32 {
         let row = KeyRow(
             key: arena.insert(key), main: 0, created: 0, version: 0,
-            place: ChangePlace(sub: 0, isTombstone: false, hasLease: false), older: Self.none)
+            detail: ChangeDetail(sub: 0, isTombstone: false, hasLease: false), older: Self.none)
         count += 1
         guard freeRow != Self.none else {
             let number = rows.append(row)
@@ -133,8 +133,8 @@ struct KeyTable: ~Copyable {
         let newest = rows[row]
         // A new row has no change yet. It is recognised by version 0 without a deletion mark, because in files of
         // other programs even revision 0 may be in use.
-        if newest.version == 0, !newest.place.isTombstone { return }
-        let change = OlderChange(main: newest.main, place: newest.place, older: newest.older)
+        if newest.version == 0, !newest.detail.isTombstone { return }
+        let change = OlderChange(main: newest.main, detail: newest.detail, older: newest.older)
         olderCount += 1
         if freeChange == Self.none {
             rows[row].older = UInt32(history.append(change))
@@ -152,7 +152,7 @@ struct KeyTable: ~Copyable {
         existingCount += (version > 0 ? 1 : 0) - (rows[row].version > 0 ? 1 : 0)
         push(row)
         rows[row].main = revision.main.rawValue
-        rows[row].place = ChangePlace(sub: revision.sub, isTombstone: version == 0, hasLease: hasLease)
+        rows[row].detail = ChangeDetail(sub: revision.sub, isTombstone: version == 0, hasLease: hasLease)
         rows[row].created = created
         rows[row].version = version
     }
@@ -163,7 +163,7 @@ struct KeyTable: ~Copyable {
     /// of `revision` before that one are visible.
     @inline(__always)
     func find(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
-        guard let found = newestChange(row, at: revision, before: sub), !found.place.isTombstone else { return nil }
+        guard let found = newestChange(row, at: revision, before: sub), !found.detail.isTombstone else { return nil }
         return found
     }
 
@@ -171,9 +171,9 @@ struct KeyTable: ~Copyable {
     @inline(__always)
     func newestChange(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
         let newest = rows[row]
-        guard newest.main > revision || newest.main == revision && newest.place.sub >= sub else {
+        guard newest.main > revision || newest.main == revision && newest.detail.sub >= sub else {
             return FoundChange(
-                row: row, place: newest.place, main: newest.main, created: newest.created, version: newest.version)
+                row: row, detail: newest.detail, main: newest.main, created: newest.created, version: newest.version)
         }
         return olderChange(row, newest.older, at: revision, before: sub)
     }
@@ -182,8 +182,8 @@ struct KeyTable: ~Copyable {
         var number = first
         while number != Self.none {
             let change = history[number]
-            guard change.main > revision || change.main == revision && change.place.sub >= sub else {
-                return FoundChange(row: row, place: change.place, main: change.main)
+            guard change.main > revision || change.main == revision && change.detail.sub >= sub else {
+                return FoundChange(row: row, detail: change.detail, main: change.main)
             }
             number = change.older
         }
@@ -217,7 +217,7 @@ struct KeyTable: ~Copyable {
         for _ in 0..<limit {
             if number == Self.none { return generation }
             let change = history[number]
-            if change.place.isTombstone { generation += 1 }
+            if change.detail.isTombstone { generation += 1 }
             number = change.older
         }
         return 0
@@ -233,7 +233,7 @@ struct KeyTable: ~Copyable {
         let newest = rows[row]
         if newest.main <= revision {
             rows[row].older = Self.none
-            return (newest.older, newest.place.isTombstone && newest.main < revision)
+            return (newest.older, newest.detail.isTombstone && newest.main < revision)
         }
         // `last` is the oldest change after `revision`.
         var last = Self.none
@@ -244,7 +244,7 @@ struct KeyTable: ~Copyable {
         }
         guard number != Self.none else { return (Self.none, false) }
         let kept = history[number]
-        if kept.place.isTombstone, kept.main < revision {
+        if kept.detail.isTombstone, kept.main < revision {
             if last == Self.none { rows[row].older = Self.none } else { history[last].older = Self.none }
             return (number, false)
         }

@@ -40,10 +40,10 @@ struct PageCounts {
     /// Removes and returns the nearest earlier page of the same list.
     mutating func take(before plan: RangePlan) -> PageCount? {
         var nearest: Int?
-        for place in pages.indices where pages[place].revision == plan.at {
-            let page = pages[place]
+        for position in pages.indices where pages[position].revision == plan.at {
+            let page = pages[position]
             guard page.end?.view == plan.endKey, page.key.view <= plan.key else { continue }
-            if nearest.map({ pages[$0].key.view < page.key.view }) ?? true { nearest = place }
+            if nearest.map({ pages[$0].key.view < page.key.view }) ?? true { nearest = position }
         }
         return nearest.map { pages.remove(at: $0) }
     }

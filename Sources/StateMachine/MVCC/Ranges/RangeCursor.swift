@@ -1,6 +1,6 @@
 // RangeCursor.swift: a get that is read in slices.
 //
-//     caller  step(cursor)      put, put, get      step(cursor)      put      step(cursor) -> finished
+//     caller  runSlice(cursor)      put, put, get      runSlice(cursor)      put      runSlice(cursor) -> finished
 //     reads   keys a...f                           keys g...m                 keys n...z
 //             at revision 90    91  92             at 90             93       at 90
 //
@@ -65,7 +65,7 @@ extension Store {
     }
 
     /// Reads the next slice of a get.
-    package mutating func step(
+    package mutating func runSlice(
         _ cursor: RangeCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {
         let progress = try read(cursor.plan, &cursor.progress, from: backend, &budget, into: &cursor.pairs)

@@ -219,7 +219,7 @@ extension Store {
         }
         var fields = PairFields(
             key: index.key(found.row), created: found.created, modified: found.main, version: found.version)
-        if !found.isNewest || found.place.hasLease {
+        if !found.isNewest || found.detail.hasLease {
             let pair = try pair(found, from: backend)
             fields.created = pair.createRevision.rawValue
             fields.version = pair.version

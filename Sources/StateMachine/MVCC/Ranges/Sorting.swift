@@ -73,15 +73,15 @@ extension Store {
             progress.runs.append(SortedRun(keys: keys.suffix(kept).reversed()))
             return
         }
-        var words: [(word: SortWord, place: Int)] = []
+        var words: [(word: SortWord, position: Int)] = []
         words.reserveCapacity(keys.count)
-        for place in keys.indices { words.append((try word(of: keys[place], target, from: backend), place)) }
+        for position in keys.indices { words.append((try word(of: keys[position], target, from: backend), position)) }
         let isDescending = plan.isDescending
         words.sort { left, right in
             let order = left.word.compare(right.word)
-            return order == 0 ? left.place < right.place : (order < 0) != isDescending
+            return order == 0 ? left.position < right.position : (order < 0) != isDescending
         }
-        progress.runs.append(SortedRun(keys: words.prefix(kept).map { keys[$0.place] }))
+        progress.runs.append(SortedRun(keys: words.prefix(kept).map { keys[$0.position] }))
         if target != .mod { budget.spend(keys.count * plan.costOfSortedPair) }
     }
 
@@ -154,7 +154,7 @@ private struct Merge {
     init(_ heads: [Head], isDescending: Bool) {
         self.heads = heads
         self.isDescending = isDescending
-        for place in stride(from: heads.count / 2 - 1, through: 0, by: -1) { sink(place) }
+        for position in stride(from: heads.count / 2 - 1, through: 0, by: -1) { sink(position) }
     }
 
     /// The run that contains the next element to write.
@@ -178,16 +178,16 @@ private struct Merge {
     }
 
     private mutating func sink(_ start: Int) {
-        var place = start
+        var position = start
         while true {
-            var least = place
-            for child in [2 * place + 1, 2 * place + 2]
+            var least = position
+            for child in [2 * position + 1, 2 * position + 2]
             where child < heads.count && comesBefore(heads[child], heads[least]) {
                 least = child
             }
-            if least == place { return }
-            heads.swapAt(place, least)
-            place = least
+            if least == position { return }
+            heads.swapAt(position, least)
+            position = least
         }
     }
 }

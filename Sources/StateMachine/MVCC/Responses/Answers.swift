@@ -149,7 +149,7 @@ extension Store {
             return nil
         }
         let cursor = ResponseCursor(result, header, keepableBytes: ResponseCursor.keepableBytes(within: budget))
-        guard try step(cursor, from: backend, &budget) == .finished, !cursor.isLong else {
+        guard try runSlice(cursor, from: backend, &budget) == .finished, !cursor.isLong else {
             for range in cursor.ranges { keepHistory(for: range) }
             return cursor
         }
@@ -158,7 +158,7 @@ extension Store {
     }
 
     /// Reads the next slice of a response. After the last one, call `writeResponse`, or `beginSending` if it is long.
-    package mutating func step(
+    package mutating func runSlice(
         _ cursor: ResponseCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {
         while let range = cursor.unread.first {

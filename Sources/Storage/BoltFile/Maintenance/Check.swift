@@ -110,11 +110,11 @@ struct Checker {
         var last: ByteView?
         for index in 0..<node.count {
             let key = try node.key(index)
-            let place = Node.place(of: index)
+            let position = Node.elementOffset(of: index)
             if node.isLeaf { _ = try node.element(index) }
-            if let last, last >= key { throw BoltError(.keysOutOfOrder, page: node.page, at: place) }
-            if index == 0, let lower, lower != key { throw BoltError(.separatorMismatch, page: node.page, at: place) }
-            if let upper, key >= upper { throw BoltError(.keysOutOfOrder, page: node.page, at: place) }
+            if let last, last >= key { throw BoltError(.keysOutOfOrder, page: node.page, at: position) }
+            if index == 0, let lower, lower != key { throw BoltError(.separatorMismatch, page: node.page, at: position) }
+            if let upper, key >= upper { throw BoltError(.keysOutOfOrder, page: node.page, at: position) }
             last = key
         }
     }

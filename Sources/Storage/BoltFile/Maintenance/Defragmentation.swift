@@ -68,7 +68,7 @@ package struct Defragmentation: Sendable {
 
     package init() {}
 
-    fileprivate mutating func step(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Completion {
+    fileprivate mutating func runSlice(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Completion {
         pause = nil
         switch phase {
         case .walking:
@@ -164,7 +164,7 @@ extension BoltFile {
     {
         if let failure { throw failure }
         path.forget()
-        do throws(BoltError) { return try work.step(in: &self, &budget) } catch { throw noteFailure(error) }
+        do throws(BoltError) { return try work.runSlice(in: &self, &budget) } catch { throw noteFailure(error) }
     }
 
     /// Opens the buckets in the root bucket, so that each has a `BucketState`.

@@ -88,7 +88,7 @@ extension Node {
     /// Whether element `index` of a leaf is a bucket.
     @inline(__always)
     func isBucket(_ index: Int) throws(BoltError) -> Bool {
-        bytes.littleEndian(at: Self.place(of: index), as: UInt32.self) & Self.bucketFlag != 0
+        bytes.littleEndian(at: Self.elementOffset(of: index), as: UInt32.self) & Self.bucketFlag != 0
     }
 
     /// The root page of the bucket at element `index` of a leaf, or 0 for an inline bucket. Throws if an inline
@@ -96,13 +96,13 @@ extension Node {
     func bucketRoot(_ index: Int) throws(BoltError) -> UInt64 {
         let value = try element(index).value
         guard value.count >= Self.headerBytes else {
-            throw BoltError(.badBucketHeader, page: page, at: Self.place(of: index))
+            throw BoltError(.badBucketHeader, page: page, at: Self.elementOffset(of: index))
         }
         let root = value.littleEndian(at: 0, as: UInt64.self)
         guard root == 0 else { return root }
         let inner = try Node(inlineIn: value)
         for position in 0..<inner.count where try inner.isBucket(position) {
-            throw BoltError(.nestedInlineBucket, page: page, at: Self.place(of: index))
+            throw BoltError(.nestedInlineBucket, page: page, at: Self.elementOffset(of: index))
         }
         return 0
     }

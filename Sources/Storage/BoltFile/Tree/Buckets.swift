@@ -147,11 +147,11 @@ extension Node {
         buffer.append(littleEndian: Self.leafFlag)
         buffer.append(littleEndian: UInt16(count))
         buffer.append(littleEndian: UInt32(0))
-        var data = Self.place(of: count)
+        var data = Self.elementOffset(of: count)
         for index in 0..<count {
             let element = try element(index)
             buffer.append(littleEndian: element.flags)
-            buffer.append(littleEndian: UInt32(data - Self.place(of: index)))
+            buffer.append(littleEndian: UInt32(data - Self.elementOffset(of: index)))
             buffer.append(littleEndian: UInt32(element.key.count))
             buffer.append(littleEndian: UInt32(element.value.count))
             data += element.key.count + element.value.count

@@ -51,16 +51,16 @@ struct DirtyNode {
     /// Checks every element of a node that was read from the file, so that changes can rely on BoltFile-D1 and
     /// BoltFile-D2. Returns the values for the trailer.
     static func measure(_ node: Node) throws(BoltError) -> (dataStart: Int, live: Int) {
-        let elementsEnd = Node.place(of: node.count)
+        let elementsEnd = Node.elementOffset(of: node.count)
         var dataStart = node.bytes.count
         var live = 0
         for index in 0..<node.count {
-            let place = Node.place(of: index)
-            let position = Int(node.bytes.littleEndian(at: place + (node.isLeaf ? 4 : 0), as: UInt32.self))
-            let start = place + position
+            let elementStart = Node.elementOffset(of: index)
+            let position = Int(node.bytes.littleEndian(at: elementStart + (node.isLeaf ? 4 : 0), as: UInt32.self))
+            let start = elementStart + position
             let length = node.size(index) - Node.elementBytes
             guard start >= elementsEnd, start + length <= node.bytes.count else {
-                throw BoltError(.elementOutsideNode, page: node.page, at: place)
+                throw BoltError(.elementOutsideNode, page: node.page, at: elementStart)
             }
             dataStart = min(dataStart, start)
             live += length
@@ -93,7 +93,7 @@ struct DirtyNode {
     /// A read-only view of the node.
     @inline(__always) var node: Node { Node(checked: memory[0..<capacity], page: page) }
 
-    private var elementsEnd: Int { Node.place(of: count) }
+    private var elementsEnd: Int { Node.elementOffset(of: count) }
     private var dataStart: Int { Int(memory.littleEndian(at: capacity, as: UInt64.self)) }
     private var live: Int { Int(memory.littleEndian(at: capacity + 8, as: UInt64.self)) }
 
@@ -127,9 +127,9 @@ struct DirtyNode {
         memory.copy(key, to: data)
         memory.copy(value, to: data + key.count)
         openSlot(index, positionAt: 4)
-        let place = Node.place(of: index)
-        memory.store(littleEndian: UInt64(flags) | UInt64(data - place) << 32, at: place)
-        memory.store(littleEndian: UInt64(key.count) | UInt64(value.count) << 32, at: place + 8)
+        let elementStart = Node.elementOffset(of: index)
+        memory.store(littleEndian: UInt64(flags) | UInt64(data - elementStart) << 32, at: elementStart)
+        memory.store(littleEndian: UInt64(key.count) | UInt64(value.count) << 32, at: elementStart + 8)
         note(dataStart: data, live: live + size)
     }
 
@@ -139,9 +139,9 @@ struct DirtyNode {
         let data = dataStart - key.count
         memory.copy(key, to: data)
         openSlot(index, positionAt: 0)
-        let place = Node.place(of: index)
-        memory.store(littleEndian: UInt64(data - place) | UInt64(key.count) << 32, at: place)
-        memory.store(littleEndian: child, at: place + 8)
+        let elementStart = Node.elementOffset(of: index)
+        memory.store(littleEndian: UInt64(data - elementStart) | UInt64(key.count) << 32, at: elementStart)
+        memory.store(littleEndian: child, at: elementStart + 8)
         note(dataStart: data, live: live + key.count)
     }
 
@@ -158,8 +158,8 @@ struct DirtyNode {
     func remove(_ index: Int) {
         let size = node.size(index) - Node.elementBytes
         let last = count - 1
-        let place = Node.place(of: index)
-        memory.move(from: place + Node.elementBytes, to: place, count: (last - index) * Node.elementBytes)
+        let elementStart = Node.elementOffset(of: index)
+        memory.move(from: elementStart + Node.elementBytes, to: elementStart, count: (last - index) * Node.elementBytes)
         shiftPositions(index..<last, by: Node.elementBytes)
         memory.store(littleEndian: UInt16(last), at: 10)
         if last == 0 { reset() } else { note(dataStart: dataStart, live: live - size) }
@@ -167,14 +167,14 @@ struct DirtyNode {
 
     /// Makes element `index` of a branch refer to another page.
     @inline(__always)
-    func setChild(_ index: Int, _ page: UInt64) { memory.store(littleEndian: page, at: Node.place(of: index) + 8) }
+    func setChild(_ index: Int, _ page: UInt64) { memory.store(littleEndian: page, at: Node.elementOffset(of: index) + 8) }
 
     /// Replaces a value by one of the same length.
     func overwriteValue(_ index: Int, with value: ByteView, flags: UInt32) {
-        let place = Node.place(of: index)
-        let key = place + Int(memory.littleEndian(at: place + 4, as: UInt32.self))
-        memory.store(littleEndian: flags, at: place)
-        memory.copy(value, to: key + Int(memory.littleEndian(at: place + 8, as: UInt32.self)))
+        let elementStart = Node.elementOffset(of: index)
+        let key = elementStart + Int(memory.littleEndian(at: elementStart + 4, as: UInt32.self))
+        memory.store(littleEndian: flags, at: elementStart)
+        memory.copy(value, to: key + Int(memory.littleEndian(at: elementStart + 8, as: UInt32.self)))
     }
 
     /// Packs the data at the end of the node, so that all free space is in the gap.
@@ -185,11 +185,11 @@ struct DirtyNode {
         var data = capacity - live
         note(dataStart: data, live: live)
         for index in 0..<before.count {
-            let place = Node.place(of: index)
-            let start = place + Int(old.littleEndian(at: place + positionAt, as: UInt32.self))
+            let elementStart = Node.elementOffset(of: index)
+            let start = elementStart + Int(old.littleEndian(at: elementStart + positionAt, as: UInt32.self))
             let size = before.size(index) - Node.elementBytes
             memory.copy(old[start..<(start + size)], to: data)
-            memory.store(littleEndian: UInt32(data - place), at: place + positionAt)
+            memory.store(littleEndian: UInt32(data - elementStart), at: elementStart + positionAt)
             data += size
         }
     }
@@ -212,8 +212,8 @@ struct DirtyNode {
     @inline(__always)
     private func openSlot(_ index: Int, positionAt: Int) {
         let count = count
-        let place = Node.place(of: index)
-        memory.move(from: place, to: place + Node.elementBytes, count: (count - index) * Node.elementBytes)
+        let elementStart = Node.elementOffset(of: index)
+        memory.move(from: elementStart, to: elementStart + Node.elementBytes, count: (count - index) * Node.elementBytes)
         memory.store(littleEndian: UInt16(count + 1), at: 10)
         if index < count { shiftPositions((index + 1)..<(count + 1), by: -Node.elementBytes) }
     }
@@ -223,8 +223,8 @@ struct DirtyNode {
         let positionAt = isLeaf ? 4 : 0
         let delta = UInt32(truncatingIfNeeded: distance)
         for index in range {
-            let place = Node.place(of: index) + positionAt
-            memory.store(littleEndian: memory.littleEndian(at: place, as: UInt32.self) &+ delta, at: place)
+            let elementStart = Node.elementOffset(of: index) + positionAt
+            memory.store(littleEndian: memory.littleEndian(at: elementStart, as: UInt32.self) &+ delta, at: elementStart)
         }
     }
 }

@@ -44,8 +44,8 @@ struct GuessedSearch {
     /// The child whose subtree contains the key if the key exists (BoltFile-N3). The next call must pass this child.
     @inline(__always)
     mutating func child(in node: Node) throws(BoltError) -> UInt64 {
-        let (place, isExact) = try find(in: node)
-        let index = isExact || place == 0 ? place : place - 1
+        let (position, isExact) = try find(in: node)
+        let index = isExact || position == 0 ? position : position - 1
         low = Self.number(of: try node.key(index))
         // There is no next key for the last child. Keep the upper bound of this node.
         if index + 1 < node.count { high = Self.number(of: try node.key(index + 1)) }

@@ -60,7 +60,7 @@ extension BoltFile {
         while true {
             try seek(key, in: bucket)
             let leaf = path.leaf
-            let (index, isExact) = try place(of: key, in: leaf.node)
+            let (index, isExact) = try locate(of: key, in: leaf.node)
             if isExact {
                 let old = try leaf.node.element(index)
                 guard old.isBucket == (flags & Node.bucketFlag != 0) else {
@@ -90,7 +90,7 @@ extension BoltFile {
 
     /// The position where a key is or belongs. One comparison is enough if it comes after all others.
     @inline(__always)
-    private func place(of key: ByteView, in leaf: Node) throws(BoltError) -> (index: Int, isExact: Bool) {
+    private func locate(of key: ByteView, in leaf: Node) throws(BoltError) -> (index: Int, isExact: Bool) {
         if path.isRightmost, leaf.count > 0, try leaf.key(leaf.count - 1) < key { return (leaf.count, false) }
         return try leaf.find(key)
     }

@@ -85,42 +85,42 @@ struct Node {
 
     /// The offset of element `index` within the node.
     @inline(__always)
-    static func place(of index: Int) -> Int { headerBytes + index * elementBytes }
+    static func elementOffset(of index: Int) -> Int { headerBytes + index * elementBytes }
 
     @inline(__always)
     func key(_ index: Int) throws(BoltError) -> ByteView {
-        let place = Self.place(of: index)
+        let position = Self.elementOffset(of: index)
         // `pos` and the key size are adjacent in both kinds of node, but four bytes later in a leaf.
-        let word = bytes.littleEndian(at: place + (isLeaf ? 4 : 0), as: UInt64.self)
-        let start = place + Int(truncatingIfNeeded: word & 0xFFFF_FFFF)
+        let word = bytes.littleEndian(at: position + (isLeaf ? 4 : 0), as: UInt64.self)
+        let start = position + Int(truncatingIfNeeded: word & 0xFFFF_FFFF)
         let end = start + Int(truncatingIfNeeded: word >> 32)
-        guard end <= bytes.count else { throw BoltError(.elementOutsideNode, page: page, at: place) }
+        guard end <= bytes.count else { throw BoltError(.elementOutsideNode, page: page, at: position) }
         return bytes[start..<end]
     }
 
     /// The page of child `index`. Only for branches.
     @inline(__always)
-    func child(_ index: Int) -> UInt64 { bytes.littleEndian(at: Self.place(of: index) + 8) }
+    func child(_ index: Int) -> UInt64 { bytes.littleEndian(at: Self.elementOffset(of: index) + 8) }
 
     /// Only for leaves.
     @inline(__always)
     func element(_ index: Int) throws(BoltError) -> LeafElement {
-        let place = Self.place(of: index)
-        let low = bytes.littleEndian(at: place, as: UInt64.self)
-        let high = bytes.littleEndian(at: place + 8, as: UInt64.self)
-        let start = place + Int(truncatingIfNeeded: low >> 32)
+        let position = Self.elementOffset(of: index)
+        let low = bytes.littleEndian(at: position, as: UInt64.self)
+        let high = bytes.littleEndian(at: position + 8, as: UInt64.self)
+        let start = position + Int(truncatingIfNeeded: low >> 32)
         let middle = start + Int(truncatingIfNeeded: high & 0xFFFF_FFFF)
         let end = middle + Int(truncatingIfNeeded: high >> 32)
-        guard end <= bytes.count else { throw BoltError(.elementOutsideNode, page: page, at: place) }
+        guard end <= bytes.count else { throw BoltError(.elementOutsideNode, page: page, at: position) }
         return LeafElement(
             flags: UInt32(truncatingIfNeeded: low), key: bytes[start..<middle], value: bytes[middle..<end])
     }
 
     /// The bytes taken by element `index`: the 16 bytes of the element itself, its key and, in a leaf, its value.
     func size(_ index: Int) -> Int {
-        let place = Self.place(of: index)
-        let keySize = Int(bytes.littleEndian(at: place + (isLeaf ? 8 : 4), as: UInt32.self))
-        return Self.elementBytes + keySize + (isLeaf ? Int(bytes.littleEndian(at: place + 12, as: UInt32.self)) : 0)
+        let position = Self.elementOffset(of: index)
+        let keySize = Int(bytes.littleEndian(at: position + (isLeaf ? 8 : 4), as: UInt32.self))
+        return Self.elementBytes + keySize + (isLeaf ? Int(bytes.littleEndian(at: position + 12, as: UInt32.self)) : 0)
     }
 
     /// The bytes that the node needs when there are no gaps between its keys and values.

@@ -24,14 +24,14 @@ enum CrashReport {
         guard let member = id(of: name, in: cluster) else { return }
         let (disk, names) = (FileSystem(), TraceNames(member: member, directory: cluster.traceDirectory))
         guard let path = try? names.traceFiles(on: disk).last, let last = lastRecord(of: path, on: disk),
-            let place = names.place(ofFileNamed: String(path.dropFirst(cluster.traceDirectory.utf8.count + 1)))
+            let position = names.position(ofFileNamed: String(path.dropFirst(cluster.traceDirectory.utf8.count + 1)))
         else { return }
         let crash = TraceRecord(
             member: member, epoch: last.epoch, sequence: EventSequence(rawValue: last.sequence.rawValue + 1),
             time: time,
             event: .faultInjected(FaultInjected(fault: .crash)))
         let line = LineTranscoder.lines([crash])
-        try? disk.open(names.traceFile(place.epoch, place.number + 1), .replacing).write(line.view, at: 0)
+        try? disk.open(names.traceFile(position.epoch, position.number + 1), .replacing).write(line.view, at: 0)
     }
 
     /// Each file begins with the member's name. The member itself may be too slow to tell its ID.

@@ -66,10 +66,10 @@ extension Session {
         var ends: [Int?] = members.map { _ in nil }
         repeat {
             var found: [LogLine] = []
-            for (place, member) in members.enumerated() {
-                let (lines, end) = LogLine.lines(of: member, after: ends[place])
-                found += ends[place] == nil ? lines.suffix(20 / members.count) : lines[...]
-                ends[place] = end
+            for (slot, member) in members.enumerated() {
+                let (lines, end) = LogLine.lines(of: member, after: ends[slot])
+                found += ends[slot] == nil ? lines.suffix(20 / members.count) : lines[...]
+                ends[slot] = end
             }
             let columns = StandardStream.output.columns
             for line in found.sorted(by: { $0.time < $1.time }) {

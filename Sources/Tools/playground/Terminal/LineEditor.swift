@@ -30,7 +30,7 @@ struct LineEditor {
     private var cursor = 0
     /// Earlier lines, and the current one at the end.
     private var lines: [String] = [""]
-    private var place = 0
+    private var position = 0
     /// Text after Enter, if several lines were pasted. The next call of `take` processes it first.
     private var pending: [Character] = []
 
@@ -83,8 +83,8 @@ struct LineEditor {
         case "\u{15}":
             text.removeSubrange(..<cursor)
             cursor = 0
-        case "\u{10}": recall(place - 1)
-        case "\u{0E}": recall(place + 1)
+        case "\u{10}": recall(position - 1)
+        case "\u{0E}": recall(position + 1)
         case _ where key < " ": break
         default:
             text.insert(key, at: cursor)
@@ -100,9 +100,9 @@ struct LineEditor {
 
     private mutating func recall(_ wanted: Int) {
         guard lines.indices.contains(wanted) else { return }
-        lines[place] = String(text)
-        place = wanted
-        replace(with: lines[place])
+        lines[position] = String(text)
+        position = wanted
+        replace(with: lines[position])
     }
 
     private mutating func finish() -> Outcome {
@@ -110,7 +110,7 @@ struct LineEditor {
         lines[lines.count - 1] = line
         if line.isEmpty || line == lines.dropLast().last { lines.removeLast() }
         lines.append("")
-        place = lines.count - 1
+        position = lines.count - 1
         replace(with: "")
         return .line(line)
     }

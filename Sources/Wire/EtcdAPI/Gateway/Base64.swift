@@ -40,10 +40,10 @@ package enum Base64 {
         for start in stride(from: 0, to: bytes.count, by: 3) {
             let length = min(3, bytes.count - start)
             var group = 0
-            for place in 0..<3 { group = group << 8 | (place < length ? Int(bytes[start + place]) : 0) }
+            for position in 0..<3 { group = group << 8 | (position < length ? Int(bytes[start + position]) : 0) }
             // n bytes need n + 1 characters.
-            for place in 0..<4 {
-                text.append(place <= length ? alphabet[group >> (18 - 6 * place) & 63] : padding)
+            for position in 0..<4 {
+                text.append(position <= length ? alphabet[group >> (18 - 6 * position) & 63] : padding)
             }
         }
         return String(decoding: text, as: UTF8.self)
@@ -58,8 +58,8 @@ package enum Base64 {
                 try checkEnd(of: text, paddingAt: index, after: collected)
                 // Two characters contain one byte, and three contain two. The remaining bits are ignored.
                 group <<= UInt32(6 * (4 - collected))
-                for place in 0..<(collected - 1) {
-                    bytes.append(UInt8(truncatingIfNeeded: group >> UInt32(16 - 8 * place)))
+                for position in 0..<(collected - 1) {
+                    bytes.append(UInt8(truncatingIfNeeded: group >> UInt32(16 - 8 * position)))
                 }
                 return bytes.slice()
             }

@@ -43,8 +43,8 @@ package struct GatewayRejection: Error, Hashable, Sendable, CustomStringConverti
             // At the end of a complete text, Go's parser adds a space. Inside a number, literal or escape sequence, the
             // error is about that space. Elsewhere, a space would be allowed, and the text ends too early.
             let isInside = ["in numeric", "in literal", "after decimal", "in exponent", "in string escape", "in \\u"]
-                .contains(where: error.place.hasPrefix)
-            self.init(isInside ? "invalid character ' ' \(error.place)" : error.reason)
+                .contains(where: error.position.hasPrefix)
+            self.init(isInside ? "invalid character ' ' \(error.position)" : error.reason)
         }
     }
 }
@@ -297,9 +297,9 @@ struct GatewayReader {
     /// Formats a JSON string like Go's `%q`: in another pair of quotes, with escape sequences for invisible characters.
     private static func quoted(_ value: ByteView) -> String {
         var text = "\""
-        var place = 0
-        while place < value.count {
-            let scalar = value.scalar(at: place)
+        var position = 0
+        while position < value.count {
+            let scalar = value.scalar(at: position)
             switch scalar {
             case "\""?: text += "\\\""
             case "\\"?: text += "\\\\"
@@ -307,9 +307,9 @@ struct GatewayReader {
             case let scalar?:
                 text +=
                     scalar.value < 0x10000 ? "\\u" + hex(scalar.value, width: 4) : "\\U" + hex(scalar.value, width: 8)
-            case nil: text += "\\x" + hex(UInt32(value[place]), width: 2)
+            case nil: text += "\\x" + hex(UInt32(value[position]), width: 2)
             }
-            place += scalar.map { UTF8.width($0) } ?? 1
+            position += scalar.map { UTF8.width($0) } ?? 1
         }
         return text + "\""
     }

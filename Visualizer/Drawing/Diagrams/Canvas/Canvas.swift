@@ -173,23 +173,23 @@ package struct Canvas: Sendable {
                 tooltip: tooltip, classes: classes), isGround ? .ground : .bar)
     }
 
-    /// Draws a text. `place` is its vertical centre, and horizontally the edge or centre given by the alignment.
+    /// Draws a text. `point` is its vertical centre, and horizontally the edge or centre given by the alignment.
     package mutating func text(
-        _ words: Words, at place: Point, _ alignment: Alignment = .left, classes: String = ""
+        _ words: Words, at point: Point, _ alignment: Alignment = .left, classes: String = ""
     ) {
         guard !words.isEmpty else { return }
         let width = words.width + 4
         let shift = alignment == .left ? width / 2 : alignment == .right ? -width / 2 : 0
         _ = add(
             Node(
-                center: Point(place.x + shift, place.y), width: width, height: words.height, shape: "plaintext",
+                center: Point(point.x + shift, point.y), width: width, height: words.height, shape: "plaintext",
                 words: words, alignment: alignment, classes: classes), .words)
     }
 
     /// Draws a mark. Returns the number of its node, to which arrows can be attached.
     @discardableResult
     package mutating func mark(
-        _ mark: Mark, at place: Point, _ color: Color, tooltip: String = "", classes: String = ""
+        _ mark: Mark, at point: Point, _ color: Color, tooltip: String = "", classes: String = ""
     ) -> Int {
         let (size, shape, fill): (Double, String, Color) =
             switch mark {
@@ -202,15 +202,15 @@ package struct Canvas: Sendable {
             }
         let sign = mark == .cross ? "×" : mark == .question ? "?" : nil
         let node = Node(
-            center: place, width: size, height: size, shape: shape,
+            center: point, width: size, height: size, shape: shape,
             look: BoxLook(fill: fill, line: color, lineWidth: 1.3),
             words: sign.map { Words($0, color: color, isBold: true) }, tooltip: tooltip, classes: classes)
         return add(node, .mark)
     }
 
     /// Adds an invisible point to which arrows can be attached, and returns the number of its node.
-    package mutating func pin(at place: Point) -> Int {
-        add(Node(center: place, width: 0.7, height: 0.7, shape: "point"), .ground)
+    package mutating func pin(at point: Point) -> Int {
+        add(Node(center: point, width: 0.7, height: 0.7, shape: "point"), .ground)
     }
 
     /// Draws an arrow between two nodes.

@@ -42,10 +42,10 @@ extension Canvas {
     }
 
     private static func attributes(_ node: Node) -> String {
-        let place =
+        let position =
             Lettering.decimal(node.center.x, 1) + "," + Lettering.decimal(-node.center.y, 1)
         var list = [
-            "pos=\"\(place)\"", "width=\(Lettering.decimal(node.width / 72, 3))",
+            "pos=\"\(position)\"", "width=\(Lettering.decimal(node.width / 72, 3))",
             "height=\(Lettering.decimal(node.height / 72, 3))",
         ]
         if node.shape == "point" { list.append("style=invis") }

@@ -39,8 +39,8 @@ struct Footnotes: Sendable {
     /// Counts something that was not drawn. `what` is a noun in the singular.
     mutating func omit(_ what: String, _ count: Int = 1) {
         if count == 0 { return }
-        if let place = counts.firstIndex(where: { $0.what == what }) {
-            counts[place].count += count
+        if let position = counts.firstIndex(where: { $0.what == what }) {
+            counts[position].count += count
         } else {
             counts.append((what, count))
         }

@@ -24,8 +24,8 @@ enum RequestChoice {
         let proposed = proposals(history, filter)
         let matching = filter.keys.isEmpty ? nil : Set(matching(filter, in: history))
         var found: [Int] = []
-        for place in history.order.indices.reversed() where filter.window?.contains(place) ?? true {
-            let event = Int(history.order[place])
+        for position in history.order.indices.reversed() where filter.window?.contains(position) ?? true {
+            let event = Int(history.order[position])
             guard let received = history.payload(RequestReceived.self, at: event), methods.contains(received.method),
                 matching?.contains(event) ?? filter.allows(key: received.key), proposed?.contains(event) ?? true
             else { continue }

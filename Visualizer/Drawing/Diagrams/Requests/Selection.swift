@@ -111,8 +111,8 @@ struct Selection: Sendable {
 
     private mutating func findEvents(_ history: CausalHistory) {
         var walk = Walk()
-        for place in history.order {
-            let event = Int(place)
+        for position in history.order {
+            let event = Int(position)
             let record = history.record(at: event)
             if isAbout(record, event, history, &walk) { events.insert(event) }
             walk.replicas[record.member, default: Replica(record.member)].apply(record.event)

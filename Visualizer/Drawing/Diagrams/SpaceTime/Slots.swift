@@ -95,8 +95,8 @@ struct Slots: Sendable {
 
     /// The next slot in the same lane.
     func below(_ slot: Int) -> Int? {
-        guard let list = lanes[slots[slot].lane], let place = list.firstIndex(of: slot) else { return nil }
-        return place + 1 < list.count ? list[place + 1] : nil
+        guard let list = lanes[slots[slot].lane], let position = list.firstIndex(of: slot) else { return nil }
+        return position + 1 < list.count ? list[position + 1] : nil
     }
 
     /// Makes the next slot of `lane` go below `slot`.
@@ -123,8 +123,8 @@ struct Slots: Sendable {
     /// The slot to which a first height belongs: the last one of the lane that is not below that height.
     func slot(at y: Double, in lane: Int) -> Int? {
         guard let list = lanes[lane] else { return nil }
-        let place = list.partitioningIndex { slots[$0].first > y + 0.01 }
-        return place > 0 ? list[place - 1] : nil
+        let position = list.partitioningIndex { slots[$0].first > y + 0.01 }
+        return position > 0 ? list[position - 1] : nil
     }
 
     /// The new height of something that was placed at the first height `y`.

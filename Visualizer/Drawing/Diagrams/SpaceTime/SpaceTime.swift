@@ -160,11 +160,11 @@ package struct SpaceTime: Sendable {
         groups.append(Group(lanes: lanes, from: from, to: to, look: look, reach: reach, fits: fits))
     }
 
-    /// A copy with all elements at new heights. `place` maps a lane and an old height to the new height. An infinite
+    /// A copy with all elements at new heights. `point` maps a lane and an old height to the new height. An infinite
     /// height becomes `bottom`.
-    func moved(bottom: Double, _ place: (Int, Double) -> Double) -> SpaceTime {
+    func moved(bottom: Double, _ point: (Int, Double) -> Double) -> SpaceTime {
         var moved = self
-        func height(_ lane: Int, _ y: Double) -> Double { y.isInfinite ? bottom : place(lane, y) }
+        func height(_ lane: Int, _ y: Double) -> Double { y.isInfinite ? bottom : point(lane, y) }
         for number in bars.indices {
             moved.bars[number].from = height(bars[number].lane, bars[number].from)
             moved.bars[number].to = height(bars[number].lane, bars[number].to)
@@ -219,15 +219,15 @@ package struct SpaceTime: Sendable {
                 classes: arrow.classes)
         }
         for moment in moments {
-            let place = Point(x(of: moment.lane), origin + moment.y)
-            canvas.mark(moment.mark, at: place, moment.color, tooltip: moment.tooltip)
+            let point = Point(x(of: moment.lane), origin + moment.y)
+            canvas.mark(moment.mark, at: point, moment.color, tooltip: moment.tooltip)
         }
         for note in layout.notes {
-            canvas.text(notes[note.number].words, at: note.place.anchor, note.place.alignment, classes: "note")
+            canvas.text(notes[note.number].words, at: note.point.anchor, note.point.alignment, classes: "note")
         }
         for label in layout.labels {
             let arrow = arrows[label.number]
-            canvas.text(words(of: arrow), at: label.place.anchor, .center, classes: arrow.classes)
+            canvas.text(words(of: arrow), at: label.point.anchor, .center, classes: arrow.classes)
         }
         return origin + bottom + 14
     }

@@ -25,14 +25,14 @@ extension SpaceTime {
         var cells: [(character: Character, ink: TextInk)]
         init(_ width: Int) { cells = Array(repeating: (" ", .plain), count: width) }
         mutating func put(_ text: String, at column: Int, _ ink: TextInk) {
-            var place = column
+            var position = column
             for character in text {
                 let columns = TextPage.columns(String(character))
-                guard place >= 0, place + columns <= cells.count else { break }
-                cells[place] = (character, ink)
+                guard position >= 0, position + columns <= cells.count else { break }
+                cells[position] = (character, ink)
                 // A wide character also takes the next column.
-                for more in 1..<max(1, columns) { cells[place + more].character = "\u{0}" }
-                place += max(1, columns)
+                for more in 1..<max(1, columns) { cells[position + more].character = "\u{0}" }
+                position += max(1, columns)
             }
         }
         var spans: [TextSpan] {
@@ -64,9 +64,9 @@ extension SpaceTime {
             (notes.indices.map { (notes[$0].begin, 0, $0) }
             + arrows.indices.map { (arrows[$0].isReceived ? arrows[$0].to.y : arrows[$0].from.y, 1, $0) }).sorted(by: <)
         var looks: [BoxLook?] = lanes.map { _ in nil }
-        for (place, (y, kind, number)) in lines.enumerated() {
+        for (position, (y, kind, number)) in lines.enumerated() {
             let note = kind == 0 ? notes[number] : nil
-            let next = lines[(place + 1)...].prefix { $0.0 < y + 12 }.compactMap { $0.1 == 0 ? notes[$0.2] : nil }
+            let next = lines[(position + 1)...].prefix { $0.0 < y + 12 }.compactMap { $0.1 == 0 ? notes[$0.2] : nil }
             update(&looks, at: y, note, next)
             var blank = Row(page.width)
             for (column, look) in zip(columns, looks) {

@@ -154,7 +154,7 @@ struct InferredMembers {
         var commit = LogIndex.zero
         var rest: [Pending] = []
         let pending = node.pending
-        for (place, one) in pending.enumerated() {
+        for (position, one) in pending.enumerated() {
             guard Self.depends(next, on: one.message) else {
                 rest.append(one)
                 continue
@@ -163,7 +163,7 @@ struct InferredMembers {
             // one and that the others were lost. Appends are different: one acknowledgement can cover several.
             let isOld =
                 one.message.type != .app
-                && pending[(place + 1)...].contains {
+                && pending[(position + 1)...].contains {
                     $0.message.type == one.message.type && $0.message.from == one.message.from
                         && Self.depends(next, on: $0.message)
                 }

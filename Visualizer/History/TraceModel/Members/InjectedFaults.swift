@@ -89,9 +89,9 @@ extension CausalHistory {
             for event in lane.events where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) {
                 let before = event == lane.events.lowerBound ? [] : active.map { faults[$0].target }
                 let after = targets(after: event, before)
-                for place in active
-                where !before.contains(faults[place].target) || !after.contains(faults[place].target) {
-                    faults[place].end = event
+                for slot in active
+                where !before.contains(faults[slot].target) || !after.contains(faults[slot].target) {
+                    faults[slot].end = event
                 }
                 active.removeAll { faults[$0].end != nil }
                 for target in after where !before.contains(target) {

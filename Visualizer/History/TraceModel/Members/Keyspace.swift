@@ -70,24 +70,24 @@ package struct Keyspace: Hashable, Sendable {
 
     private mutating func write(_ written: RevisionWritten) {
         let record = Record(written: written)
-        let place = place(of: record.revision)
-        if place < records.count, records[place].revision == record.revision {
-            records[place] = record
+        let position = position(of: record.revision)
+        if position < records.count, records[position].revision == record.revision {
+            records[position] = record
         } else {
-            records.insert(record, at: place)
+            records.insert(record, at: position)
         }
         revision = max(revision, written.main)
     }
 
     private mutating func remove(_ removed: [TraceRevision]) {
         for revision in removed {
-            let place = place(of: revision)
-            if place < records.count, records[place].revision == revision { records[place].isRemoved = true }
+            let position = position(of: revision)
+            if position < records.count, records[position].revision == revision { records[position].isRemoved = true }
         }
     }
 
     /// The position of a revision, or where it would be inserted. New revisions are usually appended.
-    private func place(of revision: TraceRevision) -> Int {
+    private func position(of revision: TraceRevision) -> Int {
         if let last = records.last?.revision, (last.main, last.sub) < (revision.main, revision.sub) {
             return records.count
         }

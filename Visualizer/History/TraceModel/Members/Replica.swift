@@ -66,15 +66,15 @@ package struct Replica: Hashable, Sendable {
 
     /// The term of an entry in the log, or of the one just before it. Nil for any other index.
     package func term(at index: LogIndex) -> Term? {
-        let place = index.rawValue &- first.rawValue
-        if place < UInt64(entries.count) { return entries[Int(place)].term }
-        return place == UInt64.max ? baseTerm : nil
+        let position = index.rawValue &- first.rawValue
+        if position < UInt64(entries.count) { return entries[Int(position)].term }
+        return position == UInt64.max ? baseTerm : nil
     }
 
     /// The first entry of a term. Nil if the log does not contain it.
     package func first(of term: Term) -> LogIndex? {
-        guard baseTerm < term, let place = entries.firstIndex(where: { $0.term == term }) else { return nil }
-        return LogIndex(rawValue: first.rawValue &+ UInt64(place))
+        guard baseTerm < term, let position = entries.firstIndex(where: { $0.term == term }) else { return nil }
+        return LogIndex(rawValue: first.rawValue &+ UInt64(position))
     }
 
     /// Applies the next event of this member.

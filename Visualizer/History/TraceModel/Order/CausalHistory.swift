@@ -147,8 +147,8 @@ package struct CausalHistory: Sendable {
         // Usually no number is missing, so the position can be computed. Otherwise, use binary search.
         let guess = events.lowerBound &+ Int(clamping: sequence.rawValue) &- 1
         if events.contains(guess), sequences[guess] == sequence.rawValue { return guess }
-        let place = events.partitioningIndex { sequences[$0] >= sequence.rawValue }
-        return place < events.upperBound && sequences[place] == sequence.rawValue ? place : nil
+        let position = events.partitioningIndex { sequences[$0] >= sequence.rawValue }
+        return position < events.upperBound && sequences[position] == sequence.rawValue ? position : nil
     }
 
     /// The events before this one in its lane, newest first. They end at a gap, because the missing events may have

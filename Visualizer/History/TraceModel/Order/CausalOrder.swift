@@ -87,7 +87,7 @@ struct CausalOrder {
         // Lamport numbers are never larger than the number of events, so a counting sort takes linear time.
         var starts = [Int](repeating: 0, count: Int(numbers.max() ?? 0) + 2)
         for number in numbers { starts[Int(number) + 1] += 1 }
-        for place in starts.indices.dropFirst() { starts[place] += starts[place - 1] }
+        for position in starts.indices.dropFirst() { starts[position] += starts[position - 1] }
         var order = [Int32](repeating: 0, count: numbers.count)
         for (event, number) in numbers.enumerated() {
             order[starts[Int(number)]] = Int32(event)

@@ -72,8 +72,8 @@ extension CausalHistory {
         for (during, resume) in pauses() where !during.isEmpty {
             let moved = order.filter { during.contains(Int($0)) }
             order.removeAll { during.contains(Int($0)) }
-            let place = resume.flatMap { order.firstIndex(of: Int32($0)) }.map { $0 + 1 } ?? order.count
-            order.insert(contentsOf: moved, at: place)
+            let slot = resume.flatMap { order.firstIndex(of: Int32($0)) }.map { $0 + 1 } ?? order.count
+            order.insert(contentsOf: moved, at: slot)
             for event in during { moments[event] = resume.map { moments[$0] } ?? newest }
             if resume == nil { suspended.append(during) }
         }
@@ -104,8 +104,8 @@ extension CausalHistory {
     private func correctedTimes() -> [Int64] {
         let times = times.compactMap(\.self)
         var moments = times.map(\.wall)
-        for place in order {
-            let event = Int(place)
+        for slot in order {
+            let event = Int(slot)
             let cause = Int(arrows[event])
             let lane = lanes[self.lane(of: event)]
             if event > lane.events.lowerBound {

@@ -157,11 +157,11 @@ package struct HistoryLoader: ~Copyable {
     /// the member was started again, or if the others recorded events for much longer. Returns whether there are any.
     private mutating func addCrashes(in history: CausalHistory) -> Bool {
         var ends: [(last: Int, isRestarted: Bool)] = []
-        for (place, lane) in history.lanes.enumerated() {
+        for (position, lane) in history.lanes.enumerated() {
             guard let first = lane.events.first, let last = lane.events.last, !history.isAny(of: Self.endings, last),
                 let name = history.payload(MemberStarted.self, at: first)?.name
             else { continue }
-            let next = place + 1 < history.lanes.count ? history.lanes[place + 1].member : .none
+            let next = position + 1 < history.lanes.count ? history.lanes[position + 1].member : .none
             if next == lane.member || !running.contains(name) { ends.append((last, next == lane.member)) }
         }
         let now = history.moments.max() ?? 0
@@ -211,14 +211,14 @@ package struct HistoryLoader: ~Copyable {
 
     private mutating func build() -> CausalHistory {
         let (places, lanes) = arrange()
-        var place = [Int32](repeating: -1, count: kinds.count)
-        for (new, old) in places.enumerated() { place[Int(old)] = Int32(new) }
+        var position = [Int32](repeating: -1, count: kinds.count)
+        for (new, old) in places.enumerated() { position[Int(old)] = Int32(new) }
         noteGaps(places, lanes)
         let sorted = places.map { kinds[Int($0)] }
-        let (names, transmitted) = transmitted(places, place, lanes)
-        let ends = matchEnds(place, sorted, lanes, names)
+        let (names, transmitted) = transmitted(places, position, lanes)
+        let ends = matchEnds(position, sorted, lanes, names)
         let cutOff = explain(ends.unsent, places, lanes)
-        let releases = findReleases(place, sorted, lanes)
+        let releases = findReleases(position, sorted, lanes)
         var clocks = CausalOrder(lanes: lanes, count: places.count)
         for (receipt, sending) in ends.arrows {
             clocks.addArrow(from: transmitted[sending] ?? (releases[sending] ?? sending) ?? sending, to: receipt)
@@ -334,22 +334,22 @@ package struct HistoryLoader: ~Copyable {
     /// What real members wrote to their connections: the name of each message, by the old position of the event that
     /// reported it, and the event that reported the transmission, by the new one.
     private func transmitted(
-        _ places: [Int32], _ place: [Int32], _ lanes: [Lane]
+        _ places: [Int32], _ position: [Int32], _ lanes: [Lane]
     ) -> (names: [Int32: MessageName], events: [Int: Int]) {
         var names: [Int32: MessageName] = [:]
         var events: [Int: Int] = [:]
-        for (event, name, sent) in transmissions where place[Int(event)] >= 0 {
-            let own = lanes[CausalOrder.lane(of: Int(place[Int(event)]), in: lanes)].events
+        for (event, name, sent) in transmissions where position[Int(event)] >= 0 {
+            let own = lanes[CausalOrder.lane(of: Int(position[Int(event)]), in: lanes)].events
             let found = own.partitioningIndex { sequences[Int(places[$0])] >= sent.rawValue }
             guard found < own.upperBound, sequences[Int(places[found])] == sent.rawValue else { continue }
             names[places[found]] = name
-            events[found] = Int(place[Int(event)])
+            events[found] = Int(position[Int(event)])
         }
         return (names, events)
     }
 
     private mutating func matchEnds(
-        _ place: [Int32], _ kinds: [UInt8], _ lanes: [Lane], _ transmitted: [Int32: MessageName]
+        _ position: [Int32], _ kinds: [UInt8], _ lanes: [Lane], _ transmitted: [Int32: MessageName]
     ) -> Ends {
         var ends = Ends(partners: Array(repeating: -1, count: kinds.count))
         var sendings: [MessageName: Int32] = [:]
@@ -359,7 +359,7 @@ package struct HistoryLoader: ~Copyable {
         let traced = Set(lanes.filter { !$0.isInferred }.map(\.member))
         let isReceipt = { (event: Int32) in kinds[Int(event)] == RaftMessageReceived.kind.number }
         for (old, name, _) in messages {
-            let event = place[Int(old)]
+            let event = position[Int(old)]
             guard event >= 0, !isReceipt(event), let name = name ?? transmitted[old] else { continue }
             if name.ordinal > lastSent[name.connection]?.ordinal ?? 0 {
                 lastSent[name.connection] = (name.ordinal, CausalOrder.lane(of: Int(event), in: lanes))
@@ -369,7 +369,7 @@ package struct HistoryLoader: ~Copyable {
             }
         }
         for (old, name, peer) in messages {
-            let event = place[Int(old)]
+            let event = position[Int(old)]
             guard event >= 0, isReceipt(event), let name else { continue }
             guard let sending = sendings[name] else {
                 guard traced.contains(peer) else { continue }
@@ -420,12 +420,12 @@ package struct HistoryLoader: ~Copyable {
 
     /// Some messages promise that data is durable, so they leave only when a log write has completed. Maps the
     /// sending of each such message to the `write-durable` event that released it.
-    private func findReleases(_ place: [Int32], _ kinds: [UInt8], _ lanes: [Lane]) -> [Int: Int?] {
+    private func findReleases(_ position: [Int32], _ kinds: [UInt8], _ lanes: [Lane]) -> [Int: Int?] {
         var releases: [Int: Int?] = [:]
         var waiting: [Int: [(event: Int, ticket: UInt64)]] = [:]
         var durable: [Int: UInt64] = [:]
         var sorted = tickets.compactMap { old, ticket in
-            place[Int(old)] < 0 ? nil : (event: Int(place[Int(old)]), ticket: ticket)
+            position[Int(old)] < 0 ? nil : (event: Int(position[Int(old)]), ticket: ticket)
         }
         sorted.sort { $0.event < $1.event }
         for (event, ticket) in sorted {

@@ -19,7 +19,7 @@ struct LongTrace: Sendable {
     private static let probeBytes = 16 << 10
 
     /// What is known about a place in the trace.
-    struct Place {
+    struct Sample {
         var time: Int64
         var term = Term.zero
     }
@@ -101,7 +101,7 @@ struct LongTrace: Sendable {
 
     /// The time of the first event in a file. The newest file has the age 0.
     func beginning(ofAge age: Int, on disk: some Disk) -> Int64? {
-        age < files.count ? place(at: files[files.count - 1 - age].bytes.lowerBound, on: disk)?.time : nil
+        age < files.count ? sample(at: files[files.count - 1 - age].bytes.lowerBound, on: disk)?.time : nil
     }
 
     private func records(within position: Int, on disk: some Disk, atMost limit: Int) -> [TraceRecord] {
@@ -119,18 +119,18 @@ struct LongTrace: Sendable {
     }
 
     /// The first time after a position, and the first term in the lines that are read there.
-    private func place(at position: Int, on disk: some Disk) -> Place? {
+    private func sample(at position: Int, on disk: some Disk) -> Sample? {
         let records = records(at: position, on: disk)
         guard let time = records.prefix(2).last?.time?.wall else { return nil }
-        return Place(time: time, term: records.lazy.compactMap(\.event.term).first ?? .zero)
+        return Sample(time: time, term: records.lazy.compactMap(\.event.term).first ?? .zero)
     }
 
     /// The place at the end of the trace.
-    func last(on disk: some Disk) -> Place? {
+    func last(on disk: some Disk) -> Sample? {
         var position = size
         while position > 0 {
             position = max(0, position - Self.probeBytes)
-            if let place = place(at: position, on: disk), place.term > .zero || position == 0 { return place }
+            if let sample = sample(at: position, on: disk), sample.term > .zero || position == 0 { return sample }
         }
         return nil
     }
@@ -139,14 +139,14 @@ struct LongTrace: Sendable {
     func start(on disk: some Disk) -> Int64? {
         // The names of the files contain the run and the number of the file: `<member>-000002-000001.ndjson`.
         let first = files.last { $0.path.hasSuffix("-000001.ndjson") }
-        return first.flatMap { place(at: $0.bytes.lowerBound, on: disk)?.time }
+        return first.flatMap { sample(at: $0.bytes.lowerBound, on: disk)?.time }
     }
 
     /// When the member entered a term. Nil if it did not.
     func time(of term: Term, on disk: some Disk) -> Int64? {
         // A large deletion can fill whole files with events that have no term.
         let earlier = files.lastIndex { file in
-            place(at: file.bytes.lowerBound, on: disk).map { $0.term > .zero && $0.term < term } ?? false
+            sample(at: file.bytes.lowerBound, on: disk).map { $0.term > .zero && $0.term < term } ?? false
         }
         for file in files[(earlier ?? 0)...] {
             let changes = records(of: ["role-changed"], in: file.bytes, on: disk)
@@ -189,7 +189,7 @@ struct LongTrace: Sendable {
 
     /// Whether the files have been deleted in which the member entered a term.
     func hasForgotten(_ term: Term, on disk: some Disk) -> Bool {
-        files.first?.path.hasSuffix("-000001.ndjson") == false && place(at: 0, on: disk)?.term ?? .zero >= term
+        files.first?.path.hasSuffix("-000001.ndjson") == false && sample(at: 0, on: disk)?.term ?? .zero >= term
     }
 
     /// The events of these kinds in a part of the trace, except those about keys that begin with `prefix`.
@@ -219,8 +219,8 @@ struct LongTrace: Sendable {
                 let offset = rest.lowerBound - file.bytes.lowerBound
                 let count = (try? handle.read(min(size, rest.count), at: offset, into: &text)) ?? 0
                 let lines = Self.wholeLines(text.view, isStart: true)
-                for place in patterns.flatMap({ $0.places(in: lines) }).sorted() {
-                    found(Self.line(around: place, in: lines))
+                for sample in patterns.flatMap({ $0.places(in: lines) }).sorted() {
+                    found(Self.line(around: sample, in: lines))
                 }
                 if count < size { break }
                 if lines.isEmpty { size *= 2 }
@@ -229,8 +229,8 @@ struct LongTrace: Sendable {
         }
     }
 
-    private static func line(around place: Int, in text: ByteView) -> ByteView {
-        var (first, end) = (place, place)
+    private static func line(around sample: Int, in text: ByteView) -> ByteView {
+        var (first, end) = (sample, sample)
         while first > 0, text[first - 1] != UInt8(ascii: "\n") { first -= 1 }
         while end < text.count, text[end] != UInt8(ascii: "\n") { end += 1 }
         return text[first..<end]
@@ -254,7 +254,7 @@ struct BytePattern {
     init(_ text: String) {
         pattern = ByteSlice(utf8: text)
         steps = Array(repeating: pattern.count, count: 256)
-        for place in 0..<(pattern.count - 1) { steps[Int(pattern.view[place])] = pattern.count - 1 - place }
+        for sample in 0..<(pattern.count - 1) { steps[Int(pattern.view[sample])] = pattern.count - 1 - sample }
     }
 
     func occurs(in text: ByteView) -> Bool { !places(in: text).isEmpty }

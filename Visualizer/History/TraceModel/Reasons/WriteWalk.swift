@@ -41,7 +41,7 @@ struct WriteWalk {
     /// Examines the next event of the lane.
     mutating func process(_ facts: Event, at event: Int) {
         switch facts {
-        case .requestProposed(let proposed) where proposed.request == number: propose(proposed, event)
+        case .requestProposed(let proposed) where proposed.request == number: noteProposal(proposed, event)
         case .requestRejected(let rejected) where rejected.request == number: path.rejected = event
         case .requestCompleted(let replied) where replied.request == number: path.replied = event
         case .responsesSent where path.replied != nil || path.rejected != nil: path.flushed = path.flushed ?? event
@@ -52,7 +52,7 @@ struct WriteWalk {
         }
     }
 
-    private mutating func propose(_ proposed: RequestProposed, _ event: Int) {
+    private mutating func noteProposal(_ proposed: RequestProposed, _ event: Int) {
         path.proposed = event
         (path.index, path.term, path.id) = (proposed.index, proposed.term, proposed.id)
         path.appended = appends.last { $0.entries.term(at: path.index) != nil }?.event
@@ -141,7 +141,7 @@ extension WritePath {
 extension EntriesAppended {
     /// The term of one of these entries. Nil if the index is not among them.
     fileprivate func term(at index: LogIndex) -> Term? {
-        let place = index.rawValue &- first.rawValue
-        return place < UInt64(entries.count) ? entries[Int(place)].term : nil
+        let position = index.rawValue &- first.rawValue
+        return position < UInt64(entries.count) ? entries[Int(position)].term : nil
     }
 }
