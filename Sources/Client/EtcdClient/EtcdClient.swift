@@ -60,8 +60,11 @@ public final class EtcdClient: Sendable {
         var settings = ClientSettings(endpoints: endpoints)
         settings.requestTimeout = UInt64(min(timeout / .nanoseconds(1), 1e18))
         settings.user = login.map { ($0.user, $0.password) }
-        (settings.tls, settings.serverName) = (certificates?.files ?? TLSFiles(), certificates?.serverName)
-        (settings.requiresLeader, settings.addsConnections, settings.sharesLogins) = (true, true, true)
+        settings.tls = certificates?.files ?? TLSFiles()
+        settings.serverName = certificates?.serverName
+        settings.requiresLeader = true
+        settings.addsConnections = true
+        settings.sharesLogins = true
         thread = try ClientThread(settings)
     }
 

@@ -45,7 +45,9 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
     public var description: String { message + (mayHaveHappened ? " (the write may have happened)" : "") }
 
     init(_ kind: Kind, _ message: String, mayHaveHappened: Bool = false) {
-        (self.kind, self.message, self.mayHaveHappened) = (kind, message, mayHaveHappened)
+        self.kind = kind
+        self.message = message
+        self.mayHaveHappened = mayHaveHappened
     }
 
     init(stopped kind: Kind, mayHaveHappened: Bool = false) {

@@ -46,8 +46,11 @@ extension EtcdClient {
         public var value: String { String(decoding: valueBytes, as: UTF8.self) }
 
         init(_ stored: KeyValue) {
-            (keyBytes, valueBytes, version) = (stored.key.array, stored.value.array, stored.version)
-            (createRevision, modRevision) = (stored.createRevision.rawValue, stored.modRevision.rawValue)
+            keyBytes = stored.key.array
+            valueBytes = stored.value.array
+            version = stored.version
+            createRevision = stored.createRevision.rawValue
+            modRevision = stored.modRevision.rawValue
         }
     }
 

@@ -34,7 +34,10 @@ final class ProxyDirectory {
     var replacesMembers: Bool { !address.isEmpty }
 
     init(_ client: EtcdCaller, address: String, prefix: ByteSlice?, _ log: ServerLog) {
-        (self.client, self.address, self.prefix, self.log) = (client, address, prefix, log)
+        self.client = client
+        self.address = address
+        self.prefix = prefix
+        self.log = log
         var name = ByteBuffer()
         _ = try? FileSystem().open("/proc/sys/kernel/hostname", .reading).read(256, at: 0, into: &name)
         hostName = name.view.lossyText.filter { !$0.isNewline }

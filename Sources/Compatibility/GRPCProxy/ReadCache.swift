@@ -39,7 +39,9 @@ struct ReadCache {
         fileprivate var bytes: Int { question.caller.bytes + question.range.encodedSize + (reply?.count ?? 0) }
 
         fileprivate init(_ question: Question, at now: UInt64, after revision: Revision) {
-            (self.question, askedAt, oldestAllowed) = (question, now, revision)
+            self.question = question
+            askedAt = now
+            oldestAllowed = revision
         }
     }
 

@@ -111,7 +111,9 @@ final class ProxiedKeepAliveCall: GRPCCallHandler {
     private var isFull: Bool { unanswered > 10_000 || call.outgoingBytes > 1 << 20 }
 
     init(_ call: GRPCServerCall, _ rounds: RenewalRounds) {
-        (self.call, caller, self.rounds) = (call, Caller(call), rounds)
+        self.call = call
+        caller = Caller(call)
+        self.rounds = rounds
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {

@@ -35,8 +35,12 @@ struct WatchInterest: Hashable {
         var request = wanted
         // Progress notifications advance `next` for a key that rarely changes. A compaction could overtake it
         // otherwise.
-        (request.startRevision, request.watchID, request.fragment, request.progressNotify) = (.zero, 0, false, true)
-        (self.caller, self.request) = (caller, request)
+        request.startRevision = .zero
+        request.watchID = 0
+        request.fragment = false
+        request.progressNotify = true
+        self.caller = caller
+        self.request = request
     }
 }
 
@@ -86,7 +90,9 @@ final class SharedWatch {
     }
 
     private init(_ interest: WatchInterest, _ namespace: Namespace, _ all: SharedWatches) {
-        (self.interest, self.namespace, self.all) = (interest, namespace, all)
+        self.interest = interest
+        self.namespace = namespace
+        self.all = all
     }
 
     // MARK: Watchers
@@ -183,5 +189,8 @@ final class EventBatch {
     /// The response without a watch ID, which is encoded once for all watchers.
     private(set) lazy var encoded = WatchResponse(header: header, events: events).encoded()
 
-    init(_ header: ResponseHeader, _ events: [Event]) { (self.header, self.events) = (header, events) }
+    init(_ header: ResponseHeader, _ events: [Event]) { 
+self.header = header
+        self.events = events
+ }
 }

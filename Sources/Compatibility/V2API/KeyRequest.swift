@@ -36,7 +36,10 @@ package struct KeyRequest: Sendable {
     /// A hundred years. The expiration must fit into 64 bits of nanoseconds.
     private static let maximumTTL: UInt64 = 100 * 365 * 86_400
 
-    package init(method: String, path: NodePath) { (self.method, self.path) = (method, path) }
+    package init(method: String, path: NodePath) { 
+self.method = method
+        self.path = path
+ }
 
     /// `forms` are the body and the query. If a field appears twice, the first one counts.
     package init(method: String, path: NodePath, forms: [ByteSlice]) throws(KeyError) {
@@ -59,7 +62,8 @@ package struct KeyRequest: Sendable {
         }
         if form["prevExist"] != nil { mustExist = try form.flag("prevExist", isQuoted: false) }
         refreshes = try form.flag("refresh", isQuoted: false)
-        (value, previousValue) = (form["value"] ?? "", form["prevValue"] ?? "")
+        value = form["value"] ?? ""
+        previousValue = form["prevValue"] ?? ""
         if refreshes, !value.isEmpty { throw KeyError(.refreshWithValue, "A value was provided on a refresh") }
         if refreshes, ttl == nil { throw KeyError(.refreshWithoutTTL, "No TTL value set") }
         guard (isInOrder ? path.appending(NodeChange.name(at: 0)) : path).isWithinLimits else { throw .tooLong }

@@ -22,7 +22,8 @@ package struct NodeChange: Sendable {
     package var node: TreeNode
 
     package init(_ request: KeyRequest, after found: NodeLookup) throws(KeyError) {
-        (self.request, lookup) = (request, found)
+        self.request = request
+        lookup = found
         if request.isInOrder { lookup.path = found.path.appending(Self.name(at: found.index.next.rawValue)) }
         let action = request.action
         if lookup.path.isRoot, action != .compareAndDelete { throw KeyError(.rootIsReadOnly, "/") }

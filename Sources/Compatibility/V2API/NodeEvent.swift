@@ -22,7 +22,10 @@ package struct NodeEvent: Sendable {
     package let index: Revision
 
     init(_ action: NodeAction, _ node: TreeNode, previous: TreeNode? = nil, index: Revision) {
-        (self.action, self.node, self.previous, self.index) = (action, node, previous, index)
+        self.action = action
+        self.node = node
+        self.previous = previous
+        self.index = index
     }
 
     /// The events in a response of a v3 watch, at most one for each revision. They still have to be `completed`.

@@ -26,7 +26,8 @@ package struct NodeHistory {
 
         package init(_ event: NodeEvent, at now: Int64) {
             // The names of the event keep a whole message of the watch in memory, so they are copied.
-            (index, path) = (event.index, NodePath(event.node.path.text))
+            index = event.index
+            path = NodePath(event.node.path.text)
             removesDirectory = event.action.removes && event.node.isDirectory
             line = event.response(at: now).body
         }

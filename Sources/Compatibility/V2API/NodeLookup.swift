@@ -24,7 +24,10 @@ package struct NodeLookup: Sendable {
     let hasChildren: Bool
 
     package init(_ path: NodePath, nodes: [TreeNode], index: Revision, hasChildren: Bool) {
-        (self.path, self.nodes, self.index, self.hasChildren) = (path, nodes, index, hasChildren)
+        self.path = path
+        self.nodes = nodes
+        self.index = index
+        self.hasChildren = hasChildren
     }
 
     /// Reads the response to one of the transactions below.

@@ -39,20 +39,26 @@ package struct TreeNode: Sendable {
     /// The action of the last write.
     var action = NodeAction.set
 
-    package init(_ path: NodePath, value: ByteSlice?) { (self.path, self.value) = (path, value) }
+    package init(_ path: NodePath, value: ByteSlice?) { 
+self.path = path
+        self.value = value
+ }
 
     /// Nil if the key is not that of a node. A value that a v3 client wrote without the first line is taken as it is.
     init?(_ stored: KeyValue) {
         guard let path = NodePath(key: stored.key) else { return nil }
         self.init(path, value: stored.value)
-        (created, modified) = (stored.modRevision, stored.modRevision)
+        created = stored.modRevision
+        modified = stored.modRevision
         let start = stored.value.prefix(min(stored.value.count, 64))
         if let end = start.view.firstIndex(of: UInt8(ascii: "\n")),
             case let words = start.prefix(end).lossyText.split(separator: " "), words.count == 3,
             let action = NodeAction(rawValue: String(words[0])), let created = Int64(words[1]),
             let expiration = Int64(words[2]), expiration >= 0
         {
-            (self.action, self.expiration, lease) = (action, expiration, stored.lease)
+            self.action = action
+            self.expiration = expiration
+            lease = stored.lease
             if created > 0 { self.created = Revision(rawValue: created) }
             value = stored.value.dropFirst(end + 1)
         }

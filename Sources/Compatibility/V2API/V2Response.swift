@@ -16,7 +16,8 @@ package struct V2Response: Error {
     package var body: ByteSlice
 
     package init(_ status: Int, body: ByteSlice = ByteSlice(), type: String = "application/json") {
-        (self.status, self.body) = (status, body)
+        self.status = status
+        self.body = body
         fields = status == 204 ? [] : [("content-type", type)]
     }
 
@@ -66,7 +67,10 @@ package struct KeyError: Error {
     let code: Code
     let cause: ByteSlice
 
-    package init(_ code: Code, _ cause: ByteSlice) { (self.code, self.cause) = (code, cause) }
+    package init(_ code: Code, _ cause: ByteSlice) { 
+self.code = code
+        self.cause = cause
+ }
 
     package static let tooLong = KeyError(
         .invalidField,

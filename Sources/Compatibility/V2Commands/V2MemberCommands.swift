@@ -41,8 +41,10 @@ struct V2Member {
     let clientURLs: [String]
 
     init(_ json: JSONValue) {
-        (id, name) = (json.text("id"), json.text("name"))
-        (peerURLs, clientURLs) = (json.texts("peerURLs"), json.texts("clientURLs"))
+        id = json.text("id")
+        name = json.text("name")
+        peerURLs = json.texts("peerURLs")
+        clientURLs = json.texts("clientURLs")
     }
 }
 

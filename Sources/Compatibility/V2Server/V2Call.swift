@@ -51,9 +51,12 @@ final class V2Call: HTTPReceiver {
     init?(_ exchange: HTTPExchange, of server: EtcdServer, _ service: V2Server, fields: [(String, String)]) {
         let path = ByteSlice(copying: exchange.path.dropFirst("/v2/".count))
         let end = path.view.firstIndex(of: UInt8(ascii: "/")) ?? path.count
-        (resource, rest) = (path.prefix(end).lossyText, path.dropFirst(end))
+        resource = path.prefix(end).lossyText
+        rest = path.dropFirst(end)
         guard Self.methods[resource] != nil else { return nil }
-        (self.exchange, self.server, self.service) = (exchange, server, service)
+        self.exchange = exchange
+        self.server = server
+        self.service = service
         method = exchange.method.lossyText
         self.fields = fields + [("x-etcd-cluster-id", "\(server.member.cluster)")]
     }

@@ -43,7 +43,8 @@ final class V2Feed {
     private(set) var expiries = 0
 
     init(of server: EtcdServer, _ watchers: V2Watchers) {
-        (self.server, self.watchers) = (server, watchers)
+        self.server = server
+        self.watchers = watchers
         firstRevision = server.member.revision.next
         open(from: Revision(rawValue: firstRevision.rawValue - Int64(NodeHistory.maximumEvents)))
     }

@@ -61,7 +61,8 @@ final class V2Space {
     /// Nil if the operator has chosen a retention.
     init?(of server: EtcdServer, _ feed: V2Feed) {
         guard server.settings.compactsNearQuota else { return nil }
-        (self.server, self.feed) = (server, feed)
+        self.server = server
+        self.feed = feed
         timer.start(after: Self.interval, repeating: Self.interval)
     }
 

@@ -36,7 +36,9 @@ final class V2Watchers {
         fileprivate var mayWait = true
 
         fileprivate init(_ exchange: HTTPExchange, _ request: KeyRequest, from next: Revision) {
-            (self.exchange, self.request, self.next) = (exchange, request, next)
+            self.exchange = exchange
+            self.request = request
+            self.next = next
         }
     }
 

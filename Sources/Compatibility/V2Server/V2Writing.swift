@@ -44,7 +44,8 @@ final class V2Write {
     private var reserved = 0
 
     init(_ request: KeyRequest, for call: V2Call) {
-        (self.request, self.call) = (request, call)
+        self.request = request
+        self.call = call
         deadline = call.server.now + Int64(call.server.settings.requestMilliseconds)
     }
 

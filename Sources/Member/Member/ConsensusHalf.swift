@@ -92,7 +92,8 @@ struct ConsensusHalf {
     private static let confirmationContext: ByteSlice = "leader?"
 
     init(_ raft: Raft, applied: LogIndex, _ options: Member.Options) {
-        (self.raft, reportedApplied) = (raft, applied)
+        self.raft = raft
+        reportedApplied = applied
         if options.shortensFirstElection { firstTicks = max(1, options.raft.electionTicks - 2) }
         status.lastToApply = applied
         updateStatus()

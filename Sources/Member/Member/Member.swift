@@ -62,7 +62,10 @@ package struct Member: ~Copyable {
 
     /// MemberStartup.swift restores the halves.
     init(_ consensus: ConsensusHalf, _ serving: consuming ServingHalf) {
-        (id, cluster, options, trace) = (serving.id, serving.cluster, serving.options, serving.trace)
+        id = serving.id
+        cluster = serving.cluster
+        options = serving.options
+        trace = serving.trace
         self.consensus = consensus
         servingUnlessAway = consume serving
     }

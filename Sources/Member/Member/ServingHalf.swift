@@ -106,8 +106,13 @@ struct ServingHalf: ~Copyable {
         id: MemberID, cluster: ClusterID, options: Options, raft: RaftStatus, state: consuming StateMachine,
         hub: consuming WatchHub, versions: Versions, numbers: RequestNumbers, trace: Tracer
     ) {
-        (self.id, self.cluster, self.options, self.raft) = (id, cluster, options, raft)
-        (self.numbers, self.trace, applied) = (numbers, trace, raft.lastToApply)
+        self.id = id
+        self.cluster = cluster
+        self.options = options
+        self.raft = raft
+        self.numbers = numbers
+        self.trace = trace
+        applied = raft.lastToApply
         isLearner = state.membership[id]?.isLearner ?? false
         turn = TurnWork(options.work)
         snapshots = MemberSnapshots(last: applied)

@@ -21,7 +21,12 @@ struct TraceContext: Hashable {
     private(set) var isSampled: Bool
 
     /// A new trace.
-    init() { (high, low, span, isSampled) = (.random(in: 1 ... .max), .random(in: 0 ... .max), 0, true) }
+    init() { 
+high = .random(in: 1 ... .max)
+        low = .random(in: 0 ... .max)
+        span = 0
+        isSampled = true
+ }
 
     init?(traceparent field: ByteView) {
         let isLast = field.count == 55
@@ -32,7 +37,10 @@ struct TraceContext: Hashable {
             let high = Self.number(field[3..<19]), let low = Self.number(field[19..<35]), high | low != 0,
             let span = Self.number(field[36..<52]), span != 0, let flags = Self.number(field[53..<55])
         else { return nil }
-        (self.high, self.low, self.span, isSampled) = (high, low, span, flags & 1 == 1)
+        self.high = high
+        self.low = low
+        self.span = span
+        isSampled = flags & 1 == 1
     }
 
     /// Reads lowercase hex digits.

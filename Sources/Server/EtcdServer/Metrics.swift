@@ -171,11 +171,15 @@ private struct Sample {
     var text: String
 
     init(_ number: Int, _ suffix: String = "", _ labels: [(String, String)] = []) {
-        (self.text, self.suffix, self.labels) = ("\(number)", suffix, labels)
+        self.text = "\(number)"
+        self.suffix = suffix
+        self.labels = labels
     }
 
     init(_ suffix: String, text: String, _ labels: [(String, String)] = []) {
-        (self.suffix, self.text, self.labels) = (suffix, text, labels)
+        self.suffix = suffix
+        self.text = text
+        self.labels = labels
     }
 
     /// In a Prometheus histogram, the count of each bucket includes all smaller buckets. `end` returns the largest

@@ -60,7 +60,8 @@ package struct BrokenRule: Error {
 
     private init(named rule: some RawRepresentable<String>, _ what: String) {
         let words = "\(rule)".map { $0.isUppercase ? " \($0.lowercased())" : "\($0)" }.joined()
-        (self.rule, self.what) = ("\(rule.rawValue) (\(words))", what)
+        self.rule = "\(rule.rawValue) (\(words))"
+        self.what = what
     }
 
     /// False if repeating the run would take long, or would be another run.

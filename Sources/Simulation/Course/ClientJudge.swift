@@ -45,7 +45,10 @@ final class ClientJudge {
     private let stage: Stage
     private let trace: StudentTrace?
 
-    init(_ stage: Stage, trace: StudentTrace?) { (self.stage, self.trace) = (stage, trace) }
+    init(_ stage: Stage, trace: StudentTrace?) { 
+self.stage = stage
+        self.trace = trace
+ }
 
     subscript(id: Int) -> Request? { requests.indices.contains(id - 1) ? requests[id - 1] : nil }
 

@@ -30,7 +30,8 @@ package struct Programs {
     let end: () -> Void
 
     package init(ask: @escaping (Int, String) throws(BrokenRule) -> (String, String), end: @escaping () -> Void) {
-        (self.ask, self.end) = (ask, end)
+        self.ask = ask
+        self.end = end
     }
 }
 
@@ -48,7 +49,10 @@ package final class Exam {
     }
 
     package init(_ stage: Stage, of programs: Programs, depth: Int) {
-        (self.stage, self.programs, self.depth, stories) = (stage, programs, depth, Story.all(upTo: stage))
+        self.stage = stage
+        self.programs = programs
+        self.depth = depth
+        stories = Story.all(upTo: stage)
     }
 
     package var storyCount: Int { stories.count }

@@ -68,7 +68,10 @@ final class RaftJudge {
     private var created: [[Int]: (entry: StudentEntry, after: Int)] = [:]
 
     init(_ stage: Stage, ids: [Int], voters: [Int], trace: StudentTrace?) {
-        (self.stage, self.ids, firstVoters, self.trace) = (stage, ids, voters, trace)
+        self.stage = stage
+        self.ids = ids
+        firstVoters = voters
+        self.trace = trace
         clients = ClientJudge(stage, trace: trace)
         seats = ids.map { _ in Seat(snapshot: StudentSnapshot(members: voters)) }
     }

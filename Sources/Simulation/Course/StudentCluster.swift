@@ -47,7 +47,10 @@ package final class StudentCluster {
     private var processes: [Int]
 
     init(_ exam: Exam, seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil) {
-        (stage, programs, self.seed, self.trace) = (exam.stage, exam.programs, seed, trace)
+        stage = exam.stage
+        programs = exam.programs
+        self.seed = seed
+        self.trace = trace
         let count = stage >= .membership ? max(voters, 4) : voters
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }

@@ -82,13 +82,16 @@ struct StudentSnapshot {
 
     /// What a member has before its first entry.
     init(members: [Int]) {
-        (index, term, self.members) = (0, 0, members)
+        index = 0
+        term = 0
+        self.members = members
         json = .fields(["index": .int(0), "term": .int(0), "members": .array(members.map(JSONValue.int))])
     }
 
     init(in effect: JSONValue) throws(BrokenRule) {
         json = try effect.field("snapshot", "an object") { $0.members == nil ? nil : $0 }
-        (index, term) = (try json.number("index"), try json.number("term"))
+        index = try json.number("index")
+        term = try json.number("term")
         members = try json.field("members", "a list") { $0.elements?.compactMap { $0.integer() } }
     }
 }
@@ -119,8 +122,10 @@ struct Mail {
     init(_ kind: Kind, _ json: JSONValue, from: Int) throws(BrokenRule) {
         let isPre = json["pre"]?.bool ?? json["preVote"]?.bool ?? false
         self.kind = isPre && kind == .vote ? .preVote : isPre && kind == .voteReply ? .preVoteReply : kind
-        (self.from, self.json) = (from, json)
-        (to, term) = (try json.number("to"), try json.number("term"))
+        self.from = from
+        self.json = json
+        to = try json.number("to")
+        term = try json.number("term")
         switch self.kind {
         case .preVote: (index, logTerm) = ((try? json.number("lastIndex")) ?? 0, (try? json.number("lastTerm")) ?? 0)
         case .preVoteReply: ok = json["granted"]?.bool ?? false
@@ -128,12 +133,16 @@ struct Mail {
         case .vote: (index, logTerm) = (try json.number("lastIndex"), try json.number("lastTerm"))
         case .voteReply: ok = try json.flag("granted")
         case .append:
-            (index, logTerm) = (try json.number("prevIndex"), try json.number("prevTerm"))
-            (entries, commit) = (try json.entries(), try json.number("commit"))
+            index = try json.number("prevIndex")
+            logTerm = try json.number("prevTerm")
+            entries = try json.entries()
+            commit = try json.number("commit")
         case .appendReply: (ok, index) = (try json.flag("ok"), try json.number("index"))
         case .snapshot:
             let snapshot = try StudentSnapshot(in: json)
-            (self.snapshot, index, logTerm) = (snapshot, snapshot.index, snapshot.term)
+            self.snapshot = snapshot
+            index = snapshot.index
+            logTerm = snapshot.term
         }
     }
 

@@ -23,7 +23,10 @@ final class Troublemaker {
     private let (crashes, timeouts, delays, echoes, requests): (Int, Int, Int, Int, Int)
 
     init(_ cluster: StudentCluster, random generator: RandomGenerator, isLong: Bool) {
-        (self.cluster, random, seen, self.isLong) = (cluster, generator, cluster.settled, isLong)
+        self.cluster = cluster
+        random = generator
+        seen = cluster.settled
+        self.isLong = isLong
         crashes = cluster.stage >= .persistence && !isLong ? random.pick([0, 15, 80]) : 0
         timeouts = random.pick([0, 15, 80])
         delays = random.pick([0, 50, 200])

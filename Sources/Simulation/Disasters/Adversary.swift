@@ -28,7 +28,9 @@ struct Adversary {
     private var search = Search<RunStep>()
 
     init(_ rule: SafetyRule, size: Int, seed: UInt64) {
-        (self.rule, self.size, random) = (rule, size, RandomGenerator(seed: seed))
+        self.rule = rule
+        self.size = size
+        random = RandomGenerator(seed: seed)
     }
 
     /// Tries up to `limit` more runs.

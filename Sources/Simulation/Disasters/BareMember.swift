@@ -52,8 +52,13 @@ final class BareMember {
         _ bootstrap: Bootstrap, options: Member.Options, limits: Backend.Limits, client: TrustingClient,
         trace: ClusterTrace?
     ) {
-        (id, disks.hardState, disks.entries) = (bootstrap.membership.ownID, bootstrap.hardState, bootstrap.entries)
-        (self.options, self.limits, self.client, self.trace) = (options, limits, client, trace)
+        id = bootstrap.membership.ownID
+        disks.hardState = bootstrap.hardState
+        disks.entries = bootstrap.entries
+        self.options = options
+        self.limits = limits
+        self.client = client
+        self.trace = trace
     }
 
     var role: Raft.Role? { shell?.member.raft.role }

@@ -43,7 +43,11 @@ package struct Disaster {
             fatalError("these steps deceive the client although all rules are on: \(steps)")
         }
         guard let fork = flawed.firstDifference(from: correct), fork < steps.count - 1 else { return nil }
-        (self.rule, self.size, self.steps, self.fork, self.harm) = (rule, size, steps, fork, harm)
+        self.rule = rule
+        self.size = size
+        self.steps = steps
+        self.fork = fork
+        self.harm = harm
     }
 
     /// Searches clusters of one, two and three members, in this order. Nil if no run harms the client.

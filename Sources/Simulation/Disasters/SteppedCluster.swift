@@ -51,7 +51,10 @@ final class SteppedCluster {
     /// Starts a cluster, with the rule or without it, and performs the steps.
     init(_ rule: SafetyRule, isKept: Bool, size: Int, after steps: [RunStep], tracingTo trace: ClusterTrace? = nil) {
         var (options, limits) = Self.settings(for: rule)
-        if !isKept { (options.raft.flaws, options.flaws) = (rule.raftFlaws, rule.memberFlaws) }
+        if !isKept { 
+options.raft.flaws = rule.raftFlaws
+        options.flaws = rule.memberFlaws
+ }
         let peers = (1...UInt64(size)).map {
             ClusterPeer(id: MemberID(rawValue: $0), name: "n\($0)", peerURLs: ["http://10.0.0.\($0):2380"])
         }
@@ -61,7 +64,9 @@ final class SteppedCluster {
             let bootstrap = Bootstrap(own: peer.id, of: MemoryShell.cluster, peers: peers)
             return BareMember(bootstrap, options: options, limits: limits, client: client, trace: trace)
         }
-        (self.rule, self.client, self.trace) = (rule, client, trace)
+        self.rule = rule
+        self.client = client
+        self.trace = trace
         for member in members { member.start(at: now) }
         turn(members[0]) { $0.operate(.campaign, into: &$1) }
         deliverAll(since: 0)

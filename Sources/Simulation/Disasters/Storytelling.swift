@@ -25,7 +25,10 @@ package struct Story {
         package var lines: [String] { [label, term.map { "t\($0)" } ?? "snap"].filter { !$0.isEmpty } }
 
         package init(label: String, term: UInt64?, isCommitted: Bool, isDurable: Bool) {
-            (self.label, self.term, self.isCommitted, self.isDurable) = (label, term, isCommitted, isDurable)
+            self.label = label
+            self.term = term
+            self.isCommitted = isCommitted
+            self.isDurable = isDurable
         }
     }
 

@@ -20,7 +20,8 @@ package final class MemoryDisks {
 
     /// The database can grow up to `capacity` bytes.
     package init(database: ByteSlice, capacity: Int) {
-        (image, length) = (StableBytes(zeros: capacity), database.count)
+        image = StableBytes(zeros: capacity)
+        length = database.count
         image.write(database.view, at: 0)
     }
 

@@ -55,7 +55,8 @@ package final class MemoryShell {
             ? Membership(clusterID: Self.cluster, ownID: id)
             : try Membership(clusterID: Self.cluster, ownID: id, snapshot: disks.snapshot.data.view)
         try prepare(&membership)
-        (self.disks, self.limits) = (disks, limits)
+        self.disks = disks
+        self.limits = limits
         member = try Member(
             id: id, cluster: Self.cluster, options: options, memory: disks.memory, backend: disks.openDatabase(limits),
             membership: membership, requestSeed: requestSeed, trace: trace)

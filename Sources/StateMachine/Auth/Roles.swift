@@ -18,7 +18,8 @@ struct Role: AuthRecord {
     private(set) var cost: Int
 
     init(_ record: AuthRole) {
-        (name, permissions) = (record.name, record.keyPermission)
+        name = record.name
+        permissions = record.keyPermission
         cost = permissions.reduce(0) { $0 + $1.cost }
     }
 

@@ -37,7 +37,9 @@ struct User: AuthRecord {
     var ranges = UserRanges()
 
     init(_ record: AuthUser) {
-        (name, password, options) = (record.name, record.password, record.options)
+        name = record.name
+        password = record.password
+        options = record.options
         roles = record.roles.map { ByteSlice(wire: $0) }.sorted()
         isRoot = roles.contains(Auth.root)
     }

@@ -52,7 +52,11 @@ package struct Release: Hashable, Sendable {
     private let adds: [Feature]
 
     private init(_ version: ClusterVersion, _ text: String, _ writes: Form, _ reads: [Form], _ adds: [Feature]) {
-        (self.version, self.text, self.writes, self.reads, self.adds) = (version, text, writes, reads, adds)
+        self.version = version
+        self.text = text
+        self.writes = writes
+        self.reads = reads
+        self.adds = adds
     }
 
     /// The row of a version. One that is not in the table gets the nearest row.

@@ -45,6 +45,7 @@ package struct StorageError: Error, Hashable, Sendable, CustomStringConvertible 
     package let isInDatabase: Bool
 
     package init(_ description: String, isInDatabase: Bool = false) {
-        (self.description, self.isInDatabase) = (description, isInDatabase)
+        self.description = description
+        self.isInDatabase = isInDatabase
     }
 }

@@ -75,7 +75,9 @@ package struct Signer: Sendable {
 
     /// Signs and verifies with the private key in a PEM file.
     package init(_ method: SignatureMethod, privateKey path: String) throws(TLSError) {
-        (self.method, key, canSign) = (method, try PrivateKey.load(path), true)
+        self.method = method
+        key = try PrivateKey.load(path)
+        canSign = true
         try checkKind(path)
     }
 

@@ -63,7 +63,9 @@ private final class Mirror {
             hasScheme || invocation.isOn("dest-insecure-transport") ? endpoint : "https://\(endpoint)"
         ]
         // These settings belong to the source.
-        (settings.skipsVerification, settings.serverName, settings.token) = (false, nil, nil)
+        settings.skipsVerification = false
+        settings.serverName = nil
+        settings.token = nil
         settings.tls = try TLSFiles(invocation, prefix: "dest-")
         settings.user = try ClientSettings.user(
             invocation["dest-user"], password: invocation.isGiven("dest-password") ? invocation["dest-password"] : nil)

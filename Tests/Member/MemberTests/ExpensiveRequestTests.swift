@@ -85,7 +85,8 @@ private struct Request {
         switch choices.below(18) {
         case 0, 1:
             let range = builder(&choices)
-            (kind, name) = (.call(.range, range.encoded()), { "range \(range)" })
+            kind = .call(.range, range.encoded())
+            name = { "range \(range)" }
         case 2: (kind, name) = Self.call(.txn, Self.txn(&choices, keys, revision, depth: 0))
         case 3:
             let (width, depth) = (2 + choices.below(44), 1 + choices.below(5))
@@ -108,7 +109,8 @@ private struct Request {
                 startRevision: choices.once(in: 2)
                     ? .zero : Revision(rawValue: Int64(choices.below(Int(revision.rawValue)))),
                 prevKV: choices.once(in: 2), fragment: choices.once(in: 4))
-            (kind, name) = (.watch(request), { "watch \(request)" })
+            kind = .watch(request)
+            name = { "watch \(request)" }
         case 9: (kind, name) = Self.call(.hashKV, HashKVRequest())
         case 10: (kind, name) = Self.call(.hash, HashRequest())
         case 11:

@@ -19,7 +19,8 @@ struct LeasesInJobsTests {
     /// Lease 1 is renewed by the tests, and lease 2 is abandoned. Comparing all keys is expensive.
     init() throws {
         var options = TestShell.options
-        (options.work.expensive, options.work.turn) = (150, 200)
+        options.work.expensive = 150
+        options.work.turn = 200
         (group, leader, follower) = try ReadTests.three(options)
         for number in 100..<300 { leader.put("k\(number)", "v") }
         for id in [1, 2] as [LeaseID] { leader.send(.leaseGrant, LeaseGrantRequest(ttl: 3, id: id)) }

@@ -103,7 +103,8 @@ final class TestShell {
         limits: Backend.Limits = .init(), seed: UInt64 = 1, trace: Tracer = .off
     ) throws {
         var options = options
-        (options.name, options.raft.seed) = ("m\(id)", id)
+        options.name = "m\(id)"
+        options.raft.seed = id
         shell = try MemoryShell(
             disks, id: MemberID(rawValue: id), options: options, limits: limits, requestSeed: seed, trace: trace)
         member.start(into: &output)

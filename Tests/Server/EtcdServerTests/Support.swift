@@ -106,7 +106,8 @@ final class Server {
     init(
         _ program: String, in folder: Folder, more: [String] = [], through shell: String? = nil, waits: Bool = true
     ) throws {
-        (clientPort, peerPort) = (FreePorts.take(), FreePorts.take())
+        clientPort = FreePorts.take()
+        peerPort = FreePorts.take()
         self.folder = folder
         log = URL(fileURLWithPath: folder["server-\(clientPort).log"])
         _ = FileManager.default.createFile(atPath: log.path, contents: nil)

@@ -33,7 +33,8 @@ struct OwnStudent {
         stored.confState = ConfState(voters: start.members(named: "members"))
         if let shown = start["snapshot"] {
             let snapshot = try Snapshot(decoding: shown.raw)
-            (stored.snapshot, stored.applied) = (snapshot.metadata, snapshot.metadata.index)
+            stored.snapshot = snapshot.metadata
+            stored.applied = snapshot.metadata.index
             puts = try JSONValue(parsing: snapshot.data.view).elements!
         }
         stored.entries = try start["entries"]!.elements!.map { try Entry(decoding: $0.raw) }
@@ -41,8 +42,11 @@ struct OwnStudent {
             term: Term(rawValue: UInt64(start.int("term"))), vote: MemberID(rawValue: UInt64(start.int("vote"))),
             commit: max(stored.applied, LogIndex(rawValue: UInt64(start.int("commit")))))
         // Timers belong to the examiner.
-        (options.electionTicks, options.checkQuorum, options.maxMessageBytes) = (1 << 20, false, 200)
-        (options.forwardsProposals, options.stepsDownOnRemoval) = (false, true)
+        options.electionTicks = 1 << 20
+        options.checkQuorum = false
+        options.maxMessageBytes = 200
+        options.forwardsProposals = false
+        options.stepsDownOnRemoval = true
         raft = Raft(id: MemberID(rawValue: UInt64(start.int("id"))), options: options, restoring: stored)
         try run(.applied(through: stored.applied))
     }

@@ -36,7 +36,8 @@ struct Crowding {
                 let place = Point(Double(node.2)!, -Double(node.3)!)
                 let (width, height) = (Double(node.4)! * 72, Double(node.5)! * 72)
                 places[Int(node.1)!] = place
-                (left, right) = (min(left, place.x - width / 2), max(right, place.x + width / 2))
+                left = min(left, place.x - width / 2)
+                right = max(right, place.x + width / 2)
                 // The box of a text is slightly larger than the letters.
                 let letters = Rectangle(center: place, width: width - 4, height: height - 3)
                 let isWord = line.contains("shape=plaintext")

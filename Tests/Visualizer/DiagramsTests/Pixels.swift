@@ -42,7 +42,8 @@ struct Pixels {
         while place + 12 <= png.count {
             let (size, kind) = (number(place), number(place + 4))
             if kind == 0x4948_4452 {
-                (width, height) = (number(place + 8), number(place + 12))
+                width = number(place + 8)
+                height = number(place + 12)
                 guard png[place + 16] == 8 else { throw PixelError(reason: "\(png[place + 16]) bits a channel") }
                 channels = [0: 1, 2: 3, 4: 2, 6: 4][png[place + 17]] ?? 0
             } else if kind == 0x4944_4154 {

@@ -19,7 +19,8 @@ private final class OpenPath: Descriptor {
     private var opened: SimulatedFile?
 
     init(_ path: String, _ file: SimulatedFile?, of owner: Process) {
-        (self.path, opened) = (path, file)
+        self.path = path
+        opened = file
         super.init(of: owner)
     }
 

@@ -77,7 +77,9 @@ package final class Process {
     var listings: [Int: Listing] = [:]
 
     init(_ name: String, number: Int, on machine: Machine) {
-        (self.name, self.number, self.machine) = (name, number, machine)
+        self.name = name
+        self.number = number
+        self.machine = machine
     }
 
     package var bytesInUse: Int { memory_in_use(Int32(number)) }

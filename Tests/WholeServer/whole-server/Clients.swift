@@ -38,7 +38,8 @@ final class Client {
     ) {
         let members = (servers ?? run.servers).shuffled(using: &kernel.random).map(\.clientURL)
         var settings = ClientSettings(endpoints: usesProxy ? [Operator.proxyAddress] : members)
-        (self.user, self.usesProxy) = (run.hasUsers ? user : "", usesProxy)
+        self.user = run.hasUsers ? user : ""
+        self.usesProxy = usesProxy
         settings.requestTimeout = 600_000_000_000
         settings.requiresLeader = chance(700)
         settings.token = token

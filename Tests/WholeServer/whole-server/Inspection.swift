@@ -44,7 +44,9 @@ final class Inspection {
     var model: Model { run.history.model }
 
     init(of server: Server, by person: Operator, as user: String = "root", token: String? = nil) {
-        (self.server, self.person, client) = (server, person, Client(person.run, of: [server], as: user, token: token))
+        self.server = server
+        self.person = person
+        client = Client(person.run, of: [server], as: user, token: token)
     }
 
     deinit { client.etcd.close() }

@@ -17,7 +17,10 @@ struct ModelKeys {
         let before: Version?
 
         init(_ revision: Revision, _ pairs: Pairs, _ events: [Event], after before: Version?) {
-            (self.revision, self.pairs, self.events, self.before) = (revision, pairs, events, before)
+            self.revision = revision
+            self.pairs = pairs
+            self.events = events
+            self.before = before
         }
     }
 

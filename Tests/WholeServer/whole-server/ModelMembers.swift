@@ -40,7 +40,8 @@ struct ModelMembers: Equatable {
 extension ModelMembers {
     init(_ peers: [ClusterPeer], removed: [MemberID]) {
         urls = Dictionary(uniqueKeysWithValues: peers.map { ($0.id, $0.peerURLs) })
-        (learners, self.removed) = (Set(peers.filter(\.isLearner).map(\.id)), Set(removed))
+        learners = Set(peers.filter(\.isLearner).map(\.id))
+        self.removed = Set(removed)
     }
 
     init(storedIn backend: borrowing Backend) throws {

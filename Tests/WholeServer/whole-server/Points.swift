@@ -28,7 +28,9 @@ struct Point {
     let steps: [Condition]
 
     init(_ name: String, _ cause: Cause, _ steps: Condition...) {
-        (self.name, self.cause, self.steps) = (name, cause, steps)
+        self.name = name
+        self.cause = cause
+        self.steps = steps
     }
 
     var delays: Bool { name.hasPrefix("Sleep") || name.hasSuffix("Sleep") }

@@ -59,7 +59,9 @@ final class WatchCheck {
     private(set) var sawLastKey = false
 
     init(_ request: WatchCreateRequest, in run: Run) {
-        (self.request, self.run, next) = (request, run, request.startRevision.rawValue)
+        self.request = request
+        self.run = run
+        next = request.startRevision.rawValue
     }
 
     func take(_ result: Result<WatchResponse, GRPCStatus>) {

@@ -31,7 +31,9 @@ struct Excerpt: Sendable {
     var footnotes: Footnotes
 
     init(_ request: PictureRequest) throws(PictureError) {
-        (history, names, filter) = (request.history, request.names, request.filter)
+        history = request.history
+        names = request.names
+        filter = request.filter
         selection = try Selection(filter, in: history)
         range = filter.range(in: history, of: selection)
         members = try filter.chosenMembers(names)

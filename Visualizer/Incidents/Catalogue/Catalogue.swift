@@ -54,9 +54,14 @@ package final class KnownMessage: Sendable {
         guard let rank = Rank(rawValue: words[0]), head.count == 2, words.count >= 2, marked("=").count == 1 else {
             preconditionFailure("Messages.txt: `\(lines[0])` needs a rank, a name, a title and one meaning")
         }
-        (self.rank, self.section, name, template) = (rank, section, words[1], String(head[1].dropFirst()))
+        self.rank = rank
+        self.section = section
+        name = words[1]
+        template = String(head[1].dropFirst())
         patienceSeconds = words.last.flatMap(Double.init) ?? 0
-        (meaning, causes, commands) = (marked("=")[0], marked("-"), marked("$"))
+        meaning = marked("=")[0]
+        causes = marked("-")
+        commands = marked("$")
         remedy = marked("!").first
         origins = marked("+").flatMap { $0.split(separator: " ").map(String.init) }
         phrases = marked(">").map { ($0, false) } + marked("~").map { ($0, true) }

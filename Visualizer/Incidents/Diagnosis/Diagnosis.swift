@@ -38,8 +38,10 @@ package final class Diagnosis {
     private var reportedEntries: Set<String> = []
 
     package init(_ evidence: Evidence) {
-        (self.evidence, roster) = (evidence, Roster(evidence))
-        (spells, elections) = (Spell.all(in: evidence), Election.all(in: evidence))
+        self.evidence = evidence
+        roster = Roster(evidence)
+        spells = Spell.all(in: evidence)
+        elections = Election.all(in: evidence)
         let changes = evidence[.launched] + evidence[.leaderLost] + evidence[.campaign] + evidence[.leaderSeen]
         leadership = Dictionary(uniqueKeysWithValues: changes.sortedByTime.grouped { $0.member }.map { ($0, $1) })
         let checks = [

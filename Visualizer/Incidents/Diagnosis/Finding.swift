@@ -53,9 +53,16 @@ package struct Finding {
     ) {
         // The member of a paste has no name.
         self.title = title.hasPrefix("this member") ? "T" + title.dropFirst() : title
-        (self.members, self.story, self.innocent) = (members, story, innocent)
-        (self.clues, self.basis, self.against) = (clues.filter { !$0.isEmpty }, basis, against)
-        (self.missing, self.steps, self.remedy, self.entry) = (missing, steps, remedy, entry)
+        self.members = members
+        self.story = story
+        self.innocent = innocent
+        self.clues = clues.filter { !$0.isEmpty }
+        self.basis = basis
+        self.against = against
+        self.missing = missing
+        self.steps = steps
+        self.remedy = remedy
+        self.entry = entry
     }
 
     /// What is wrong, without who has it.

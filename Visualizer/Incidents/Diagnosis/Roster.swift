@@ -43,7 +43,8 @@ struct Roster {
         // A removed member loses all its connections, which is no evidence about the others.
         let witnesses = own.filter { [members] in $0.isRunning && members.contains($0.member) }
         let working = own.filter { run in run.hasLeader && !witnesses.contains { $0.hasLost(run) } }
-        (self.cluster, healthy) = (cluster, Dictionary(uniqueKeysWithValues: working.map { ($0.member, $0) }))
+        self.cluster = cluster
+        healthy = Dictionary(uniqueKeysWithValues: working.map { ($0.member, $0) })
     }
 
     var isHealthy: Bool { isListed && members.allSatisfy { healthy[$0] != nil } }

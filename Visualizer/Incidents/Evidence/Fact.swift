@@ -79,8 +79,13 @@ package final class Fact {
         _ kind: Kind, _ words: ByteSlice, json: ByteSlice = ByteSlice(), captures: [(name: String, value: String)] = [],
         file: String, line: Int, time: Double
     ) {
-        (self.kind, self.words, self.json, self.captures) = (kind, words, json, captures)
-        (self.file, self.line, self.time) = (file, line, time)
+        self.kind = kind
+        self.words = words
+        self.json = json
+        self.captures = captures
+        self.file = file
+        self.line = line
+        self.time = time
         switch kind {
         case .slowRequest, .slowSync, .compacted, .defragFinished: seconds = duration("took")
         case .slowCall: seconds = duration("time spent")

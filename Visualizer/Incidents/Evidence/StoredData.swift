@@ -91,7 +91,8 @@ package struct StoredData {
 
     /// Throws only if the files are locked or forbidden. Damage is evidence, not an error.
     init(database: String, member folder: String?, file: String) throws(CommandFailure) {
-        (self.file, isSnapshot) = (file, folder == nil)
+        self.file = file
+        isSnapshot = folder == nil
         fileBytes = (try? FileSystem().status(of: database))?.size ?? 0
         do {
             // A server creates a missing database, and fills it from the log.

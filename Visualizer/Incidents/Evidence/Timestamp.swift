@@ -14,7 +14,10 @@ package struct Timestamp {
 
     static let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
 
-    package init(seconds: Double, hasZone: Bool = true) { (self.seconds, self.hasZone) = (seconds, hasZone) }
+    package init(seconds: Double, hasZone: Bool = true) { 
+self.seconds = seconds
+        self.hasZone = hasZone
+ }
 
     /// Reads the time at the beginning of the text.
     init?(_ text: ByteView) {
@@ -25,7 +28,9 @@ package struct Timestamp {
         if end < text.count, text[end] == UInt8(ascii: ".") || text[end] == UInt8(ascii: ",") {
             end += 1
             while let digit = text.digits(end, 1) {
-                (seconds, end, unit) = (seconds + Double(digit) * unit, end + 1, unit / 10)
+                seconds = seconds + Double(digit) * unit
+                end = end + 1
+                unit = unit / 10
             }
         }
         let sign = end < text.count ? text[end] : 0

@@ -146,7 +146,9 @@ package struct KeyHistory {
                 let compaction = try watch(client, from: first - 1, until: last)
             {
                 guard compaction > compacted else { throw StoryError("it rejects a watch from revision \(first - 1)") }
-                (compacted, changes, byteCount) = (compaction, [], 0)
+                compacted = compaction
+                changes = []
+                byteCount = 0
             }
         } catch let status as GRPCStatus {
             throw StoryError("cannot read the history from \(position): \(status.message)")

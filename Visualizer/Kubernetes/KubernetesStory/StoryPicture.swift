@@ -44,7 +44,8 @@ struct StoryPicture {
     private var width: Double { sentenceX + Self.sentenceWidth + 10 + pods.width }
 
     init(_ story: Story) {
-        (self.story, pods) = (story, PodColumn(story.steps))
+        self.story = story
+        pods = PodColumn(story.steps)
         let about = story.steps.prefix(40).map { "\($0.revision.map { "\($0)" } ?? "Refused"): \($0.sentence)." }
         canvas = Canvas(title: story.title, subtitle: Story.subtitle, about: about.joined(separator: " "))
         for step in story.steps {

@@ -164,9 +164,11 @@ struct PodCounts: Equatable {
     init(_ object: JSONValue?) {
         if object?["kind"]?.string != "Pod" {
             let count = { (name: String) in Int(object?["status"]?[name]?.integer(Int32.self) ?? 0) }
-            (pods, ready) = (count("replicas"), count("readyReplicas"))
+            pods = count("replicas")
+            ready = count("readyReplicas")
         } else if object?["metadata"]?["deletionTimestamp"] == nil {
-            (pods, ready) = (1, Write.isReady(object) ? 1 : 0)
+            pods = 1
+            ready = Write.isReady(object) ? 1 : 0
         }
     }
 

@@ -64,7 +64,8 @@ final class Write {
         let value = new ?? old
         let object = value?.object
         self.object = object
-        (before, after) = (old?.object?.tree, new?.object?.tree)
+        before = old?.object?.tree
+        after = new?.object?.tree
         size = (old?.object?.size ?? 0) + (new?.object?.size ?? 0)
         // Such as /registry/secrets/default/db.
         let parts = key.split(separator: "/").map(String.init)

@@ -46,8 +46,11 @@ struct LastElection {
             // A timeout in an earlier term belongs to the previous election, whose candidates may time out again.
             case .timeoutFired(let fired) where fired.term >= leader?.term ?? .zero: timeout = timeout ?? slot
             case .roleChanged(let change) where change.isElection:
-                (oldLeader, leader) = (leader, (record.member, change.term))
-                (reason, elected, firstWrite) = (fault ?? timeout ?? slot, slot, nil)
+                oldLeader = leader
+                leader = (record.member, change.term)
+                reason = fault ?? timeout ?? slot
+                elected = slot
+                firstWrite = nil
                 (fault, timeout, steps, lastSteps) = (nil, nil, [], steps)
             // The part that was read may begin during a leadership.
             case .roleChanged(let change) where change.role == .leader && change.term > leader?.term ?? .zero:

@@ -29,7 +29,9 @@ struct Script: Sendable {
     private let columns: [MemberID: Int]
 
     init(_ request: PictureRequest) {
-        (history, names, narrator) = (request.history, request.names, Narrator(request))
+        history = request.history
+        names = request.names
+        narrator = Narrator(request)
         filter = request.filter
         events = request.history.shown().map(\.event).filter { !request.history.isSuspended($0) }
         steps = Array(repeating: -1, count: history.count)
@@ -77,7 +79,8 @@ struct Recording: Sendable {
     var count: Int { script.events.count }
 
     init(_ request: PictureRequest, isLive: Bool) {
-        (script, title) = (Script(request), request.title)
+        script = Script(request)
+        title = request.title
         members = MemberFacts(script)
         requests = RequestFacts(script, isLive: isLive)
         for (number, event) in script.events.enumerated() {

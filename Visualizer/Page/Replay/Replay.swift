@@ -41,7 +41,8 @@ package struct Replay: Sendable {
         _ request: PictureRequest, predicts: Bool = false, otherFuture: PictureRequest? = nil, isLive: Bool = false
     ) {
         title = request.title ?? "Replay of " + request.names.members.map { request.names[$0] }.joined(separator: " ")
-        (self.predicts, self.isLive) = (predicts, isLive)
+        self.predicts = predicts
+        self.isLive = isLive
         futures = [request, otherFuture].compactMap(\.self).map { Recording($0, isLive: isLive) }
     }
 

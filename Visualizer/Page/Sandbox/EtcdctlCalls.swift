@@ -24,7 +24,9 @@ struct Call {
     private init<Response: WireMessage>(
         _ method: Member.Method, _ request: some WireMessage, _ label: String, _ lines: @escaping (Response) -> [String]
     ) {
-        (self.method, self.request, self.label) = (method, request.encoded(), label)
+        self.method = method
+        self.request = request.encoded()
+        self.label = label
         printout = { bytes throws(WireError) in lines(try Response(decoding: bytes)).joined(separator: "\n") }
     }
 

@@ -34,7 +34,9 @@ package struct Setup {
         guard let style = Style(rawValue: words[2]) else { throw Mistake("the style is etcd, paper or manual") }
         rule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
         if rule == nil, words.count > 3 { throw Mistake("Raft has no rule `\(words[3])`") }
-        (self.size, self.seed, self.style) = (size, seed, style)
+        self.size = size
+        self.seed = seed
+        self.style = style
     }
 
     var settings: Cluster.Settings {

@@ -37,7 +37,8 @@ struct DisasterPicture {
     private var right: Double { panelWidth + Self.gap }
 
     init(_ disaster: Disaster) {
-        (self.disaster, story) = (disaster, disaster.story)
+        self.disaster = disaster
+        story = disaster.story
         let longest = (story.withoutRule + story.withRule).flatMap(\.cards).map(\.log.count).max() ?? 0
         laneWidth = max(84, Double(longest) * Self.boxWidth + 20)
         canvas = Canvas(

@@ -252,7 +252,11 @@ extension KeyRequest {
             self.init(method: old.method, path: path)
             mustExist = old.prevExist
         }
-        (value, isDirectory, isRecursive) = (ByteSlice(wire: old.val), old.dir, old.recursive)
-        (previousValue, previousIndex, refreshes) = (ByteSlice(wire: old.prevValue), old.prevIndex, old.refresh == true)
+        value = ByteSlice(wire: old.val)
+        isDirectory = old.dir
+        isRecursive = old.recursive
+        previousValue = ByteSlice(wire: old.prevValue)
+        previousIndex = old.prevIndex
+        refreshes = old.refresh == true
     }
 }

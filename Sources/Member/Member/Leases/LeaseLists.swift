@@ -33,7 +33,9 @@ struct LeaseCheck {
     fileprivate var resumeAt = ByteSlice()
 
     init(_ lease: LeaseID?, _ access: Access, for identity: Identity) {
-        (self.lease, self.access, self.identity) = (lease, access, identity)
+        self.lease = lease
+        self.access = access
+        self.identity = identity
     }
 }
 
@@ -48,7 +50,8 @@ final class LeaseList {
     let reply = ReplyParts()
 
     fileprivate init(of leases: Leases, _ check: LeaseCheck?, _ header: ResponseHeader) {
-        (rest, self.check) = (leases.idsInParts, check)
+        rest = leases.idsInParts
+        self.check = check
         LeaseLeasesResponse(header: header).encode(into: &reply.bytes)
     }
 
@@ -80,7 +83,8 @@ final class LeaseRenewal {
     var check: LeaseCheck
 
     init(_ call: LeaseCall, for identity: Identity) {
-        (self.call, check) = (call, LeaseCheck(call.lease, .write, for: identity))
+        self.call = call
+        check = LeaseCheck(call.lease, .write, for: identity)
     }
 }
 
@@ -102,14 +106,16 @@ final class LeaseKeys {
 
     /// `start` is the response without keys.
     init(of lease: LeaseID, after start: LeaseTimeToLiveResponse, for identity: Identity) {
-        (source, self.identity) = (.store(lease, from: ByteSlice()), identity)
+        source = .store(lease, from: ByteSlice())
+        self.identity = identity
         start.encode(into: &reply.bytes)
     }
 
     /// Passes on the leader's response, with this member's header.
     init(forwarded body: ByteSlice, for identity: Identity, _ header: ResponseHeader) throws(WireError) {
         let response = try LeaseInternalResponse.View(decoding: body.view).leaseTimeToLiveResponse ?? .init()
-        (source, self.identity) = (.leader(response.keys.makeIterator(), body), identity)
+        source = .leader(response.keys.makeIterator(), body)
+        self.identity = identity
         LeaseTimeToLiveResponse(header: header, id: response.id, ttl: response.ttl, grantedTTL: response.grantedTTL)
             .encode(into: &reply.bytes)
     }

@@ -150,7 +150,10 @@ extension Entry {
     /// them. While auth is enabled, the command is therefore one of the user root, at this auth revision.
     init(_ command: InternalRaftRequest.Command, number: UInt64, byRootAt authRevision: UInt64?) {
         var header = RequestHeader(id: number)
-        if let authRevision { (header.username, header.authRevision) = ("root", authRevision) }
+        if let authRevision { 
+header.username = "root"
+        header.authRevision = authRevision
+ }
         self.init(data: InternalRaftRequest(command: command, header: header).encoded())
     }
 }

@@ -58,7 +58,10 @@ package final class MemoryAccount {
     private var isInLine = false
 
     init(number: Int, _ socket: Socket, in memory: ClientMemory) {
-        (self.number, self.socket, self.memory, peer) = (number, socket, memory, socket.peer)
+        self.number = number
+        self.socket = socket
+        self.memory = memory
+        peer = socket.peer
     }
 
     var isClosed: Bool { socket == nil }

@@ -30,7 +30,10 @@ package struct WebSocketEnd: Error, Hashable, Sendable {
     package let code: UInt16
     package let reason: String
 
-    package init(code: UInt16, reason: String) { (self.code, self.reason) = (code, reason) }
+    package init(code: UInt16, reason: String) { 
+self.code = code
+        self.reason = reason
+ }
 
     /// Everything was sent.
     package static let complete = WebSocketEnd(code: 1000, reason: "")

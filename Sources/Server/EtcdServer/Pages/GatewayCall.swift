@@ -67,7 +67,9 @@ final class GatewayCall: HTTPReceiver {
         _ schema: CallSchema, _ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)],
         isSocket: Bool = false
     ) {
-        (self.schema, self.exchange, self.server) = (schema, exchange, server)
+        self.schema = schema
+        self.exchange = exchange
+        self.server = server
         self.fields =
             [("content-type", "application/json"), ("grpc-metadata-content-type", "application/grpc")] + fields
         output = GatewayOutput(exchange, on: server.loop, sendsParts: !isSocket)

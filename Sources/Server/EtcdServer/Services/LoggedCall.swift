@@ -30,7 +30,9 @@ final class LoggedCall: GRPCCallHandler {
     private static let showingContent = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
 
     init(_ handler: any GRPCCallHandler, of schema: CallSchema, to log: ServerLog) {
-        (self.handler, self.schema, self.log) = (handler, schema, log)
+        self.handler = handler
+        self.schema = schema
+        self.log = log
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {

@@ -36,7 +36,9 @@ final class RecipeCall: GRPCCallHandler {
     private var queued: LeaderKey?
 
     init(_ call: GRPCServerCall, of server: EtcdServer, _ recipe: @escaping Recipe) {
-        (self.call, self.server, self.recipe) = (call, server, recipe)
+        self.call = call
+        self.server = server
+        self.recipe = recipe
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {

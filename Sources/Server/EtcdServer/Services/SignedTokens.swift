@@ -35,7 +35,8 @@ struct SignedTokens: Sendable {
         guard let method = options["sign-method"].flatMap({ SignatureMethod(rawValue: $0) }),
             let lifetime = GoValues.duration(options["ttl"] ?? "5m")
         else { throw SettingsError("auth: invalid auth options") }
-        (self.method, lifetimeNanoseconds) = (method, lifetime)
+        self.method = method
+        lifetimeNanoseconds = lifetime
         do {
             switch (options["priv-key"], options["pub-key"]) {
             case (let file?, let publicFile) where method.rawValue.hasPrefix("HS"):

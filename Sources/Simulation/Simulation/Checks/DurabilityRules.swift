@@ -22,7 +22,9 @@ package struct DurabilityRules {
         let voters: Raft.JointMajority
 
         package init(_ raft: Raft) {
-            (role, committed, voters) = (raft.role, raft.log.committed, raft.configuration.voters)
+            role = raft.role
+            committed = raft.log.committed
+            voters = raft.configuration.voters
         }
     }
 

@@ -36,7 +36,10 @@ package struct KeyState: Hashable, Sendable {
     package var version: Int64
 
     package init(value: [UInt8], created: Int64, modified: Int64, version: Int64) {
-        (self.value, self.created, self.modified, self.version) = (value, created, modified, version)
+        self.value = value
+        self.created = created
+        self.modified = modified
+        self.version = version
     }
 }
 
@@ -45,7 +48,10 @@ package struct KeyChange: Hashable, Sendable {
     package var key: String
     package var state: KeyState?
 
-    package init(key: String, state: KeyState?) { (self.key, self.state) = (key, state) }
+    package init(key: String, state: KeyState?) { 
+self.key = key
+        self.state = state
+ }
 }
 
 /// All changes since the cluster was created.

@@ -42,7 +42,8 @@ package final class RangeCursor {
     init(_ plan: RangePlan, _ progress: RangeProgress = RangeProgress()) {
         key = ByteSlice(copying: plan.key)
         rangeEnd = if case .before(let end) = plan.end { ByteSlice(copying: end) } else { nil }
-        (self.plan, self.progress) = (plan, progress)
+        self.plan = plan
+        self.progress = progress
         self.plan.key = key.view
         if let rangeEnd { self.plan.end = .before(rangeEnd.view) }
     }

@@ -103,10 +103,15 @@ struct RangePlan {
 
     /// The pairs that a put or a deletion is about to replace, for `prev_kv`. `change` is its first change.
     init(_ purpose: Purpose, _ key: ByteView, to end: RangeEnd = .point, before change: KeyRevision) {
-        (self.purpose, self.key, self.end) = (purpose, key, end)
-        (at, sub) = (change.main.rawValue, change.sub)
+        self.purpose = purpose
+        self.key = key
+        self.end = end
+        at = change.main.rawValue
+        sub = change.sub
         limit = .max
-        (keysOnly, countOnly, isDescending) = (false, false, false)
+        keysOnly = false
+        countOnly = false
+        isDescending = false
         filters = Filters(minimumModified: 0, maximumModified: 0, minimumCreated: 0, maximumCreated: 0)
     }
 }

@@ -108,7 +108,10 @@ package final class ResponseCursor {
     package internal(set) var byteCount: Int?
 
     init(_ result: OperationResult, _ header: HeaderFields, keepableBytes: Int) {
-        (self.result, self.header, self.keepableBytes, ranges) = (result, header, keepableBytes, result.ranges)
+        self.result = result
+        self.header = header
+        self.keepableBytes = keepableBytes
+        ranges = result.ranges
         unread = ranges[...]
     }
 

@@ -19,7 +19,8 @@ struct LogLine {
 
     init(_ line: some StringProtocol, of member: Member) {
         guard let json = try? JSONValue(parsing: String(line)), let fields = json.members else {
-            (time, text) = ("", "\(member.name) \(line)")
+            time = ""
+            text = "\(member.name) \(line)"
             return
         }
         time = (json["ts"]?.string ?? "").split(separator: "T").last.map { String($0.prefix(12)) } ?? ""

@@ -58,7 +58,8 @@ final class LivePage: HTTPService {
     }
 
     private init(_ cluster: Cluster, _ buttons: Buttons) {
-        (name, self.buttons) = (cluster.name, buttons)
+        name = cluster.name
+        self.buttons = buttons
         follower = TraceFollower(cluster, keeping: Self.events)
     }
 

@@ -63,7 +63,9 @@ extension Picture {
     init(
         _ canvas: Canvas, _ text: TextPage, _ footnotes: Footnotes, below bottom: Double, stating claims: [Claim] = []
     ) {
-        (self.canvas, self.text, self.claims) = (canvas, text, claims)
+        self.canvas = canvas
+        self.text = text
+        self.claims = claims
         var footnotes = footnotes
         if claims.contains(where: { if case .message(.notRecorded, _) = $0 { true } else { false } }) {
             footnotes.hint("?: the traces end before they show whether the message arrived.")

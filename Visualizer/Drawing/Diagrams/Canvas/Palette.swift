@@ -91,7 +91,10 @@ package struct ArrowLook: Hashable, Sendable {
     var head: ArrowHead
 
     package init(color: Color, width: Double, stroke: Stroke = .solid, head: ArrowHead = .normal) {
-        (self.color, self.width, self.stroke, self.head) = (color, width, stroke, head)
+        self.color = color
+        self.width = width
+        self.stroke = stroke
+        self.head = head
     }
 
     /// The look of the response to such a message: dashed, thinner, with an open head.

@@ -26,7 +26,9 @@ package struct Tally: Sendable {
 
     /// If the beginning of the candidate's trace is missing, all `members` are assumed to vote.
     package init(_ first: VoteCounted, for candidate: Replica, among members: [MemberID]) {
-        (self.candidate, term, isPre) = (candidate.member, first.term, first.pre)
+        self.candidate = candidate.member
+        term = first.term
+        isPre = first.pre
         let configuration = candidate.configuration
         knowsVoters = !configuration.voters.isEmpty
         halves = [knowsVoters ? configuration.voters : members, configuration.outgoing]
