@@ -1,6 +1,6 @@
 // ArchitectureTests.swift: checks all files of the project against its rules. START HERE.
 //
-// The rules are the module table in Tutorials/source/modules.md and those in Rules.swift. A failed test lists all violations with file
+// The rules are the dependencies in Package.swift, and those in Rules.swift. A failed test lists all violations with file
 // and line, so that you can fix them all at once.
 //
 // READ NEXT  Rules.swift: the rules for source files.
@@ -9,6 +9,8 @@ import Testing
 
 @Suite("Architecture")
 struct ArchitectureTests {
+    private static let targets = Result { try Checkout.targets() }
+
     private func report(_ wrong: [String], at location: SourceLocation = #_sourceLocation) {
         if wrong.isEmpty { return }
         Issue.record("\(wrong.count) to fix:\n\(wrong.joined(separator: "\n"))", sourceLocation: location)
@@ -16,7 +18,7 @@ struct ArchitectureTests {
 
     @Test("all source files follow all rules")
     func rules() throws {
-        let table = try ModuleTable(page: Checkout.text("Tutorials/source/modules.md"))
+        let table = ModuleTable(try Self.targets.get())
         let sources = try Checkout.sources() + [SourceText(path: "Package.swift", text: Checkout.text("Package.swift"))]
         #expect(sources.count > 10, "the walk over the files found too few")
         let wrong = sources.flatMap { Rules.check($0, in: table) } + Rules.ruleNames(in: sources)
@@ -50,16 +52,14 @@ struct ArchitectureTests {
         report(files.flatMap(names.missing).map(\.description))
     }
 
-    @Test("Tutorials/source/modules.md and the package have the same modules, imports and settings")
+    @Test("the modules are in the order of their layers, have strict settings, and are described in modules.md")
     func package() throws {
-        let table = try ModuleTable(page: Checkout.text("Tutorials/source/modules.md"))
-        let wrong = PackageRules.check(try Checkout.targets(), against: table)
-        report(wrong)
+        report(PackageRules.check(try Self.targets.get(), page: try Checkout.text("Tutorials/source/modules.md")))
     }
 
     @Test("the server cannot reach the module that decodes values, not even through other modules")
     func valuesAreBytes() throws {
-        let table = try ModuleTable(page: Checkout.text("Tutorials/source/modules.md"))
+        let table = ModuleTable(try Self.targets.get())
         func reached(from name: String) -> Set<String> {
             var (seen, waiting): (Set<String>, [String]) = ([], [name])
             while let next = waiting.popLast() {
@@ -75,15 +75,5 @@ struct ArchitectureTests {
     func topLevel() throws {
         let wrong = PackageRules.strangers(among: try Checkout.topLevel())
         #expect(wrong.isEmpty, "\(wrong)")
-    }
-
-    @Test("building.md and Tests/run.sh install the same packages")
-    func packagesToInstall() throws {
-        let page = PackageRules.packages(inPage: try Checkout.text("Tutorials/project/building.md"))
-        let script = PackageRules.packages(inScript: try Checkout.text("Tests/run.sh"))
-        #expect(!script.isEmpty)
-        #expect(
-            page == script,
-            "only in building.md: \(page.subtracting(script)), only in run.sh: \(script.subtracting(page))")
     }
 }

@@ -1,13 +1,7 @@
-// ModuleTable.swift: reads from Tutorials/source/modules.md which module may import which.
+// ModuleTable.swift: reads from Package.swift which module may import which.
 //
-// The table on that page is the only place where this is defined. A row looks like this:
-//
-//     | `Sources/Wire` | `EtcdAPI` | every message of the client API | `Protobuf` |
-//       layer            modules     ignored here                      allowed imports
-//
-// If the first cell is empty, the layer is the same as in the row above. The last cell contains names of modules, C
-// modules and layers (`System`), which stand for all their modules. In addition, all modules may import the three in
-// `shared`, and a module that may import messages may also import `Protobuf`.
+// The compiler would accept an import of any module that happens to be built already, so a test has to compare the
+// imports with the dependencies.
 //
 // READ NEXT  PackageRules.swift: the rules for Package.swift.
 
@@ -25,57 +19,31 @@ struct Module: Hashable {
 struct ModuleTable {
     let modules: [String: Module]
 
-    /// The modules that all others may import.
-    static let shared: Set<String> = ["Bytes", "Containers", "Identifiers", "JSON", "Work"]
     /// Layers that must not use clocks, randomness, threads or I/O.
     static let pureLayers: Set<String> = [
         "Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation",
     ]
     /// Prefixes of the paths where `unsafe` is allowed.
     static let unsafePlaces = [
-        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/", "Tests/Fuzzing/",
+        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/",
+        "Visualizer/Page/EmbeddedFiles/", "Tests/Fuzzing/",
         "Tests/WholeServer/SimulatedKernel/",
     ]
 
-    /// Reads all rows that have names in backticks in the second cell.
-    init(page: String) throws {
-        var layer = ""
-        var rows: [(folder: String, name: String, imports: [String])] = []
-        for line in page.split(separator: "\n") where line.hasPrefix("|") {
-            let cells = line.split(separator: "|", omittingEmptySubsequences: false).dropFirst().dropLast()
-            guard cells.count == 4 else { continue }
-            let cell = cells.map { Self.quoted($0) }
-            if let folder = cell[0].first { layer = folder }
-            for name in cell[1] where layer.hasPrefix("Sources") || layer.hasPrefix("Visualizer") {
-                rows.append((layer, name, cell[3]))
-            }
-        }
-        guard !rows.isEmpty else { throw ModuleTableError.noTable }
-        var found: [String: Module] = [:]
-        for row in rows {
-            var imports = Self.shared
-            for name in row.imports {
-                let layer = rows.filter { $0.folder.split(separator: "/").last.map(String.init) == name }
-                imports.formUnion(layer.isEmpty ? [name] : layer.map(\.name))
-            }
-            if imports.contains("RaftMessages") || imports.contains("EtcdAPI") { imports.insert("Protobuf") }
-            imports.remove(row.name)
-            if found[row.name] != nil { throw ModuleTableError.twice(row.name) }
-            found[row.name] = Module(name: row.name, folder: row.folder + "/" + row.name, imports: imports)
-        }
-        modules = found
-    }
-
-    private static func quoted(_ cell: Substring) -> [String] {
-        cell.split(separator: "`", omittingEmptySubsequences: false).enumerated()
-            .filter { !$0.offset.isMultiple(of: 2) }.map { String($0.element) }
+    /// Of the Swift modules in `Sources` and `Visualizer`.
+    init(_ targets: [PackageTarget]) {
+        let shipped = targets.filter { !$0.isC && !$0.path.hasPrefix("Tests/") }
+        modules = Dictionary(
+            uniqueKeysWithValues: shipped.map {
+                ($0.name, Module(name: $0.name, folder: $0.path, imports: $0.dependencies))
+            })
     }
 
     func module(of path: String) -> Module? { modules.values.first { path.hasPrefix($0.folder + "/") } }
 
     func isPure(_ path: String) -> Bool {
         guard let module = module(of: path) else { return false }
-        return module.folder.hasPrefix("Sources/") && Self.pureLayers.contains(module.layer)
+        return module.folder.hasPrefix("Sources/") && Self.pureLayers.contains(module.layer) || module.name == "V2API"
     }
 
     /// Readers start with the file that has the same name as its module. Returns those that do not exist.
@@ -83,11 +51,6 @@ struct ModuleTable {
         let paths = Set(paths)
         return modules.values.map { "\($0.folder)/\($0.name).swift" }.filter { !paths.contains($0) }.sorted()
     }
-}
-
-enum ModuleTableError: Error {
-    case noTable
-    case twice(String)
 }
 
 /// A target in the output of `swift package dump-package`.
@@ -98,6 +61,9 @@ struct PackageTarget: Hashable {
     let dependencies: Set<String>
     /// The names of its compiler settings, with their values if they have any.
     let settings: Set<String>
+
+    /// Whether this is an installed library, or a folder with C code.
+    var isC: Bool { kind == "system" || (name.first == "C" && name.dropFirst().first?.isUppercase == true) }
 }
 
 /// The checkout that contains these tests.

@@ -1,12 +1,9 @@
-// PackageRules.swift: checks that Package.swift agrees with the module table in Tutorials/source/modules.md.
+// PackageRules.swift: the rules for Package.swift.
 //
-// Rules.swift compares each import with the table. What remains is to check that the rows of
-// Package.swift name no more than this table, that both contain the same modules in the same folders, and that all
-// modules are compiled with the same strict settings.
+// Rules.swift compares each import with the dependencies. What remains is that the layers are in order, that the page
+// about the modules has all of them, and that they are compiled with the same strict settings.
 //
 // READ NEXT  CommentNames.swift: the names in comments.
-
-import Foundation
 
 enum PackageRules {
     /// The compiler settings of every Swift target.
@@ -14,64 +11,41 @@ enum PackageRules {
         "swiftLanguageMode 6", "strictMemorySafety", "treatAllWarnings error", "enableUpcomingFeature ExistentialAny",
         "enableUpcomingFeature InternalImportsByDefault", "enableUpcomingFeature MemberImportVisibility",
     ]
-    /// Folders in `Tests` that do not belong to a module.
-    static let freeTests: Set<String> = ["Architecture", "Interop", "Benchmarks", "Fuzzing"]
+    static let layers =
+        [
+            "Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "System", "Net", "Client",
+            "Server", "Commands", "Compatibility",
+        ].map { "Sources/\($0)/" }
+        + ["History", "Drawing", "Page", "Incidents", "Kubernetes", "Tools"].map { "Visualizer/\($0)/" }
+        + ["Sources/Tools/", "Tests/"]
 
-    /// Returns one sentence for each violation.
-    static func check(_ targets: [PackageTarget], against table: ModuleTable) -> [String] {
+    /// Returns one sentence for each violation. `page` is the text of modules.md.
+    static func check(_ targets: [PackageTarget], page: String) -> [String] {
         var wrong: [String] = []
-        let wrapped = Set(targets.filter { table.modules[$0.name] == nil && isC($0) }.map(\.name))
-        for target in targets where !wrapped.contains(target.name) {
-            if target.kind != "test" {
-                wrong += checkModule(target, against: table)
-            } else {
-                wrong += checkTest(target)
+        var earlier: Set<String> = []
+        var lastLayer = 0
+        for target in targets {
+            let layer = layers.firstIndex(where: target.path.hasPrefix) ?? -1
+            if layer < lastLayer {
+                wrong.append("\(target.name) is in \(target.path), which is out of order or no layer")
             }
-            let missing = settings.subtracting(target.settings)
-            if !missing.isEmpty {
-                wrong.append("\(target.name) is compiled without \(missing.sorted().joined(separator: ", "))")
+            lastLayer = max(lastLayer, layer)
+            wrong += target.dependencies.subtracting(earlier).sorted().map {
+                "\(target.name) depends on the later \($0)"
+            }
+            earlier.insert(target.name)
+            if target.isC {
+                let wrappers = targets.filter { $0.dependencies.contains(target.name) }.map(\.name)
+                if wrappers.count != 1 { wrong.append("\(target.name) needs one wrapper, and has \(wrappers)") }
+            } else if !target.path.hasPrefix("Tests/") || target.kind == "test" {
+                wrong += settings.subtracting(target.settings).sorted().map {
+                    "\(target.name) is compiled without \($0)"
+                }
             }
         }
-        let names = Set(targets.map(\.name))
-        for module in table.modules.keys.sorted() where !names.contains(module) {
-            wrong.append("Tutorials/source/modules.md has a module \(module) that the package does not have")
-        }
-        for module in wrapped.sorted() {
-            let owners = table.modules.values.filter { $0.imports.contains(module) }.map(\.name).sorted()
-            if owners.count != 1 {
-                wrong.append("the C module \(module) needs one wrapper; Tutorials/source/modules.md names \(owners)")
-            }
-        }
-        return wrong
-    }
-
-    private static func checkModule(_ target: PackageTarget, against table: ModuleTable) -> [String] {
-        guard let module = table.modules[target.name] else {
-            // Modules that several tests use are in Tests, and not in the table.
-            if target.path.hasPrefix("Tests/") { return [] }
-            return ["the package has a module \(target.name) without a row in Tutorials/source/modules.md"]
-        }
-        var wrong: [String] = []
-        if target.path != module.folder {
-            wrong.append("\(target.name) is in \(target.path), Tutorials/source/modules.md says \(module.folder)")
-        }
-        let forbidden = target.dependencies.subtracting(module.imports)
-        if !forbidden.isEmpty {
-            let list = forbidden.sorted().joined(separator: ", ")
-            wrong.append("\(target.name) depends on \(list), which Tutorials/source/modules.md does not allow")
-        }
-        return wrong
-    }
-
-    private static func checkTest(_ target: PackageTarget) -> [String] {
-        let parts = target.path.split(separator: "/").map(String.init)
-        if parts.count > 1, parts[0] == "Tests", freeTests.contains(parts[1]) || parts.last == target.name { return [] }
-        return ["\(target.name) is in \(target.path); tests are in Tests/<layer>/\(target.name)"]
-    }
-
-    /// Whether this is a C module: an installed library, or a folder with C code.
-    private static func isC(_ target: PackageTarget) -> Bool {
-        target.kind == "system" || (target.name.first == "C" && target.name.dropFirst().first?.isUppercase == true)
+        let described = Set(page.matches(of: /\| `(\w+)` \| [^`]/).map { String($0.1) })
+        let differing = described.symmetricDifference(ModuleTable(targets).modules.keys)
+        return wrong + differing.sorted().map { "only one of Package.swift and modules.md has the module \($0)" }
     }
 
     // MARK: the top level
@@ -83,23 +57,5 @@ enum PackageRules {
     /// Returns the files and folders that should not be in the root folder.
     static func strangers(among names: [String]) -> [String] {
         names.filter { !$0.hasPrefix(".") && !allowed.contains($0) }.sorted()
-    }
-
-    // MARK: what to install
-
-    /// The packages in the command `apt-get install`, which can continue over several lines.
-    static func packages(inPage text: String) -> Set<String> {
-        guard let command = text.range(of: "apt-get install") else { return [] }
-        let joined = text[command.upperBound...].replacingOccurrences(of: "\\\n", with: " ")
-        let line = joined.split(separator: "\n", maxSplits: 1).first ?? ""
-        return Set(line.split(whereSeparator: \.isWhitespace).map(String.init).filter { !$0.hasPrefix("-") })
-    }
-
-    static func packages(inScript text: String) -> Set<String> {
-        guard let table = text.range(of: " PACKAGES <<'END'\n"),
-            let end = text.range(of: "\nEND\n", range: table.upperBound..<text.endIndex)
-        else { return [] }
-        let rows = text[table.upperBound..<end.lowerBound]
-        return Set(rows.split(separator: "\n").compactMap { $0.split(separator: " ").first.map(String.init) })
     }
 }

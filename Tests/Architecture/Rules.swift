@@ -3,7 +3,7 @@
 // Each rule is a function that takes the text of a file and returns the violations. RulesTests.swift checks with short
 // examples that each rule finds violations and accepts correct code.
 //
-//     A1  imports      a module imports only what its row in Tutorials/source/modules.md allows; only its wrapper imports a C library
+//     A1  imports      a module imports only its dependencies in Package.swift; only its wrapper imports a C library
 //     A2  purity       no clock, randomness, thread, lock, async or output in a pure module
 //     A3  memory       `unsafe` and `@unchecked Sendable` only in certain modules, with a comment about their safety
 //     A4  head         each file begins with its name and its purpose
@@ -80,7 +80,7 @@ enum Rules {
                 if ModuleTable.unsafePlaces.contains(where: file.path.hasPrefix) { return nil }
                 return found("A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
             }
-            return found("A1", file, index, "Tutorials/source/modules.md does not let \(importer.name) import \(module)")
+            return found("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
         }
     }
 
@@ -327,7 +327,7 @@ enum Rules {
 
     private static let identifying = [
         "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdCaller/", "/GRPCProxy/", "/EtcdServer/Cluster/",
-        "/EtcdServer/V2/", "/ServerSettings/InitialCluster",
+        "/V2Server/", "/ServerSettings/InitialCluster",
     ]
 
     /// The text of a file does not show types, so this rule goes by the names of variables. It allows a comparison with

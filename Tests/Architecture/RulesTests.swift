@@ -13,42 +13,27 @@ struct Snippet: ExpressibleByStringLiteral, CustomTestStringConvertible {
 
 @Suite("The rules")
 struct RulesTests {
-    /// A small table with all kinds of modules.
-    static let page = """
-        | layer | module | contents | may import |
-        |---|---|---|---|
-        | `Sources/Base` | `Bytes` | bytes, with `unsafe` inside | `CChecksum` |
-        | | `Trace` | events | |
-        | `Sources/Wire` | `Protobuf` | the encoding | |
-        | | `EtcdAPI` | messages | `Protobuf` |
-        | `Sources/Storage` | `Backend`, `MVCC` | pages | `EtcdAPI`, `Trace` |
-        | `Sources/System` | `Files`, `TLS` | wrappers | `COpenSSL` |
-        | `Sources/Net` | `HTTP` | one port | `System` |
-        | `Tests/` | mirrors | nothing to import | `Bytes` |
-        """
-    static let table = try! ModuleTable(page: page)
+    /// A small package with all kinds of modules.
+    static let targets = [
+        target("Base/CChecksum"), target("Base/Bytes", "CChecksum"), target("Base/Trace"), target("Wire/Protobuf"),
+        target("Wire/EtcdAPI", "Protobuf"), target("Storage/Backend"),
+        target("Storage/MVCC", "EtcdAPI", "Protobuf", "Trace"),
+        target("System/COpenSSL"), target("System/Files"), target("System/TLS", "COpenSSL"), target("Net/HTTP", "TLS"),
+    ]
+    static let table = ModuleTable(targets)
+
+    static func target(_ path: String, _ imports: String..., settings: Set<String> = PackageRules.settings)
+        -> PackageTarget
+    {
+        PackageTarget(
+            name: String(path.split(separator: "/")[1]), kind: "regular", path: "Sources/\(path)",
+            dependencies: Set(imports), settings: settings)
+    }
 
     static func check(_ path: String, _ text: String) -> [Violation] {
         // The examples are too short to have a head comment.
         let file = SourceText(path: path, text: text)
         return Rules.check(file, in: table).filter { $0.rule != "A4" }
-    }
-
-    @Test("the module table: layers, rows with several modules, names of layers, and shared modules")
-    func reading() {
-        #expect(
-            Set(Self.table.modules.keys) == [
-                "Bytes", "Trace", "Protobuf", "EtcdAPI", "Backend", "MVCC", "Files", "TLS", "HTTP",
-            ])
-        #expect(Self.table.modules["MVCC"]?.folder == "Sources/Storage/MVCC")
-        #expect(
-            Self.table.modules["HTTP"]?.imports == [
-                "Bytes", "Containers", "Identifiers", "JSON", "Work", "Files", "TLS",
-            ])
-        #expect(Self.table.modules["Backend"]?.imports.contains("Protobuf") == true)
-        #expect(throws: ModuleTableError.self) { try ModuleTable(page: "no table here") }
-        let twice = Self.page.replacing("| | `Trace`", with: "| | `Bytes`")
-        #expect(throws: ModuleTableError.self) { try ModuleTable(page: twice) }
     }
 
     @Test("comments and strings are replaced with spaces, but not interpolations and line breaks")
@@ -143,7 +128,8 @@ struct RulesTests {
             #expect(Self.check(path, "extension A: @unchecked Sendable {}").map(\.rule) == ["A3"])
             #expect(Self.check(path, "nonisolated(unsafe) var a = 1").map(\.rule) == ["A3"])
         }
-        for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/Drawing/Graphviz/A.swift"] {
+        for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/Drawing/Graphviz/A.swift"]
+        {
             #expect(Self.check(path, argued).isEmpty)
             #expect(Self.check(path, plain).map(\.rule) == ["A3"])
             #expect(Self.check(path, "struct A: @unchecked Sendable {}").map(\.rule) == ["A3"])
@@ -288,49 +274,25 @@ struct RulesTests {
         #expect(CommentNames([code, other], paths: []).missing(in: other).map(\.line) == [1])
     }
 
-    @Test("the package against the table: modules, folders, imports, settings, wrappers")
-    func package() throws {
-        func target(
-            _ name: String, _ path: String, _ dependencies: Set<String> = [], kind: String = "regular",
-            settings: Set<String> = PackageRules.settings
-        ) -> PackageTarget {
-            PackageTarget(name: name, kind: kind, path: path, dependencies: dependencies, settings: settings)
-        }
-        let good =
-            Self.table.modules.values.map { target($0.name, $0.folder) } + [
-                target("CChecksum", "Sources/Base/CChecksum", settings: []),
-                target("COpenSSL", "Sources/System/COpenSSL", kind: "system", settings: []),
-            ]
-        // COpenSSL is in a row with two modules, but may have only one wrapper.
-        #expect(PackageRules.check(good, against: Self.table).count == 1)
-        let table = try ModuleTable(
-            page: Self.page.replacing(
-                "`Files`, `TLS` | wrappers | `COpenSSL`", with: "`TLS` | wrappers | `COpenSSL`"))
-        let fitting = good.filter { $0.name != "Files" }
-        #expect(PackageRules.check(fitting, against: table).isEmpty)
-        for (bad, what) in [
-            (fitting + [target("Extra", "Sources/Base/Extra")], "module Extra"),
-            (fitting.filter { $0.name != "Trace" }, "module Trace"),
-            (fitting.filter { $0.name != "HTTP" } + [target("HTTP", "Sources/HTTP")], "is in"),
-            (fitting.filter { $0.name != "HTTP" } + [target("HTTP", "Sources/Net/HTTP", ["MVCC"])], "depends on MVCC"),
-            (fitting.filter { $0.name != "HTTP" } + [target("HTTP", "Sources/Net/HTTP", settings: [])], "without"),
-            (fitting + [target("CZlib", "Sources/System/CZlib", kind: "system", settings: [])], "CZlib"),
-            (fitting + [target("HTTPTests", "Sources/Net/HTTPTests", kind: "test")], "tests are in"),
+    @Test("the package: order, settings, wrappers, and the page")
+    func package() {
+        let page = Self.table.modules.keys.map { "| | `\($0)` | a purpose |\n" }.joined()
+        #expect(PackageRules.check(Self.targets, page: page).isEmpty)
+        let lower = Self.targets.dropLast()
+        for (last, what) in [
+            ([Self.target("Net/HTTP"), Self.target("Net/Extra")], "module Extra"), ([], "module HTTP"),
+            ([Self.target("Wire/HTTP")], "out of order"), ([Self.target("Net/HTTP", "GRPC")], "the later GRPC"),
+            ([Self.target("Net/HTTP", settings: PackageRules.settings.subtracting(["strictMemorySafety"]))], "without"),
+            ([Self.target("Net/HTTP", "COpenSSL")], "one wrapper"),
         ] {
-            let wrong = PackageRules.check(bad, against: table)
+            let wrong = PackageRules.check(lower + last, page: page)
             #expect(wrong.count == 1 && wrong[0].contains(what), "\(wrong)")
         }
     }
 
-    @Test("files in the root folder, and packages to install")
+    @Test("files in the root folder")
     func topLevel() {
         #expect(
             PackageRules.strangers(among: ["Sources", ".git", "README.md", "docs", "Makefile"]) == ["Makefile", "docs"])
-        let readme = "x\n    sudo apt-get install -y liba-dev \\\n        libb-dev\nafter"
-        #expect(PackageRules.packages(inPage: readme) == ["liba-dev", "libb-dev"])
-        #expect(
-            PackageRules.packages(inScript: "a\nread PACKAGES <<'END'\nliba-dev | it's x\nlibc | y\nEND\nb") == [
-                "liba-dev", "libc",
-            ])
     }
 }
