@@ -86,7 +86,9 @@ struct Decoder {
     /// A record that is written as a line and read again must be the same.
     private static func traceLine(_ input: ByteView) {
         // A line with a cause that follows its effect can be read but not written again.
-        guard let record = try? TraceRecord(line: input), record.causes.allSatisfy({ $0 < record.sequence }) else { return }
+        guard let record = try? TraceRecord(line: input), record.causes.allSatisfy({ $0 < record.sequence }) else {
+            return
+        }
         let written = LineTranscoder.lines([record])
         precondition((try? TraceRecord(line: written.view)) == record, "a record changed by being written")
     }

@@ -12,7 +12,7 @@ import TLS
 import Testing
 
 extension RealProcesses {
-    @Suite("Calls and watches")
+    @Suite("Calls and watches", .needsOtherPrograms)
     struct EtcdCallerTests {
         @Test("one function makes all calls, and either waits or calls back")
         func calls() throws {

@@ -25,9 +25,12 @@ struct ConformanceTests {
         var outcomes: [Outcome] = []
         var facts = 0
         for kind in ["quorum", "confchange", "interaction"] {
-            let files = try FileManager.default.contentsOfDirectory(atPath: folder.appending(path: kind).path)
+            // A checkout of etcd-io/raft has them in other folders.
+            let original = folder.appending(path: kind == "interaction" ? "testdata" : "\(kind)/testdata")
+            let scripts = FileManager.default.fileExists(atPath: original.path) ? original : folder.appending(path: kind)
+            let files = try FileManager.default.contentsOfDirectory(atPath: scripts.path)
             for file in files.sorted() where file.hasSuffix(".txt") {
-                let text = try String(contentsOf: folder.appending(path: "\(kind)/\(file)"), encoding: .utf8)
+                let text = try String(contentsOf: scripts.appending(path: file), encoding: .utf8)
                 outcomes.append(
                     Outcome(name: "\(kind)/\(file)", difference: difference(in: text, of: kind, counting: &facts)))
             }

@@ -51,7 +51,7 @@ private final class RealMember {
     }
 }
 
-@Suite("A real etcd as peer")
+@Suite("A real etcd as peer", .needsOtherPrograms)
 struct RealMemberTests {
     /// The first eight bytes of a SHA-1 hash, as etcd computes IDs.
     private static func id(_ bytes: ByteSlice) -> UInt64 {

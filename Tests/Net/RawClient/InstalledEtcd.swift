@@ -1,6 +1,6 @@
 // InstalledEtcd.swift: where the programs of etcd are that tests compare ours with.
 //
-// Tests/run.sh installs them, and a test fails if its programs are missing. To compare with another version, change the
+// `Tests/run.sh all` installs them, and a test fails if its programs are missing. To compare with another version, change the
 // first of the two here, and the folder in Tests/harness/servers.py.
 
 internal import Foundation

@@ -1,10 +1,11 @@
 // DirectoryTests.swift: this server and etcd use the same data directory, one after the other.
 
 import Foundation
+import RawClient
 import Testing
 
 extension Processes {
-    @Suite("One data directory, several programs")
+    @Suite("One data directory, several programs", .needsOtherPrograms)
     struct DirectoryTests {
         /// Writes new keys and new versions of keys, deletes some, and creates a deleted key again.
         private func fill(_ server: Server, _ round: Int) throws {

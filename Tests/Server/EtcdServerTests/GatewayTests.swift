@@ -6,10 +6,11 @@ import EtcdAPI
 import Foundation
 import GRPC
 import Protobuf
+import RawClient
 import Testing
 
 extension Processes {
-    @Suite("Calls, gateway and metrics")
+    @Suite("Calls, gateway and metrics", .needsOtherPrograms)
     struct GatewayTests {
         @Test("every method in the table of calls is served, unless the table marks it as planned")
         func table() throws {

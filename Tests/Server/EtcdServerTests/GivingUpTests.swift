@@ -94,7 +94,7 @@ final class Client {
 }
 
 extension Processes {
-    @Suite("Clients that give up")
+    @Suite("Clients that give up", .needsOtherPrograms)
     struct GivingUpTests {
         @Test("the pages of an abandoned backup are used again")
         func backups() throws {

@@ -1,10 +1,11 @@
 // ProcessTests.swift: the server program from an operator's point of view: starting, errors, signals, and full disks.
 
 import Foundation
+import RawClient
 import Testing
 
 extension Processes {
-    @Suite("Starting and stopping")
+    @Suite("Starting and stopping", .needsOtherPrograms)
     struct ProcessTests {
         @Test("a new server stops after a signal, and has all keys after a restart")
         func lifetime() throws {
@@ -183,7 +184,7 @@ extension Processes {
         }
     }
 
-    @Suite("Disk problems")
+    @Suite("Disk problems", .needsOtherPrograms)
     struct DiskTests {
         @Test("when the quota is exceeded, puts are rejected and deletions still work")
         func quota() throws {

@@ -4,10 +4,11 @@ import Bytes
 import EtcdAPI
 import GRPC
 import Protobuf
+import RawClient
 import Testing
 
 extension Processes {
-    @Suite("Limits for requests")
+    @Suite("Limits for requests", .needsOtherPrograms)
     struct RequestLimitTests {
         private func put(bytes count: Int = 1) -> PutRequest {
             PutRequest(key: "a", value: ByteSlice([UInt8](repeating: 7, count: count)))

@@ -13,12 +13,13 @@ import Foundation
 import Identifiers
 import MemberStorage
 import RaftMessages
+import RawClient
 import StorageThreads
 import Testing
 import WriteAheadLog
 
 extension OnRealFiles {
-    @Suite("Killed processes")
+    @Suite("Killed processes", .needsOtherPrograms)
     struct KillTests {
         private struct Promised {
             var entry: UInt64 = 0

@@ -69,7 +69,7 @@ final class RunningServer {
 }
 
 extension OnRealFiles {
-    @Suite("Real etcds with our files")
+    @Suite("Real etcds with our files", .needsOtherPrograms)
     struct RealServerTests {
         /// A put as the data of a log entry: field 4 is the request, and field 100 is the header with its ID.
         private func put(_ key: String, _ value: String, id: UInt64) -> ByteSlice {

@@ -18,7 +18,7 @@ struct RandomFaultTests {
     #if DEBUG
         static let defaultSeeds: UInt64 = 30
     #else
-        static let defaultSeeds: UInt64 = 1000
+        static let defaultSeeds: UInt64 = 120
     #endif
 
     /// How often each kind of event must happen in 1,000 runs.

@@ -100,7 +100,7 @@ struct Rejected: Error, Equatable {
     init(_ error: APIError) { text = "\(error.code.rawValue) \(error)" }
 }
 
-@Suite("Comparison with a real etcd", .serialized)
+@Suite("Comparison with a real etcd", .needsOtherPrograms, .serialized)
 struct RealStoreTests {
     /// Returns the result of our store in the same form as etcd's.
     private func ours<Response>(_ body: () throws -> Response) throws -> Result<Response, Rejected> {

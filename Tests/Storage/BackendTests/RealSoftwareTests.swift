@@ -51,7 +51,7 @@ extension MemoryFile {
     func save(to url: URL) throws { try Data(image[0..<length].array).write(to: url) }
 }
 
-@Suite("Real etcd and its tools")
+@Suite("Real etcd and its tools", .needsOtherPrograms)
 struct RealSoftwareTests {
     /// Random changes in etcd's buckets: revisions in ascending order, of which some are deleted again as by a
     /// compaction, values of several pages, and small buckets that change.

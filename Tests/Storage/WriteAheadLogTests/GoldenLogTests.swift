@@ -7,6 +7,7 @@ import Foundation
 import Identifiers
 import Protobuf
 import RaftMessages
+import RawClient
 import Simulation
 import Testing
 import WriteAheadLog
@@ -117,7 +118,7 @@ struct GoldenLogTests {
         #expect(frames.slice().prefix(golden.count) == golden)
     }
 
-    @Test("a log with two files is read completely")
+    @Test("a log with two files is read completely", .needsOtherPrograms)
     func twoSegments() throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("wal-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)

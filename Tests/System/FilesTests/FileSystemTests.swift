@@ -4,6 +4,7 @@ import Bytes
 import Disk
 import Files
 import Foundation
+import RawClient
 import Synchronization
 import Testing
 
@@ -96,7 +97,7 @@ struct FileSystemTests {
         #expect(ChildProcess.find([name]) == nil)
     }
 
-    @Test("other programs see our locks, separately for each kind")
+    @Test("other programs see our locks, separately for each kind", .needsOtherPrograms)
     func locksBetweenProcesses() throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/locked"

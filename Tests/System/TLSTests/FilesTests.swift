@@ -2,10 +2,11 @@
 
 import Bytes
 import Foundation
+import RawClient
 import TLS
 import Testing
 
-@Suite("TLS files")
+@Suite("TLS files", .needsOtherPrograms)
 struct TLSFilesTests {
     let authority: CertificateAuthority
 

@@ -3,6 +3,7 @@
 
 import Bytes
 import Foundation
+import RawClient
 import TLS
 import Testing
 
@@ -52,7 +53,7 @@ final class Connection {
     }
 }
 
-@Suite("TLS handshakes")
+@Suite("TLS handshakes", .needsOtherPrograms)
 struct HandshakeTests {
     let authority: CertificateAuthority
 

@@ -2,6 +2,7 @@
 
 import Bytes
 import Foundation
+import RawClient
 import TLS
 import Testing
 
@@ -49,7 +50,7 @@ struct SignatureTests {
     static let keyPairMethods = SignatureMethod.allCases.filter { !$0.rawValue.hasPrefix("HS") }
 
     @Test(
-        "the public key accepts only signatures of its private key",
+        "the public key accepts only signatures of its private key", .needsOtherPrograms,
         arguments: SignatureTests.keyPairMethods)
     func pairs(method: SignatureMethod) throws {
         let folder = try CertificateAuthority()
@@ -81,7 +82,7 @@ struct SignatureTests {
         }
     }
 
-    @Test("a key of the wrong type is rejected")
+    @Test("a key of the wrong type is rejected", .needsOtherPrograms)
     func wrongKind() throws {
         let folder = try CertificateAuthority()
         #expect(throws: TLSError.self) { try Signer(.rs256, privateKey: folder.path("ca.key")) }

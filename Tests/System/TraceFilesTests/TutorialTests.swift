@@ -3,6 +3,7 @@
 import Bytes
 import Foundation
 import Identifiers
+import RawClient
 import Testing
 import Trace
 import TraceFiles
@@ -17,8 +18,10 @@ struct TutorialTests {
 
     /// The pairs of code blocks after `<!-- test -->`.
     static let examples: [Example] = {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../../Tutorials/reference/trace-format.md")
-            .standardized
+        let page = URL(fileURLWithPath: #filePath).appendingPathComponent(
+            "../../../../Tutorials/reference/trace-format.md"
+        )
+        .standardized
         guard let text = try? String(contentsOf: page, encoding: .utf8) else { return [] }
         return text.components(separatedBy: "<!-- test -->\n").dropFirst().map { part in
             let blocks = part.components(separatedBy: "```")
@@ -55,7 +58,7 @@ struct TutorialTests {
     @Test("the page contains five examples")
     func hasExamples() { #expect(Self.examples.count == 5) }
 
-    @Test("jq prints what the page says", arguments: examples)
+    @Test("jq prints what the page says", .needsOtherPrograms, arguments: examples)
     func example(example: Example) throws {
         let directory = try TraceDirectory()
         try writeTrace(directory.path)
@@ -74,8 +77,10 @@ struct TutorialTests {
 
     @Test("the line shown on the page is the same as in the file")
     func shownLine() throws {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent("../../../../Tutorials/reference/trace-format.md")
-            .standardized
+        let page = URL(fileURLWithPath: #filePath).appendingPathComponent(
+            "../../../../Tutorials/reference/trace-format.md"
+        )
+        .standardized
         let text = try String(contentsOf: page, encoding: .utf8)
         let block = try #require(
             text.components(separatedBy: "```json\n").dropFirst().first?.components(separatedBy: "```").first)

@@ -5,6 +5,7 @@
 // changed by hand. It also fails if protoc is not installed.
 
 import Foundation
+import RawClient
 import Testing
 
 /// Runs a program and waits until it exits.
@@ -28,7 +29,7 @@ struct Run {
     }
 }
 
-@Suite("Generated Swift")
+@Suite("Generated Swift", .needsOtherPrograms)
 struct FreshnessTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent()

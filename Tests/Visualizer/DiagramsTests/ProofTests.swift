@@ -160,9 +160,12 @@ struct ProofTests {
     static let sources: [(pictures: Set<PictureKind>, files: [String])] = [
         (
             [.write, .read],
-            ["Diagrams/WritePicture", "Diagrams/ReadPicture", "TraceModel/RequestPaths", "TraceModel/WriteWalk"]
+            [
+                "Drawing/Diagrams/Requests/WritePicture", "Drawing/Diagrams/Requests/ReadPicture",
+                "History/TraceModel/Reasons/RequestPaths", "History/TraceModel/Reasons/WriteWalk",
+            ]
         ),
-        ([.mvcc], ["Diagrams/MVCCPicture", "TraceModel/Keyspace"]),
+        ([.mvcc], ["Drawing/Diagrams/MVCCPicture", "History/TraceModel/Members/Keyspace"]),
     ]
 
     @Test("every kind of event that a picture's source mentions is covered by a test")
@@ -204,12 +207,14 @@ struct ProofTests {
         arguments: [(PictureKind.election, "Election"), (.replication, "Replication")])
     func completeScenes(picture: PictureKind, name: String) throws {
         let drawn = try #require(DemoPicturesTests.drawnFrom[picture])
-        let named = try FileManager.default.contentsOfDirectory(atPath: Self.visualizer.path + "/Diagrams")
-            .filter { $0.hasPrefix(name) }
-            .reduce(into: Set<String>()) { found, file in
-                let place = Self.visualizer.appendingPathComponent("Diagrams/\(file)")
-                found.formUnion(Self.kinds(namedIn: try String(contentsOf: place, encoding: .utf8)))
-            }
+        let named = try FileManager.default.contentsOfDirectory(
+            atPath: Self.visualizer.path + "/Drawing/Diagrams/\(name)"
+        )
+        .filter { $0.hasPrefix(name) }
+        .reduce(into: Set<String>()) { found, file in
+            let place = Self.visualizer.appendingPathComponent("Drawing/Diagrams/\(name)/\(file)")
+            found.formUnion(Self.kinds(namedIn: try String(contentsOf: place, encoding: .utf8)))
+        }
         #expect(named.count >= 10, "\(name): this test reads nothing")
         let rest = named.subtracting(drawn).subtracting(Self.passedOver)
         #expect(rest.isEmpty, "\(name) names \(rest.sorted())")

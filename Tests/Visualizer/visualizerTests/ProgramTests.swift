@@ -219,10 +219,12 @@ struct ProgramTests {
     func publishedPictures() throws {
         var checkout = URL(fileURLWithPath: #filePath)
         for _ in 0..<4 { checkout.deleteLastPathComponent() }
-        let page = try String(contentsOf: checkout.appendingPathComponent("Tutorials/project/contributing.md"), encoding: .utf8)
+        let page = try String(
+            contentsOf: checkout.appendingPathComponent("Tutorials/project/contributing.md"), encoding: .utf8)
         for name in ["leader-dies", "follower-repair"] {
             let path = "Visualizer/Pictures/\(name).svg"
-            #expect(page.contains("(../\(path))") && page.contains("visualizer demo \(name) --format svg -o \(path)"))
+            #expect(
+                page.contains("(../../\(path))") && page.contains("visualizer demo \(name) --format svg -o \(path)"))
             let shown = try String(contentsOf: checkout.appendingPathComponent(path), encoding: .utf8)
             let made = try visualizer("demo", name, "--format", "svg").text
             #expect(withoutLetterPlaces(made) == withoutLetterPlaces(shown), "\(path) is old")

@@ -20,10 +20,10 @@ package struct Address: Hashable {
     package var machine: Int
     package var port: Int
 
-    package init(machine: Int, port: Int) { 
-self.machine = machine
+    package init(machine: Int, port: Int) {
+        self.machine = machine
         self.port = port
- }
+    }
 }
 
 /// What is wrong between two machines.

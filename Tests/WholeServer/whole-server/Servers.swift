@@ -13,7 +13,6 @@
 //
 // READ NEXT  SyncedLogs.swift
 
-internal import V2Server
 import Backend
 import Bytes
 import EtcdServer
@@ -29,6 +28,7 @@ import ServerSettings
 import SimulatedKernel
 import Simulation
 import StateMachine
+internal import V2Server
 
 /// One member of the cluster, through all its restarts.
 final class Server {

@@ -35,11 +35,11 @@ private final class SharedStream {
     /// The events of a response whose last fragment has not arrived.
     private var fragments: [Int64: [Event]] = [:]
 
-    init(of client: Client) { 
-run = client.run
+    init(of client: Client) {
+        run = client.run
         user = client.user
         usesProxy = client.usesProxy
- }
+    }
 
     func nextRequest() -> WatchRequest {
         if !checks.isEmpty, chance(500) {

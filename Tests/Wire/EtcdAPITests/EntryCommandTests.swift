@@ -3,6 +3,7 @@
 import Bytes
 import EtcdAPI
 import Protobuf
+import RawClient
 import Testing
 
 @Suite("Requests in recorded logs")
@@ -27,7 +28,9 @@ struct EntryCommandTests {
         }
     }
 
-    @Test("protoc prints the recorded entries in the same way with this project's and with etcd's .proto files")
+    @Test(
+        "protoc prints the recorded entries in the same way with this project's and with etcd's .proto files",
+        .needsOtherPrograms)
     func texts() throws {
         let names = ["internal": "etcdserverpb.InternalRaftRequest", "v2": "etcdserverpb.Request"]
         for entry in try GoldenEntry.read() where entry.text.utf8.count < 2000 {

@@ -5,6 +5,7 @@ import EtcdAPI
 import Foundation
 import Protobuf
 import RandomGenerator
+import RawClient
 import Testing
 
 @Suite("Every message of the API")
@@ -21,7 +22,7 @@ struct EveryMessageTests {
         #expect(EtcdAPISchema.calls.count == 51)
     }
 
-    @Test("random messages are decoded and encoded without a change, and protoc agrees")
+    @Test("random messages are decoded and encoded without a change, and protoc agrees", .needsOtherPrograms)
     func roundTrip() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
             var maker = RandomMessages(seed: UInt64(seed))

@@ -13,7 +13,7 @@ import RandomGenerator
 import RawClient
 import Testing
 
-@Suite("The JSON gateway of a real etcd", .serialized)
+@Suite("The JSON gateway of a real etcd", .needsOtherPrograms, .serialized)
 struct GatewayLiveTests {
     /// How many random requests of each kind to send. Set ETCD_TEST_ROUNDS for more.
     private let rounds = ProcessInfo.processInfo.environment["ETCD_TEST_ROUNDS"].flatMap { Int($0) } ?? 40

@@ -4,6 +4,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Protobuf
+import RawClient
 import Testing
 
 @Suite("Recorded calls of etcd 3.5.1")
@@ -46,7 +47,7 @@ struct GoldenRPCTests {
         }
     }
 
-    @Test("protoc prints the same texts with this project's .proto files as with etcd's")
+    @Test("protoc prints the same texts with this project's .proto files as with etcd's", .needsOtherPrograms)
     func texts() throws {
         for call in try GoldenRPC.read().unary {
             let schema = try #require(EtcdAPISchema.call(call.method))

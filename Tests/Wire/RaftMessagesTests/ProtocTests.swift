@@ -8,6 +8,7 @@ import Foundation
 import Protobuf
 import RaftMessages
 import RandomGenerator
+import RawClient
 import Testing
 
 /// Creates random messages in canonical encoding. The same seed gives the same messages.
@@ -64,7 +65,7 @@ private struct RandomMessages {
     }
 }
 
-@Suite("Raft messages and protoc")
+@Suite("Raft messages and protoc", .needsOtherPrograms)
 struct ProtocTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent()
