@@ -16,8 +16,10 @@ let products: [Product] = [
 
 /// For code that every request passes through, where the check for exclusive access costs a tenth of the time.
 let hot: [SwiftSetting] = [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
-/// For code that works for milliseconds at a time. It compiles in a fifth of the time.
+/// For code that works for milliseconds at a time. It compiles in a quarter of the time.
 let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+/// For code that must be fast, but that no request for a key passes through. It compiles in four fifths of the time.
+let small: [SwiftSetting] = [.unsafeFlags(["-Osize"], .when(configuration: .release))]
 
 // MARK: The pure layers: no clock, randomness, thread or I/O
 
@@ -47,7 +49,7 @@ let wire: [Target] = [
         exclude: ["Protos"]),
     .target(
         name: "Kubernetes", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Protobuf", "Trace"],
-        path: "Sources/Wire/Kubernetes", exclude: ["list-types"], resources: [.embedInCode("Types.txt")]),
+        path: "Sources/Wire/Kubernetes", exclude: ["list-types"], swiftSettings: small),
 ]
 
 let consensus: [Target] = [
@@ -87,7 +89,7 @@ let stateMachine: [Target] = [
     .target(
         name: "Membership",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"],
-        path: "Sources/StateMachine/Membership"),
+        path: "Sources/StateMachine/Membership", swiftSettings: small),
     .target(
         name: "Alarms", dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
         path: "Sources/StateMachine/Alarms"),
@@ -123,11 +125,11 @@ let simulation: [Target] = [
             "Backend", "BoltFile", "Bytes", "Containers", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member",
             "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine",
             "Trace", "Watch", "Work", "WriteAheadLog",
-        ], path: "Sources/Simulation/Simulation"),
+        ], path: "Sources/Simulation/Simulation", swiftSettings: small),
     .target(
         name: "Course",
         dependencies: ["Bytes", "Identifiers", "JSON", "Raft", "RandomGenerator", "Simulation", "Trace"],
-        path: "Sources/Simulation/Course"),
+        path: "Sources/Simulation/Course", swiftSettings: small),
     .target(
         name: "MemoryShell",
         dependencies: [
@@ -139,7 +141,7 @@ let simulation: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Member", "Membership", "MemoryShell",
             "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
-        ], path: "Sources/Simulation/Disasters"),
+        ], path: "Sources/Simulation/Disasters", swiftSettings: small),
 ]
 
 // MARK: The shell around them
@@ -220,12 +222,12 @@ let server: [Target] = [
             "Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller",
             "EventLoop", "Faults", "Files", "GRPC", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC",
             "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "Protobuf", "Raft", "RaftMessages",
-            "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles", "V2API", "Watch", "Work", "Zlib",
+            "ServerSettings", "StorageThreads", "TLS", "Trace", "TraceFiles", "Watch", "Work", "Zlib",
         ], path: "Sources/Server/EtcdServer", swiftSettings: hot),
 ]
 
 let commands: [Target] = [
-    .target(name: "OptionReader", path: "Sources/Commands/OptionReader"),
+    .target(name: "OptionReader", path: "Sources/Commands/OptionReader", swiftSettings: unoptimized),
     .target(
         name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Commands/CommandTree",
         swiftSettings: unoptimized),
@@ -236,37 +238,112 @@ let commands: [Target] = [
     .target(
         name: "OfflineData",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "Files", "GoText",
-            "Identifiers", "JSON", "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft",
-            "RaftMessages", "TLS", "V2API", "Work", "WriteAheadLog",
+            "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
+            "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "TLS",
+            "Work", "WriteAheadLog",
         ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
 let compatibility: [Target] = [
     .target(
         name: "V2API", dependencies: ["Bytes", "EtcdAPI", "GoText", "Identifiers", "JSON", "Trace"],
-        path: "Sources/Compatibility/V2API"),
+        path: "Sources/Compatibility/V2API", swiftSettings: small),
+    .target(
+        name: "V2Server",
+        dependencies: [
+            "Bytes", "Containers", "Crypt", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
+            "HTTP2Session", "Identifiers", "JSON", "MVCC", "Member", "Membership", "Peers", "Protobuf",
+            "ServerSettings", "TLS", "V2API", "Watch",
+        ], path: "Sources/Compatibility/V2Server", swiftSettings: unoptimized),
     .target(
         name: "GRPCProxy",
         dependencies: [
             "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files",
             "GRPC", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Protobuf", "TLS", "Work",
-        ], path: "Sources/Compatibility/GRPCProxy"),
+        ], path: "Sources/Compatibility/GRPCProxy", swiftSettings: small),
     .target(
         name: "V2Commands",
         dependencies: [
-            "Bytes", "CommandTree", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GoText", "HTTP", "HTTP2Session",
-            "JSON", "Membership", "OfflineData", "TLS",
+            "Backend", "BoltFile", "Bytes", "CommandTree", "Containers", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop",
+            "Files", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC", "Member", "MemberStorage",
+            "Membership", "OfflineData", "Protobuf", "Raft", "RaftMessages", "TLS", "V2API", "WriteAheadLog",
         ], path: "Sources/Compatibility/V2Commands", swiftSettings: unoptimized),
+    .target(
+        name: "Gateway",
+        dependencies: [
+            "Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GoText", "HTTP", "ServerSettings",
+            "TLS",
+        ], path: "Sources/Compatibility/Gateway", swiftSettings: unoptimized),
+]
+
+let visualizer: [Target] = [
+    .target(
+        name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"],
+        path: "Visualizer/History/TraceModel", swiftSettings: small),
+    .target(
+        name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
+        path: "Visualizer/History/TLAExport", swiftSettings: unoptimized),
+    .systemLibrary(
+        name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
+        providers: [.apt(["libgraphviz-dev"])]),
+    .target(
+        name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz",
+        swiftSettings: unoptimized),
+    .target(
+        name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"],
+        path: "Visualizer/Drawing/Diagrams", swiftSettings: small),
+    .target(name: "CEmbeddedFiles", path: "Visualizer/Page/CEmbeddedFiles"),
+    .target(
+        name: "EmbeddedFiles", dependencies: ["CEmbeddedFiles"], path: "Visualizer/Page/EmbeddedFiles",
+        swiftSettings: unoptimized),
+    .target(
+        name: "Replay",
+        dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"],
+        path: "Visualizer/Page/Replay", swiftSettings: small),
+    .target(
+        name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"],
+        path: "Visualizer/Page/Prompts", swiftSettings: unoptimized),
+    .target(
+        name: "Sandbox",
+        dependencies: [
+            "Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft",
+            "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch",
+        ], path: "Visualizer/Page/Sandbox", swiftSettings: unoptimized),
+    .target(
+        name: "Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], path: "Visualizer/Incidents/Catalogue",
+        exclude: ["Messages.txt"], swiftSettings: unoptimized),
+    .target(
+        name: "Evidence",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files",
+            "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf",
+            "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib",
+        ], path: "Visualizer/Incidents/Evidence", swiftSettings: small),
+    .target(
+        name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"],
+        path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
+    .target(
+        name: "KubernetesStory",
+        dependencies: [
+            "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller",
+            "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf",
+            "Replay", "Trace",
+        ], path: "Visualizer/Kubernetes/KubernetesStory", exclude: ["Files"], swiftSettings: unoptimized),
+    .executableTarget(
+        name: "visualizer",
+        dependencies: [
+            "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
+            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS",
+            "Trace", "TraceModel",
+        ], path: "Visualizer/Tools/visualizer", swiftSettings: unoptimized),
 ]
 
 let tools: [Target] = [
     .executableTarget(
         name: "etcd",
         dependencies: [
-            "Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "GoText", "HTTP",
-            "ServerSettings", "TLS",
-        ], path: "Sources/Tools/etcd"),
+            "Bytes", "EtcdServer", "EventLoop", "Files", "GRPCProxy", "Gateway", "ServerSettings", "V2Server",
+        ], path: "Sources/Tools/etcd", swiftSettings: unoptimized),
     .executableTarget(
         name: "etcdctl",
         dependencies: [
@@ -278,94 +355,21 @@ let tools: [Target] = [
         name: "etcdutl",
         dependencies: [
             "Bytes", "Ciphers", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files", "GRPC", "GoText",
-            "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "YAML",
-        ], path: "Sources/Tools/etcdutl"),
+            "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
+        ], path: "Sources/Tools/etcdutl", swiftSettings: unoptimized),
     .executableTarget(
         name: "examiner", dependencies: ["Bytes", "Course", "Disk", "Files", "OptionReader"],
-        path: "Sources/Tools/examiner"),
+        path: "Sources/Tools/examiner", swiftSettings: unoptimized),
     .executableTarget(
         name: "playground",
         dependencies: [
             "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
             "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Kubernetes", "KubernetesStory", "OptionReader",
             "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl",
-        ], path: "Sources/Tools/playground"),
+        ], path: "Sources/Tools/playground", swiftSettings: unoptimized),
     .executableTarget(
         name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],
         path: "Sources/Tools/MessageGenerator", swiftSettings: unoptimized),
-]
-
-let visualizer: [Target] = [
-    .systemLibrary(
-        name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
-        providers: [.apt(["libgraphviz-dev"])]),
-    .target(
-        name: "ReplayPage", path: "Visualizer/Page/ReplayPage",
-        resources: [
-            .embedInCode("Page.html"), .embedInCode("Page.css"), .embedInCode("Start.js"), .embedInCode("Chapter.js"),
-            .embedInCode("Viewer.js"), .embedInCode("Stage.js"), .embedInCode("Elements.js"), .embedInCode("Axis.js"),
-            .embedInCode("MembersView.js"), .embedInCode("LogsView.js"), .embedInCode("KeysView.js"),
-            .embedInCode("RequestView.js"), .embedInCode("SentenceView.js"), .embedInCode("Controls.js"),
-            .embedInCode("Search.js"), .embedInCode("Address.js"), .embedInCode("Live.js"), .embedInCode("Overview.js"),
-            .embedInCode("Film.js"), .embedInCode("Flights.js"), .embedInCode("Ring.js"), .embedInCode("RingLayout.js"),
-            .embedInCode("RingMember.js"), .embedInCode("Ring.css"),
-        ], swiftSettings: unoptimized),
-    .target(
-        name: "Catalogue", dependencies: ["Bytes"], path: "Visualizer/Incidents/Catalogue",
-        resources: [.embedInCode("Messages.txt")]),
-    .target(name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz"),
-    .target(
-        name: "TraceModel", dependencies: ["Bytes", "Disk", "Identifiers", "Trace"],
-        path: "Visualizer/History/TraceModel"),
-    .target(
-        name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"],
-        path: "Visualizer/Drawing/Diagrams"),
-    .target(
-        name: "Exports", dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "Trace", "TraceModel"],
-        path: "Visualizer/History/Exports"),
-    .target(
-        name: "TLAExport", dependencies: ["Bytes", "Identifiers", "JSON", "Trace", "TraceModel"],
-        path: "Visualizer/History/TLAExport"),
-    .target(
-        name: "Replay",
-        dependencies: ["Bytes", "Diagrams", "Identifiers", "JSON", "ReplayPage", "Trace", "TraceModel"],
-        path: "Visualizer/Page/Replay"),
-    .target(
-        name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"],
-        path: "Visualizer/Page/Prompts"),
-    .target(
-        name: "Sandbox",
-        dependencies: [
-            "Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft",
-            "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch",
-        ], path: "Visualizer/Page/Sandbox"),
-    .target(
-        name: "Evidence",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Catalogue", "CommandTree", "Disk", "EtcdAPI", "EtcdCaller", "Files",
-            "GRPC", "GoText", "HTTP", "Identifiers", "JSON", "MVCC", "Membership", "OfflineData", "Protobuf",
-            "RaftMessages", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib",
-        ], path: "Visualizer/Incidents/Evidence"),
-    .target(
-        name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"],
-        path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
-    .target(
-        name: "KubernetesStory",
-        dependencies: [
-            "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files",
-            "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf", "ReplayPage", "Trace",
-        ], path: "Visualizer/Kubernetes/KubernetesStory",
-        resources: [
-            .embedInCode("Steps.html"), .embedInCode("Steps.css"), .embedInCode("Steps.js"),
-            .embedInCode("Switch.html"),
-        ], swiftSettings: unoptimized),
-    .executableTarget(
-        name: "visualizer",
-        dependencies: [
-            "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Exports",
-            "Files", "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport",
-            "TLS", "Trace", "TraceModel",
-        ], path: "Visualizer/Tools/visualizer"),
 ]
 
 // MARK: Tests
@@ -376,8 +380,8 @@ let simulatedFunctions = [
     "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
 ]
 
+/// Programs that the tests of processes start. Only Tests/run.sh builds them.
 let testPrograms: [Target] = [
-    .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient"),
     .target(name: "AllocationCounter", path: "Tests/Benchmarks/AllocationCounter"),
     .target(name: "SystemCalls", path: "Tests/WholeServer/SystemCalls"),
     .target(
@@ -391,7 +395,7 @@ let testPrograms: [Target] = [
             "EventLoop", "Files", "GRPC", "GRPCProxy", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Leases", "MVCC",
             "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
             "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace",
-            "Work", "WriteAheadLog",
+            "V2Server", "Work", "WriteAheadLog",
         ], path: "Tests/WholeServer/whole-server",
         linkerSettings: [.unsafeFlags(simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })]),
     .executableTarget(
@@ -399,7 +403,7 @@ let testPrograms: [Target] = [
         dependencies: [
             "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf",
             "TLS",
-        ], path: "Tests/Net/netserver"),
+        ], path: "Tests/Net/netserver", swiftSettings: unoptimized),
     .executableTarget(
         name: "own-student",
         dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"],
@@ -429,6 +433,7 @@ let testPrograms: [Target] = [
 ]
 
 let tests: [Target] = [
+    .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient"),
     .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Base/BytesTests"),
     .testTarget(
         name: "ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"],
@@ -446,7 +451,7 @@ let tests: [Target] = [
         path: "Tests/Wire/ProtobufTests"),
     .testTarget(
         name: "RaftMessagesTests",
-        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator"],
+        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "RawClient"],
         path: "Tests/Wire/RaftMessagesTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdAPITests",
@@ -468,8 +473,8 @@ let tests: [Target] = [
     .testTarget(
         name: "WriteAheadLogTests",
         dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
-            "WriteAheadLog",
+            "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "RawClient",
+            "Simulation", "WriteAheadLog",
         ], path: "Tests/Storage/WriteAheadLogTests", exclude: ["Golden"]),
     .testTarget(
         name: "MVCCTests",
@@ -509,12 +514,13 @@ let tests: [Target] = [
     .testTarget(
         name: "SimulationTests",
         dependencies: [
-            "Bytes", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "Trace",
+            "Bytes", "Diagrams", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
+            "Simulation", "Trace",
         ], path: "Tests/Simulation/SimulationTests", exclude: ["Scenarios"]),
     .testTarget(
-        name: "FilesTests", dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation"],
+        name: "FilesTests", dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "RawClient", "Simulation"],
         path: "Tests/System/FilesTests"),
-    .testTarget(name: "TLSTests", dependencies: ["Bytes", "TLS"], path: "Tests/System/TLSTests"),
+    .testTarget(name: "TLSTests", dependencies: ["Bytes", "RawClient", "TLS"], path: "Tests/System/TLSTests"),
     .testTarget(name: "ZlibTests", dependencies: ["Bytes", "Zlib"], path: "Tests/System/ZlibTests"),
     .testTarget(name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/System/YAMLTests"),
     .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/System/CryptTests"),
@@ -526,7 +532,8 @@ let tests: [Target] = [
     .testTarget(
         name: "TraceFilesTests",
         dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "Trace", "TraceFiles",
+            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "RawClient", "Simulation", "Trace",
+            "TraceFiles",
         ], path: "Tests/System/TraceFilesTests"),
     .testTarget(
         name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"],
@@ -581,7 +588,7 @@ let tests: [Target] = [
     .testTarget(
         name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox"], path: "Tests/Visualizer/SandboxTests"),
     .testTarget(name: "ArchitectureTests", path: "Tests/Architecture"),
-    .testTarget(name: "MessageGeneratorTests", path: "Tests/Tools/MessageGeneratorTests"),
+    .testTarget(name: "MessageGeneratorTests", dependencies: ["RawClient"], path: "Tests/Tools/MessageGeneratorTests"),
     .testTarget(
         name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests"),
     .testTarget(
@@ -596,9 +603,15 @@ let tests: [Target] = [
         path: "Tests/Benchmarks/StoreBenchmarks"),
 ]
 
+/// Tests/run.sh and Tests/Fuzzing/fuzz.sh set these variables.
+let fuzzing = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
+let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
+let hasTestPrograms = fuzzing != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
+
 let layers = [
     base, wire, consensus, storage, stateMachine, member, simulation,
-    system, net, client, server, commands, compatibility, tools, visualizer, testPrograms, tests,
+    system, net, client, server, commands, compatibility, visualizer, tools,
+    hasTestPrograms ? testPrograms : [], tests,
 ]
 let package = Package(name: "etcd", products: products, targets: layers.flatMap { $0 })
 
@@ -609,20 +622,19 @@ let strict: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
 ]
-/// Tests/Fuzzing/fuzz.sh and Tests/run.sh set these variables.
-let fuzzing = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
-let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
 /// A program that is linked statically runs on any Linux, and starts in a third of the time. The files in `Static`
 /// name the static version of each C library. A sanitizer needs shared libraries.
 let linking =
     isSanitized
     ? ["-Xlinker", "--export-dynamic"] : ["-static-stdlib", "-L\(Context.packageDirectory)/Sources/System/Static"]
 
-let cTargets = ["CChecksum", "CFiles", "AllocationCounter", "SystemCalls"]
+let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "SystemCalls"]
 for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
     var settings = strict + (target.swiftSettings ?? [])
     // The tests of Diagrams examine every pixel of 600 images.
     if target.type == .test, target.name != "DiagramsTests" { settings += unoptimized }
+    // Debug information costs a seventh of the time of a release build. Backtraces still name the functions.
+    if !isSanitized { settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], .when(configuration: .release))) }
     if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }
     target.swiftSettings = settings
     if target.type == .executable {

@@ -19,7 +19,8 @@ extension ByteBuffer {
         guard bytes.count > 0 else { return }
         // SAFETY: reserve made space after the readable bytes, so the moved bytes stay inside the block. copyMemory
         // allows overlap. The view is of other memory.
-        unsafe (base + head + position + bytes.count).copyMemory(from: base + head + position, byteCount: count - position)
+        unsafe (base + head + position + bytes.count).copyMemory(
+            from: base + head + position, byteCount: count - position)
         unsafe (base + head + position).copyMemory(from: bytes.start, byteCount: bytes.count)
         tail += bytes.count
     }

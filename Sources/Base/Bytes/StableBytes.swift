@@ -75,7 +75,7 @@ public final class StableBytes {
     @inlinable @inline(__always)
     public func length(of cursor: RecordCursor, from start: Int) -> Int {
         // SAFETY: the addresses are subtracted, never dereferenced.
-        let length = unsafe cursor.position - (bytes.start + start)
+        let length = unsafe cursor.pointer - (bytes.start + start)
         // A cursor of this block is never closer to its end than `slackBytes`, so this check also rejects a cursor at
         // the start of a block that happens to follow this one in memory.
         precondition(

@@ -50,7 +50,8 @@ extension ByteView {
 
     /// The number in `\u20ac`, or nil if there is no such escape sequence at `position`.
     private func unit(at position: Int) -> UInt32? {
-        guard count - position >= 6, self[position] == UInt8(ascii: "\\"), self[position + 1] == UInt8(ascii: "u") else {
+        guard count - position >= 6, self[position] == UInt8(ascii: "\\"), self[position + 1] == UInt8(ascii: "u")
+        else {
             return nil
         }
         return UInt32(self[(position + 2)..<(position + 6)].lossyText, radix: 16)

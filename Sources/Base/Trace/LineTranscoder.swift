@@ -30,8 +30,6 @@ import JSON
 ///
 /// Most of the time would be spent on digits, keys, field names and lists of causes. The beginning of a line is
 /// therefore reused for a millisecond, keys are checked eight bytes at a time, and causes are written as they are read.
-/// Functions with a field name as an argument are inlined, so that the compiler knows the name and writes it with two
-/// or three stores.
 package struct LineTranscoder: ~Copyable {
     /// The lines written so far. The caller may take them and empty the buffer between two records.
     package var buffer: ByteBuffer
@@ -99,7 +97,6 @@ package struct LineTranscoder: ~Copyable {
         return event.sequence
     }
 
-    @inline(__always)
     private mutating func append(causes: Int, of sequence: EventSequence) {
         buffer.append(literal: ",\"causes\":[")
         buffer.append(decimal: reader.cause(of: sequence).rawValue)
@@ -118,7 +115,6 @@ package struct LineTranscoder: ~Copyable {
         buffer.append(decimal: message.ordinal)
     }
 
-    @inline(__always)
     private mutating func begin(_ time: TraceTime?) {
         guard let time else {
             buffer.append(UInt8(ascii: "{"))
@@ -140,7 +136,6 @@ package struct LineTranscoder: ~Copyable {
     }
 
     /// Writes the comma and the name before a value.
-    @inline(__always)
     private mutating func begin(_ name: StaticString?) {
         if let name {
             buffer.append(jsonKey: name, comma: needsComma)
@@ -197,43 +192,35 @@ func hexDigit(_ value: UInt8) -> UInt8 {
 }
 
 extension LineTranscoder: FieldVisiting {
-    @inline(__always)
     package mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) {
         begin(name)
         appendUnsigned()
     }
-    @inline(__always)
     package mutating func signed(_ name: StaticString?, _ value: inout Int64) {
         begin(name)
         appendSigned()
     }
-    @inline(__always)
     package mutating func identifier(_ name: StaticString?, _ value: inout UInt64) {
         begin(name)
         appendIdentifier()
     }
-    @inline(__always)
     package mutating func bool(_ name: StaticString?, _ value: inout Bool) {
         begin(name)
         appendBool()
     }
-    @inline(__always)
     package mutating func data(_ name: StaticString?, _ value: inout TraceBytes) {
         begin(name)
         appendEscaped()
     }
-    @inline(__always)
     package mutating func text(_ name: StaticString?, _ value: inout String) {
         begin(name)
         appendText()
     }
-    @inline(__always)
     package mutating func word<Word: TraceWord>(_ name: StaticString?, _ value: inout Word) {
         begin(name)
         reader.word(nil, &value)
         appendQuoted(value.name)
     }
-    @inline(__always)
     package mutating func list<Element>(
         _ name: StaticString?, _ values: inout [Element], blank: Element, _ element: (inout Element, inout Self) -> Void
     ) {
@@ -247,7 +234,6 @@ extension LineTranscoder: FieldVisiting {
         buffer.append(UInt8(ascii: "]"))
         needsComma = true
     }
-    @inline(__always)
     package mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) {
         begin(name)
         buffer.append(UInt8(ascii: "{"))
@@ -324,7 +310,6 @@ extension LineTranscoder {
 
     /// Returns true only if all eight bytes are printable ASCII other than a quote or a backslash. It may return false
     /// for some bytes that are: a subtraction can borrow from the next byte and set its top bit. This only costs time.
-    @inline(__always)
     static func isPlain(_ bytes: UInt64) -> Bool {
         let ones: UInt64 = 0x0101_0101_0101_0101
         // Sets the top bit of each byte that is below a space, equal to a quote, a backslash or DEL (0x7F), or not
@@ -335,7 +320,6 @@ extension LineTranscoder {
         return odd & (ones &* 0x80) == 0
     }
 
-    @inline(__always)
     private mutating func appendEscaped(_ byte: UInt8) {
         switch byte {
         case UInt8(ascii: "\""): buffer.append(literal: "\\\"")

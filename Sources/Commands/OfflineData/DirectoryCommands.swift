@@ -73,7 +73,8 @@ package struct StoppedMember {
         return (snapshot, try LogReader.read(log, on: disk, from: start))
     }
 
-    package static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember {
+    package static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember
+    {
         guard !invocation["data-dir"].isEmpty else { throw CommandFailure("required flag(s) \"data-dir\" not set") }
         guard invocation.arguments.isEmpty else {
             throw CommandFailure("unexpected argument \(GoText.quoted(invocation.arguments[0]))", .arguments)
@@ -243,33 +244,34 @@ extension FileSystem {
 extension Command {
     /// `importOldStore` runs if no version is given.
     package static func migrate(importOldStore: @escaping Action) -> Command {
-Command(
-        "migrate", "Makes a data directory readable for another version of etcd",
-        flags: [
-            dataDirectory, Flag("target-version", .text, "3.5, 3.6 or 3.7"),
-            Flag("force", "skip the checks; the server may then refuse the directory"),
-            Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
-            Flag("no-ttl", "do not import keys with a TTL"),
-            Flag("transformer", .text, "a program that turns the nodes of the v2 store into v3 keys"),
-        ], formats: [.simple], example: "etcdutl migrate --data-dir s1.etcd --target-version 3.6",
-        details: "Without --target-version, it imports the keys that an etcd with --enable-v2 has in its v2 store."
-    ) { (invocation) throws(CommandFailure) in
-        let text = invocation["target-version"]
-        guard !text.isEmpty else { return try importOldStore(invocation) }
-        guard let target = ClusterVersion(text), target.short == text else {
-            throw CommandFailure(
-                "wrong target version format, expected \"X.Y\", got \(GoText.quoted(text))", .arguments)
+        Command(
+            "migrate", "Makes a data directory readable for another version of etcd",
+            flags: [
+                dataDirectory, Flag("target-version", .text, "3.5, 3.6 or 3.7"),
+                Flag("force", "skip the checks; the server may then refuse the directory"),
+                Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
+                Flag("no-ttl", "do not import keys with a TTL"),
+                Flag("transformer", .text, "a program that turns the nodes of the v2 store into v3 keys"),
+            ], formats: [.simple], example: "etcdutl migrate --data-dir s1.etcd --target-version 3.6",
+            details: "Without --target-version, it imports the keys that an etcd with --enable-v2 has in its v2 store."
+        ) { (invocation) throws(CommandFailure) in
+            let text = invocation["target-version"]
+            guard !text.isEmpty else { return try importOldStore(invocation) }
+            guard let target = ClusterVersion(text), target.short == text else {
+                throw CommandFailure(
+                    "wrong target version format, expected \"X.Y\", got \(GoText.quoted(text))", .arguments)
+            }
+            guard ClusterVersion.supported.contains(target) else {
+                throw CommandFailure(
+                    "wrong target version \(GoText.quoted(text)): 3.5 to 3.7 are supported", .arguments)
+            }
+            let member = try StoppedMember.named(by: invocation)
+            let log = invocation["wal-dir"].isEmpty ? nil : invocation["wal-dir"]
+            let hasChanged = try member.migrate(to: target, log: log, isForced: invocation.isOn("force"))
+            StandardStream.error.write(
+                hasChanged
+                    ? "updated storage version: \(member.directory) can now be used by etcd \(text).\n"
+                    : "storage version up-to-date: \(text)\n")
         }
-        guard ClusterVersion.supported.contains(target) else {
-            throw CommandFailure("wrong target version \(GoText.quoted(text)): 3.5 to 3.7 are supported", .arguments)
-        }
-        let member = try StoppedMember.named(by: invocation)
-        let log = invocation["wal-dir"].isEmpty ? nil : invocation["wal-dir"]
-        let hasChanged = try member.migrate(to: target, log: log, isForced: invocation.isOn("force"))
-        StandardStream.error.write(
-            hasChanged
-                ? "updated storage version: \(member.directory) can now be used by etcd \(text).\n"
-                : "storage version up-to-date: \(text)\n")
-    }
     }
 }

@@ -21,7 +21,7 @@
 //
 // READ NEXT  SnapshotCommands.swift
 
-internal import Backend
+package import Backend
 internal import BoltFile
 internal import Bytes
 package import CommandTree
@@ -29,7 +29,7 @@ internal import Disk
 internal import Files
 internal import Identifiers
 internal import MVCC
-internal import MemberStorage
+package import MemberStorage
 internal import Membership
 internal import Raft
 internal import RaftMessages
@@ -230,7 +230,7 @@ package func sibling(of directory: String, _ ending: String) -> String {
 
 extension DatabaseFile {
     /// Writes all changes, and waits until they are on disk.
-    func commit(_ backend: inout Backend) throws {
+    package func commit(_ backend: inout Backend) throws {
         guard let batch = try backend.commit() else { return }
         for step in CommitStep.allCases { try execute(step, of: batch) }
         backend.becameDurable(batch.transaction)

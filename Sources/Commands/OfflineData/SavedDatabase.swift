@@ -16,7 +16,7 @@ internal import BoltFile
 internal import Bytes
 package import CommandTree
 internal import Disk
-internal import Files
+package import Files
 package import Identifiers
 internal import MVCC
 internal import TLS
@@ -166,5 +166,5 @@ extension Invocation {
 }
 
 extension FileSystem {
-    func contains(_ path: String) -> Bool { ((try? status(of: path)) ?? nil) != nil }
+    package func contains(_ path: String) -> Bool { ((try? status(of: path)) ?? nil) != nil }
 }

@@ -205,7 +205,8 @@ private struct ProxyStart {
         let addresses = try Endpoint(hostAndPort)?.resolve() ?? []
         // Like the server, prefer IPv4 if a name has both kinds of addresses.
         guard let address = addresses.first(where: { $0.host?.contains(":") != true }) ?? addresses.first else {
-            throw CommandFailure("cannot listen at \(hostAndPort): this is not a host and a port, as in 127.0.0.1:23790")
+            throw CommandFailure(
+                "cannot listen at \(hostAndPort): this is not a host and a port, as in 127.0.0.1:23790")
         }
         let server = HTTPServer(on: proxy.loop, limits: limits, memory: proxy.memory, service: service)
         server.report = { [log] event in log.write(.debug, "rejected connection") { $0.text("error", "\(event)") } }

@@ -189,8 +189,8 @@ final class EventBatch {
     /// The response without a watch ID, which is encoded once for all watchers.
     private(set) lazy var encoded = WatchResponse(header: header, events: events).encoded()
 
-    init(_ header: ResponseHeader, _ events: [Event]) { 
-self.header = header
+    init(_ header: ResponseHeader, _ events: [Event]) {
+        self.header = header
         self.events = events
- }
+    }
 }

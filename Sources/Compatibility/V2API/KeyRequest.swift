@@ -36,10 +36,10 @@ package struct KeyRequest: Sendable {
     /// A hundred years. The expiration must fit into 64 bits of nanoseconds.
     private static let maximumTTL: UInt64 = 100 * 365 * 86_400
 
-    package init(method: String, path: NodePath) { 
-self.method = method
+    package init(method: String, path: NodePath) {
+        self.method = method
         self.path = path
- }
+    }
 
     /// `forms` are the body and the query. If a field appears twice, the first one counts.
     package init(method: String, path: NodePath, forms: [ByteSlice]) throws(KeyError) {

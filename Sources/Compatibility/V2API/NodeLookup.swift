@@ -48,7 +48,9 @@ package struct NodeLookup: Sendable {
     ) -> TxnRequest {
         let keys = (0..<path.depth).flatMap { depth in [true, false].map(path.prefix(depth + 1).key(isDirectory:)) }
         var ranges = keys.map { RangeRequest(key: $0) } + (more.map { [$0] } ?? [])
-        for position in ranges.indices { (ranges[position].revision, ranges[position].serializable) = (revision, isLocal) }
+        for position in ranges.indices {
+            (ranges[position].revision, ranges[position].serializable) = (revision, isLocal)
+        }
         return TxnRequest(success: ranges.map { RequestOp(request: .requestRange($0)) })
     }
 

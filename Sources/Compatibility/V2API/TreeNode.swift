@@ -39,10 +39,10 @@ package struct TreeNode: Sendable {
     /// The action of the last write.
     var action = NodeAction.set
 
-    package init(_ path: NodePath, value: ByteSlice?) { 
-self.path = path
+    package init(_ path: NodePath, value: ByteSlice?) {
+        self.path = path
         self.value = value
- }
+    }
 
     /// Nil if the key is not that of a node. A value that a v3 client wrote without the first line is taken as it is.
     init?(_ stored: KeyValue) {

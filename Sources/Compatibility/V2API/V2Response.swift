@@ -67,10 +67,10 @@ package struct KeyError: Error {
     let code: Code
     let cause: ByteSlice
 
-    package init(_ code: Code, _ cause: ByteSlice) { 
-self.code = code
+    package init(_ code: Code, _ cause: ByteSlice) {
+        self.code = code
         self.cause = cause
- }
+    }
 
     package static let tooLong = KeyError(
         .invalidField,

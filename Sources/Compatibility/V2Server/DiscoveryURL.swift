@@ -12,8 +12,8 @@
 //
 // SHOWN BY   Tests/Compatibility/test_v2_cluster.py
 
-internal import EtcdServer
 internal import Bytes
+internal import EtcdServer
 internal import EventLoop
 internal import HTTP
 internal import HTTP2Session

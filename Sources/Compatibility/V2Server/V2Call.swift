@@ -11,9 +11,9 @@
 // READ NEXT  V2Writing.swift
 // SHOWN BY   Tests/Compatibility/test_v2_api.py
 
-internal import EtcdServer
 internal import Bytes
 internal import EtcdAPI
+internal import EtcdServer
 internal import Files
 internal import GRPC
 internal import HTTP

@@ -5,9 +5,9 @@
 //
 // READ NEXT  DiscoveryURL.swift
 
-internal import EtcdServer
 internal import Bytes
 internal import EtcdAPI
+internal import EtcdServer
 internal import EventLoop
 internal import Files
 internal import HTTP

@@ -9,10 +9,10 @@
 //
 // READ NEXT  V2Watchers.swift
 
-internal import EtcdServer
 internal import Bytes
 import Containers
 internal import EtcdAPI
+internal import EtcdServer
 internal import EventLoop
 internal import Files
 internal import GRPC

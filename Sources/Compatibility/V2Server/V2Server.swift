@@ -12,16 +12,16 @@
 //
 // READ NEXT  V2Call.swift
 
-internal import Watch
-internal import Identifiers
-internal import HTTP
-package import EtcdServer
 internal import Bytes
 import Containers
 internal import EtcdAPI
+package import EtcdServer
+internal import HTTP
+internal import Identifiers
 internal import Member
 internal import ServerSettings
 internal import V2API
+internal import Watch
 
 extension Compatibility {
     package static var withOldAPI: Compatibility {
@@ -65,7 +65,9 @@ final class V2Server: OldAPI {
         return true
     }
 
-    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) { feed.receive(message(), on: stream) }
+    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) {
+        feed.receive(message(), on: stream)
+    }
 
     func count(_ event: PeerEvent) {
         switch event {

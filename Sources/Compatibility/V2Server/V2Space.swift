@@ -17,9 +17,9 @@
 // READ NEXT  V2Feed.swift
 // SHOWN BY   Tests/Compatibility/test_v2_api.py
 
-internal import EtcdServer
 internal import Bytes
 internal import EtcdAPI
+internal import EtcdServer
 internal import EventLoop
 internal import GRPC
 internal import Identifiers

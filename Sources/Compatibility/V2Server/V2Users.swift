@@ -8,11 +8,11 @@
 //
 // READ NEXT  V2Cluster.swift
 
-internal import EtcdServer
 internal import Bytes
 import Containers
 internal import Crypt
 internal import EtcdAPI
+internal import EtcdServer
 internal import EventLoop
 internal import GRPC
 internal import HTTP

@@ -13,9 +13,9 @@
 //
 // READ NEXT  V2Users.swift
 
-internal import EtcdServer
 internal import Bytes
 import Containers
+internal import EtcdServer
 internal import EventLoop
 internal import HTTP
 internal import HTTP2Session

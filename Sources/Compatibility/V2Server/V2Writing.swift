@@ -14,10 +14,10 @@
 //
 // READ NEXT  V2Space.swift
 
-internal import EtcdServer
 internal import Bytes
 import Containers
 internal import EtcdAPI
+internal import EtcdServer
 internal import Files
 internal import GRPC
 internal import HTTP

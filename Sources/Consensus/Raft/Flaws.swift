@@ -109,7 +109,8 @@ extension Raft {
     /// correctly, because `Log` would stop the process, and no test could report that.
     func flawedFirstToAppend(of entries: [Entry]) -> Int? {
         guard let position = entries.firstIndex(where: { $0.index > log.last.index }) else { return nil }
-        return entries[position].term >= log.last.term ? position : entries.firstIndex { log.term(at: $0.index) != $0.term }
+        return entries[position].term >= log.last.term
+            ? position : entries.firstIndex { log.term(at: $0.index) != $0.term }
     }
 
     @inline(never)

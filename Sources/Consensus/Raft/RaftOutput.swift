@@ -38,7 +38,9 @@ extension Raft {
         }
 
         /// The `raft-message-sent` event of a message; `.none` if tracing is off.
-        package func event(ofMessage position: Int) -> EventSequence { position < events.count ? events[position] : .none }
+        package func event(ofMessage position: Int) -> EventSequence {
+            position < events.count ? events[position] : .none
+        }
 
         /// Stores the trace event of the newest message.
         mutating func note(_ event: EventSequence) {

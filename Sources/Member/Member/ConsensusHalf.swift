@@ -156,7 +156,9 @@ struct ConsensusHalf {
         case .promise(let position, let ticket):
             if ticket <= durableTicket { return output.effects.append(.send(position)) }
             add(
-                Promise(message: output.raft.messages[position], after: ticket, event: output.raft.event(ofMessage: position))
+                Promise(
+                    message: output.raft.messages[position], after: ticket,
+                    event: output.raft.event(ofMessage: position))
             )
         case .apply(_, let through): status.lastToApply = through
         case .replyToRead(_, let context) where context == Self.confirmationContext:

@@ -118,10 +118,10 @@ struct TurnWork {
     var answeredReads = 0
     private let slice: Int
 
-    init(_ limits: WorkLimits) { 
-budget = Budget(limits.turn)
+    init(_ limits: WorkLimits) {
+        budget = Budget(limits.turn)
         slice = limits.slice
- }
+    }
 
     /// Whether the turn has done twice its work. Requests arrive regardless of the budget, so their work adds up.
     var isOverworked: Bool { budget.spent >= 2 * budget.limit }

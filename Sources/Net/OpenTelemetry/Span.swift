@@ -118,14 +118,14 @@ struct SpanAttribute: SpanMessage {
     private let name: String
     private let value: Value
 
-    init(_ name: String, _ text: String) { 
-self.name = name
+    init(_ name: String, _ text: String) {
+        self.name = name
         value = Value(text: text)
- }
-    init(_ name: String, _ number: Int64) { 
-self.name = name
+    }
+    init(_ name: String, _ number: Int64) {
+        self.name = name
         value = Value(number: number)
- }
+    }
 
     func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) {
         target.required(2, value)

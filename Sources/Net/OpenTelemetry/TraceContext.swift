@@ -21,12 +21,12 @@ struct TraceContext: Hashable {
     private(set) var isSampled: Bool
 
     /// A new trace.
-    init() { 
-high = .random(in: 1 ... .max)
+    init() {
+        high = .random(in: 1 ... .max)
         low = .random(in: 0 ... .max)
         span = 0
         isSampled = true
- }
+    }
 
     init?(traceparent field: ByteView) {
         let isLast = field.count == 55

@@ -113,7 +113,9 @@ struct TracedRequests {
         for position in requests.indices.reversed() {
             let times = requests[position].times
             let isLate = times[.ended].map { now > $0 + Self.patience }
-            if isLate ?? (now > (times[.received] ?? 0) + Self.longest) { finished.append(requests.remove(at: position)) }
+            if isLate ?? (now > (times[.received] ?? 0) + Self.longest) {
+                finished.append(requests.remove(at: position))
+            }
         }
         if requests.isEmpty { history.removeAll(keepingCapacity: true) }
         defer { finished = [] }

@@ -92,7 +92,10 @@ package final class EtcdServer {
     private(set) var faultPage: FaultPage?
 
     /// Use nothing from `parts` after `takeMember`, not even a local copy: Swift 6.3's optimizer frees it with `parts`.
-    init(_ parts: consuming StartedParts, _ tokens: LogIns.Kind, _ compatibility: Compatibility, settings: Settings, log: ServerLog, loop: EventLoop) {
+    init(
+        _ parts: consuming StartedParts, _ tokens: LogIns.Kind, _ compatibility: Compatibility, settings: Settings,
+        log: ServerLog, loop: EventLoop
+    ) {
         self.settings = settings
         self.log = log
         self.loop = loop

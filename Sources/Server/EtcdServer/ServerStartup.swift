@@ -69,7 +69,9 @@ struct StartedParts: ~Copyable {
 
 extension EtcdServer {
     /// Starts a server. Call `run` to serve clients.
-    package static func start(_ settings: Settings, log: ServerLog, with compatibility: Compatibility) throws(StartFailure) -> EtcdServer {
+    package static func start(_ settings: Settings, log: ServerLog, with compatibility: Compatibility)
+        throws(StartFailure) -> EtcdServer
+    {
         var settings = settings
         try settings.useOwnCertificates(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {

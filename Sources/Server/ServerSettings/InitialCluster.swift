@@ -126,8 +126,8 @@ extension MemberURL {
     /// Nil if the port is invalid.
     package var endpoint: Endpoint? {
         switch scheme {
-        case .http, .https: Endpoint(position)
-        case .unix, .unixs: Endpoint("unix:" + position)
+        case .http, .https: Endpoint(address)
+        case .unix, .unixs: Endpoint("unix:" + address)
         }
     }
 }

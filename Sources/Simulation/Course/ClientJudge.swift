@@ -45,10 +45,10 @@ final class ClientJudge {
     private let stage: Stage
     private let trace: StudentTrace?
 
-    init(_ stage: Stage, trace: StudentTrace?) { 
-self.stage = stage
+    init(_ stage: Stage, trace: StudentTrace?) {
+        self.stage = stage
         self.trace = trace
- }
+    }
 
     subscript(id: Int) -> Request? { requests.indices.contains(id - 1) ? requests[id - 1] : nil }
 
@@ -115,7 +115,8 @@ self.stage = stage
     }
 
     func disconnect(_ member: Int) {
-        for position in requests.indices where requests[position].kind == .watch && requests[position].member == member {
+        for position in requests.indices where requests[position].kind == .watch && requests[position].member == member
+        {
             requests[position].ok = false
         }
     }

@@ -111,7 +111,8 @@ final class Troublemaker {
         }
         if !travelling.isEmpty {
             let position = travelling.remove(at: random.happens(perMille: 700) ? 0 : random.roll(travelling.count))
-            return cluster.delivery(of: position, crashAfter: random.happens(perMille: crashes / 2) ? random.roll(4) : nil)
+            return cluster.delivery(
+                of: position, crashAfter: random.happens(perMille: crashes / 2) ? random.roll(4) : nil)
         }
         let majority = cluster.ids.filter { !cluster.cutOff.contains($0) }
         guard let leader = leaders.last(where: majority.contains) else { return .timeout(random.pick(majority)) }
@@ -127,7 +128,9 @@ final class Troublemaker {
         travelling.removeAll { !canArrive($0) }
     }
 
-    private func canArrive(_ position: Int) -> Bool { cluster.canReach(cluster.sent[position].from, cluster.sent[position].to) }
+    private func canArrive(_ position: Int) -> Bool {
+        cluster.canReach(cluster.sent[position].from, cluster.sent[position].to)
+    }
 
     /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
     private func oldMessage() -> Int {

@@ -51,10 +51,10 @@ final class SteppedCluster {
     /// Starts a cluster, with the rule or without it, and performs the steps.
     init(_ rule: SafetyRule, isKept: Bool, size: Int, after steps: [RunStep], tracingTo trace: ClusterTrace? = nil) {
         var (options, limits) = Self.settings(for: rule)
-        if !isKept { 
-options.raft.flaws = rule.raftFlaws
-        options.flaws = rule.memberFlaws
- }
+        if !isKept {
+            options.raft.flaws = rule.raftFlaws
+            options.flaws = rule.memberFlaws
+        }
         let peers = (1...UInt64(size)).map {
             ClusterPeer(id: MemberID(rawValue: $0), name: "n\($0)", peerURLs: ["http://10.0.0.\($0):2380"])
         }

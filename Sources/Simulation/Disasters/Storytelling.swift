@@ -147,7 +147,8 @@ extension SteppedCluster {
         results.indices.map { position in
             let result = results[position]
             let words = StepWords(
-                result: result, before: position == 0 ? beginning : results[position - 1].members, history: results[..<position])
+                result: result, before: position == 0 ? beginning : results[position - 1].members,
+                history: results[..<position])
             var row = Story.Row(happened: result.happened, text: words.text, replies: words.replies)
             row.cards = result.members.map { Story.Card($0, start: start) }
             row.acting = words.acting?.column

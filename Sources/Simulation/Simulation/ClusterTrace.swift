@@ -103,7 +103,9 @@ package final class ClusterTrace: TraceSink {
     package func keep(_ isKept: [Bool]) {
         let kept = records.indices.filter { isKept[$0] }
         let places = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
-        unposted = unposted.mapValues { $0.compactMap { report in places[report.position].map { ($0, report.message) } } }
+        unposted = unposted.mapValues {
+            $0.compactMap { report in places[report.position].map { ($0, report.message) } }
+        }
         records = kept.map { records[$0] }
     }
 

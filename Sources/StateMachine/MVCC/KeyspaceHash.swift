@@ -69,10 +69,10 @@ package final class HashCursor {
     /// header of the response, which therefore must not contain a later one.
     private let current: Revision
 
-    init(_ result: KeyspaceHash, current: Revision) { 
-self.result = result
+    init(_ result: KeyspaceHash, current: Revision) {
+        self.result = result
         self.current = current
- }
+    }
 
     package func response(_ header: HeaderFields) -> HashKVResponse {
         HashKVResponse(

@@ -223,7 +223,8 @@ struct HeadReceiver {
     private mutating func findMatch(from left: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
         let position = left.end(of: fields)
         if left.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
-            guard let other = known.first(where: { $0.list.continues(like: left.list, to: position, with: name, value) })
+            guard
+                let other = known.first(where: { $0.list.continues(like: left.list, to: position, with: name, value) })
             else {
                 diverge(from: left)
                 return false

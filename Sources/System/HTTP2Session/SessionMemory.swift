@@ -69,7 +69,9 @@ package final class SessionMemory {
 
     /// The number of free blocks.
     // SAFETY: `position` is a valid index of `freeLists`.
-    package var freeBlocks: Int { (0..<Self.classes).reduce(0) { sum, position in unsafe sum + freeLists[position].count } }
+    package var freeBlocks: Int {
+        (0..<Self.classes).reduce(0) { sum, position in unsafe sum + freeLists[position].count }
+    }
 
     /// The number of blocks that nghttp2 is using.
     package var usedBlocks: Int { owned - freeBlocks }

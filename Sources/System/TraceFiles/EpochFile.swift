@@ -50,7 +50,9 @@ package struct TraceNames: Sendable {
 
     package func traceFiles(on disk: some Disk) throws(DiskError) -> [String] {
         var places: [(epoch: BootEpoch, number: Int)] = []
-        for name in try disk.list(directory) { if let position = position(ofFileNamed: name) { places.append(position) } }
+        for name in try disk.list(directory) {
+            if let position = position(ofFileNamed: name) { places.append(position) }
+        }
         return places.sorted { ($0.epoch, $0.number) < ($1.epoch, $1.number) }.map { traceFile($0.epoch, $0.number) }
     }
 

@@ -85,7 +85,8 @@ private struct Declaration<Descriptor: TypeDescriptor> {
     let path: Path
 
     /// `outer` is the message that contains this type.
-    init(_ descriptor: Descriptor, in file: FileDescriptor, _ outer: Declaration<MessageDescriptor>?, _ location: Path) {
+    init(_ descriptor: Descriptor, in file: FileDescriptor, _ outer: Declaration<MessageDescriptor>?, _ location: Path)
+    {
         self.descriptor = descriptor
         fullName = (outer?.fullName ?? file.package) + "." + descriptor.name
         swiftName = (outer.map { $0.swiftName + "." } ?? "") + (descriptor.swiftName ?? descriptor.name)

@@ -15,14 +15,14 @@
 //
 // READ NEXT  EtcdServer.swift
 
-internal import Gateway
-internal import V2Server
 internal import Bytes
 internal import EtcdServer
 internal import EventLoop
 internal import Files
 internal import GRPCProxy
+internal import Gateway
 internal import ServerSettings
+internal import V2Server
 
 @main
 struct Etcd {

@@ -9,7 +9,6 @@
 //
 // This is the last file of the program.
 
-internal import V2Commands
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
@@ -21,6 +20,7 @@ internal import Identifiers
 internal import OfflineData
 internal import Protobuf
 internal import ToolConnection
+internal import V2Commands
 
 enum OnlineCommands {
     static let all = [

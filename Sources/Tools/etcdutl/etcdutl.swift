@@ -13,12 +13,12 @@
 //
 // READ NEXT  ObjectCommand.swift
 
-internal import V2Commands
 internal import Bytes
 internal import CommandTree
 internal import EtcdAPI
 internal import OfflineData
 internal import ToolConnection
+internal import V2Commands
 
 @main
 enum Etcdutl {
@@ -34,7 +34,8 @@ enum Etcdutl {
                 group: "snapshot", "Checks, restores and compares snapshots",
                 [.snapshotStatus, .snapshotRestore, .snapshotDiff, .snapshotObject]),
             .recover, .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
-            .defragment(online: OnlineCommands.defragment), .migrate(importOldStore: V2Commands.importOldStore), .hashKeys,
+            .defragment(online: OnlineCommands.defragment), .migrate(importOldStore: V2Commands.importOldStore),
+            .hashKeys,
             Command(group: "wal", "Shows the log of a member", [.dumpLog]), .database,
         ] + OnlineCommands.all + [
             .completion(of: "etcdutl"),

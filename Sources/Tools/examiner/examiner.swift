@@ -173,10 +173,10 @@ private final class StudentProcesses {
     private let patience: Int
     private var running: [Int: PipedProcess] = [:]
 
-    init(script: String, patience: Int) { 
-self.script = script
+    init(script: String, patience: Int) {
+        self.script = script
         self.patience = patience
- }
+    }
 
     var programs: Programs { Programs(ask: ask, end: end) }
 

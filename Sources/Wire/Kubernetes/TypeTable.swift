@@ -1,6 +1,6 @@
 // TypeTable.swift: the names and types of the fields, which protobuf does not store.
 //
-// A stored Deployment says only "field 1 of field 2 is 3". Types.txt says that this is `spec.replicas`:
+// A stored Deployment says only "field 1 of field 2 is 3". StoredTypes.swift says that this is `spec.replicas`:
 //
 //     apps/v1.Deployment               a type: its group, version and name
 //      2 spec .DeploymentSpec          field 2, of a type in the same group and version
@@ -52,7 +52,7 @@ enum TypeTable {
     static let types: [String: [KnownField]] = {
         var types: [String: [KnownField]] = [:]
         var current = ""
-        for line in PackageResources.Types_txt.split(separator: UInt8(ascii: "\n")) {
+        for line in storedTypes.utf8.split(separator: UInt8(ascii: "\n")) {
             let words = line.split(separator: UInt8(ascii: " ")).map { String(decoding: $0, as: UTF8.self) }
             guard words.count == 3, let number = UInt32(words[0]) else {
                 current = words[0]

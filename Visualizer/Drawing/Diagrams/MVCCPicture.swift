@@ -293,7 +293,9 @@ package struct MVCCPicture {
 
     /// Events up to a revision were sent to a watcher.
     private mutating func add(_ sent: WatchEventsSent) {
-        guard let (position, watcher) = watchers[WatcherName(stream: sent.stream, watcher: sent.watcher)] else { return }
+        guard let (position, watcher) = watchers[WatcherName(stream: sent.stream, watcher: sent.watcher)] else {
+            return
+        }
         let delivered = space.records.filter {
             $0.written.main >= watcher.start && $0.written.main <= sent.revision && watcher.watches($0.key)
                 && request.filter.allows(key: $0.written.key)
@@ -495,7 +497,8 @@ package struct MVCCPicture {
             let more = all.count > 3 ? [[Run("+ \(all.count - 3)", color: Palette.quiet, size: 8)]] : []
             let look = BoxLook(fill: Palette.paper, line: Palette.text, lineWidth: 1.2)
             let isGone = all.allSatisfy(\.isRemoved)
-            sheet.cell(position + 1, row, Words(lines: lines + more), isGone ? Self.removedLook : look, classes: "bucket")
+            sheet.cell(
+                position + 1, row, Words(lines: lines + more), isGone ? Self.removedLook : look, classes: "bucket")
         }
     }
 

@@ -18,6 +18,7 @@
 // READ NEXT  Phrases.swift
 
 package import Bytes
+import EmbeddedFiles
 
 package final class KnownMessage: Sendable {
     /// How much one such line says. If a line matches several entries, the first rank wins.
@@ -88,7 +89,7 @@ package final class KnownMessage: Sendable {
 package enum Catalogue {
     /// In the order of the file.
     static let entries: [KnownMessage] = {
-        let text = String(decoding: PackageResources.Messages_txt, as: UTF8.self)
+        let text = embeddedFile("Messages.txt")
         var (entries, section) = ([KnownMessage](), "")
         for block in text.split(separator: "\n", omittingEmptySubsequences: false).split(separator: "") {
             if block.first?.hasPrefix("# ") == true {

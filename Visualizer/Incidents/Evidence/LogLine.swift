@@ -32,10 +32,10 @@ struct LogLine {
         self = found
     }
 
-    private init(prefix: ByteSlice, message: ByteSlice) { 
-self.prefix = prefix
+    private init(prefix: ByteSlice, message: ByteSlice) {
+        self.prefix = prefix
         self.message = message
- }
+    }
 
     /// Fatal, panic, or the critical level of 3.4.
     var isFatal: Bool { "fpc".utf8.contains(level) }

@@ -52,10 +52,10 @@ struct LogReading {
                     partial += line.dropFirst(partial.isEmpty ? 0 : mark + 10).array
                     continue
                 }
-                if !partial.isEmpty { 
-line = ByteSlice(partial + line.dropFirst(mark + 10).array)
-        partial = []
- }
+                if !partial.isEmpty {
+                    line = ByteSlice(partial + line.dropFirst(mark + 10).array)
+                    partial = []
+                }
             }
             read(Self.unwrapped(line))
         }

@@ -14,10 +14,10 @@ package struct Timestamp {
 
     static let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
 
-    package init(seconds: Double, hasZone: Bool = true) { 
-self.seconds = seconds
+    package init(seconds: Double, hasZone: Bool = true) {
+        self.seconds = seconds
         self.hasZone = hasZone
- }
+    }
 
     /// Reads the time at the beginning of the text.
     init?(_ text: ByteView) {

@@ -20,7 +20,9 @@ extension Evidence {
                 let record = history.record(at: event)
                 run.end = record.time.map { Double($0.wall) / 1e9 } ?? run.end
                 let location = "\(file), event \(record.sequence.rawValue)"
-                Self.translate(record.event.payload) { run.facts.append(Fact($0, $1, $2, file: location, time: run.end)) }
+                Self.translate(record.event.payload) {
+                    run.facts.append(Fact($0, $1, $2, file: location, time: run.end))
+                }
             }
             runs.append(run)
         }

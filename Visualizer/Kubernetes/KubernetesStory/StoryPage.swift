@@ -6,9 +6,10 @@
 
 import Bytes
 import Diagrams
+import EmbeddedFiles
 import JSON
 import Kubernetes
-import ReplayPage
+import Replay
 
 extension Story {
     /// `svg` is the rendered `picture`.
@@ -18,11 +19,11 @@ extension Story {
         json.value(.array(steps.map(data)))
         let data = json.finish()
         return """
-            \(String(decoding: PackageResources.Steps_html, as: UTF8.self))
-            <style>\(ReplayPage.style)\(String(decoding: PackageResources.Steps_css, as: UTF8.self))</style>
+            \(embeddedFile("Steps.html"))
+            <style>\(ReplayPage.style)\(embeddedFile("Steps.css"))</style>
             <template id="picture">\(picture)</template>
             <script id="steps" type="application/json">\(data.view.lossyText.replacing("<", with: "\\u003c"))</script>
-            <script type="module">\(ReplayPage.elements)\(String(decoding: PackageResources.Steps_js, as: UTF8.self))</script>
+            <script type="module">\(ReplayPage.elements)\(embeddedFile("Steps.js"))</script>
 
             """
     }
@@ -32,7 +33,7 @@ extension Story {
         let page = html(svg: svg).replacing("&", with: "&amp;").replacing("\"", with: "&quot;")
         return """
             <iframe id="kubernetes-view" title="Kubernetes" hidden srcdoc="\(page.replacing("<", with: "&lt;"))"></iframe>
-            \(String(decoding: PackageResources.Switch_html, as: UTF8.self))
+            \(embeddedFile("Switch.html"))
             """
     }
 

@@ -79,7 +79,9 @@ struct MemberFacts: Sendable {
         default: return
         }
         for position in replica.entries.indices.suffix(new) {
-            let (index, entry) = (LogIndex(rawValue: replica.first.rawValue &+ UInt64(position)), replica.entries[position])
+            let (index, entry) = (
+                LogIndex(rawValue: replica.first.rawValue &+ UInt64(position)), replica.entries[position]
+            )
             entries.set(
                 Facts.Subject(member: step.member, first: Int(clamping: index.rawValue)), at: step.number,
                 [

@@ -19,10 +19,10 @@ final class Load {
     var confirmed: Set<String> = []
     var openRequests = 0
 
-    init(line: Int, end: Int) { 
-self.line = line
+    init(line: Int, end: Int) {
+        self.line = line
         self.end = end
- }
+    }
 }
 
 extension Sandbox {

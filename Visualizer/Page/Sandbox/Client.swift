@@ -76,7 +76,9 @@ extension Sandbox {
 
     /// Tells the referee which entry a confirmed request has become. A read makes no entry.
     private func notePromise(for line: Int) {
-        guard !lines[line].label.isEmpty, let position = entries.first(where: { $0.line == line })?.position else { return }
+        guard !lines[line].label.isEmpty, let position = entries.first(where: { $0.line == line })?.position else {
+            return
+        }
         referee.promise(position, label: lines[line].label)
     }
 

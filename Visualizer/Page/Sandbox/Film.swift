@@ -62,7 +62,8 @@ extension Sandbox {
     private var labels: [(position: Raft.Position, text: String)] {
         let asked = entries.map { (position: $0.position, text: lines[$0.line].label) }
         let leases = trace.records.compactMap { EntryApplied.payload(of: $0.event) }.filter { $0.method == .lease }
-        let places = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(asked.map(\.position))
+        let places = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(
+            asked.map(\.position))
         return asked + places.sorted { $0.index < $1.index }.map { ($0, "revoke") }
     }
 

@@ -150,7 +150,9 @@ struct DisasterPicture {
         }
         rows.append((top, y + 18))
         var height = draw(story.withoutRule[position], number: position + 1, at: 0)
-        if position >= disaster.fork { height = max(height, draw(story.withRule[position], number: position + 1, at: right)) }
+        if position >= disaster.fork {
+            height = max(height, draw(story.withRule[position], number: position + 1, at: right))
+        }
         y += height
         if isFork { frame(Palette.fork, x: 0, top: top + 1, width: width, height: y - top - 2) }
     }
@@ -224,7 +226,8 @@ struct DisasterPicture {
         for column in 0..<disaster.size {
             var role = (first == 0 ? story.beginning : rows[first - 1].cards)[column].role
             var top = self.rows[first].top
-            for position in first..<rows.count where rows[position].cards[column].role != role || position == rows.count - 1 {
+            for position in first..<rows.count
+            where rows[position].cards[column].role != role || position == rows.count - 1 {
                 let bottom = self.rows[position].middle
                 let width = role == .leader ? 9.0 : 4
                 frame(

@@ -10,7 +10,6 @@
 // Scripts make this backup while the member is running. A commit writes only to free pages, and then to a meta page. If
 // the meta pages have not changed during the copy, it is like the directory after a crash.
 
-internal import OfflineData
 internal import Backend
 internal import Bytes
 package import CommandTree
@@ -21,6 +20,7 @@ internal import Identifiers
 internal import Member
 internal import MemberStorage
 internal import Membership
+internal import OfflineData
 internal import Protobuf
 internal import Raft
 internal import RaftMessages

@@ -9,7 +9,6 @@
 // READ NEXT  OldStoreReplay.swift
 // SHOWN BY   Tests/Tools/test_snapshot_tools.py
 
-internal import OfflineData
 internal import Bytes
 package import CommandTree
 internal import Disk
@@ -17,6 +16,7 @@ internal import EtcdAPI
 internal import Files
 internal import GoText
 internal import Membership
+internal import OfflineData
 internal import Protobuf
 internal import RaftMessages
 internal import WriteAheadLog

@@ -16,7 +16,6 @@
 // READ NEXT  OldBackup.swift
 // SHOWN BY   Tests/Compatibility/test_v2_cluster.py and test_v2_migration.py
 
-internal import OfflineData
 internal import Backend
 internal import BoltFile
 internal import Bytes
@@ -29,6 +28,7 @@ internal import Identifiers
 internal import MVCC
 internal import MemberStorage
 internal import Membership
+internal import OfflineData
 internal import Protobuf
 internal import Raft
 internal import RaftMessages
@@ -125,7 +125,9 @@ struct OldStoreImport {
             Revision(rawValue: max(2, index.rawValue) + revision.rawValue - 1)
         }
         var nodes = old.nodes(below: OldStoreReplay.keys)
-        for position in nodes.indices { nodes[position].path = NodePath(names: Array(nodes[position].path.names.dropFirst())) }
+        for position in nodes.indices {
+            nodes[position].path = NodePath(names: Array(nodes[position].path.names.dropFirst()))
+        }
         if invocation.isOn("no-ttl") { nodes = Self.permanent(nodes) }
         var pairs = try plainKeys(of: nodes.filter { !$0.path.isHidden(below: 0) })
         for (position, var node) in nodes.enumerated() {
@@ -151,7 +153,9 @@ struct OldStoreImport {
             (pair.createRevision, pair.modRevision, pair.version) = (
                 shifted(pair.createRevision), shifted(pair.modRevision), 1
             )
-            let (key, value) = (StoredKey(KeyRevision(main: pair.modRevision, sub: Int64(position))).bytes, pair.encoded())
+            let (key, value) = (
+                StoredKey(KeyRevision(main: pair.modRevision, sub: Int64(position))).bytes, pair.encoded()
+            )
             try key.withView { (key) throws(BoltError) in try backend.put(key, value.view, in: .key) }
         }
         try database.commit(&backend)

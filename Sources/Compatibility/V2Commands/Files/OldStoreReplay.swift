@@ -15,7 +15,6 @@
 // READ NEXT  OldStoreImport.swift
 // SHOWN BY   Tests/Compatibility/test_v2_migration.py
 
-internal import OfflineData
 internal import Backend
 internal import Bytes
 internal import CommandTree
@@ -23,6 +22,7 @@ internal import EtcdAPI
 internal import Identifiers
 internal import JSON
 internal import Membership
+internal import OfflineData
 internal import Protobuf
 internal import RaftMessages
 internal import V2API

@@ -43,7 +43,9 @@ extension ServingHalf {
     mutating func serveDowngrade(
         _ request: DowngradeRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
     ) {
-        guard let version = state.membership.version else { return reject(id, .notCapable, arrival: arrival, into: &output) }
+        guard let version = state.membership.version else {
+            return reject(id, .notCapable, arrival: arrival, into: &output)
+        }
         let (target, isDowngrading) = (version.previous, versions.downgrade != nil)
         switch request.action {
         case .cancel where isDowngrading: proposeDowngrade(to: nil, id, arrival, into: &output)
@@ -68,6 +70,7 @@ extension ServingHalf {
         to target: ClusterVersion?, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
     ) {
         let number = numbers.next()
-        queueEntry(Membership.downgradeCommand(target, requestID: number), number, id, arrival, for: .client, into: &output)
+        queueEntry(
+            Membership.downgradeCommand(target, requestID: number), number, id, arrival, for: .client, into: &output)
     }
 }

@@ -35,7 +35,8 @@ extension ServingHalf {
     mutating func changeMembers(
         _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
     ) throws(WireError) {
-        let arrival = recordArrival(RequestReceivedOf(method: .memberChange, call: id.rawValue, sizeBytes: message.count))
+        let arrival = recordArrival(
+            RequestReceivedOf(method: .memberChange, call: id.rawValue, sizeBytes: message.count))
         if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
         let change: Result<ConfChange, APIError>
         switch method {
@@ -52,7 +53,9 @@ extension ServingHalf {
         }
     }
 
-    mutating func queueChange(_ change: ConfChange, _ id: RequestID, _ arrival: EventSequence, into output: inout Output) {
+    mutating func queueChange(
+        _ change: ConfChange, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
+    ) {
         var change = change
         change.id = numbers.next()
         queueEntry(change.encoded(), change.id, id, arrival, for: .client, as: .confChange, into: &output)

@@ -42,10 +42,10 @@ struct MemberSnapshots {
     /// Entries up to this index can be removed from memory once no snapshot is being sent.
     fileprivate var mayCompact = LogIndex.zero
 
-    init(last: LogIndex) { 
-self.last = last
+    init(last: LogIndex) {
+        self.last = last
         stored = last
- }
+    }
 }
 
 extension ServingHalf {

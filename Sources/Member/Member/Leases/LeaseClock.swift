@@ -336,8 +336,9 @@ extension ServingHalf {
     }
 
     /// If Raft rejects them, the older checkpoints remain valid.
-    mutating func proposeCheckpoints(_ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output)
-    {
+    mutating func proposeCheckpoints(
+        _ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output
+    ) {
         guard !checkpoints.isEmpty else { return }
         let request = LeaseCheckpointRequest(checkpoints: checkpoints)
         if let index = proposeHere([.leaseCheckpoint(request)], &consensus, into: &output) {

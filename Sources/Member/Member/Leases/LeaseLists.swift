@@ -137,7 +137,9 @@ extension ServingHalf {
         var slice = turn.firstSlice
         defer { turn.count(slice) }
         do throws(StoreError) {
-            guard try runSlice(list, &slice) == .finished else { return read(.leases(list), id, arrival, because: arrival) }
+            guard try runSlice(list, &slice) == .finished else {
+                return read(.leases(list), id, arrival, because: arrival)
+            }
             let start = output.bytes.count
             list.reply.takeAll(into: &output.bytes)
             reply(id, since: start, arrival: arrival, because: arrival, into: &output)
@@ -150,7 +152,8 @@ extension ServingHalf {
         if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
             let count = state.leases[call.lease]?.keyCount ?? 0
             guard count <= (turn.isOverworked ? 16 : options.work.slice) else {
-                return read(.renewal(LeaseRenewal(call, for: identity)), call.request, call.arrival, because: call.arrival)
+                return read(
+                    .renewal(LeaseRenewal(call, for: identity)), call.request, call.arrival, because: call.arrival)
             }
             turn.budget.spend(2 * count)
             error = state.rejection(of: identity.caller, writingKeysOf: [call.lease])

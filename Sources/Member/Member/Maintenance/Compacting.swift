@@ -71,7 +71,8 @@ extension ServingHalf {
     /// Lets the client of an applied compaction wait for the removal. The response is everything in `output.bytes` from
     /// `start` on.
     mutating func waitForRemoval(
-        _ id: RequestID, _ arrival: EventSequence, since start: Int, because cause: EventSequence, in output: inout Output
+        _ id: RequestID, _ arrival: EventSequence, since start: Int, because cause: EventSequence,
+        in output: inout Output
     ) {
         let reply = ByteSlice(copying: output.bytes.view.dropFirst(start))
         let compaction = PhysicalCompaction(reply: reply, revision: state.store.compacted, cause: cause)

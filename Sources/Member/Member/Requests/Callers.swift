@@ -180,7 +180,8 @@ extension ServingHalf {
         // checks their user.
         if ![.range, .rangeStream, .status, .snapshot].contains(method), let first = rejection() { error = first }
         identity = Identity()
-        let arrival = recordArrival(RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
+        let arrival = recordArrival(
+            RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
         reject(id, error, arrival: arrival, into: &output)
         trace.cause = .none
         return false

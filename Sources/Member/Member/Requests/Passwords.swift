@@ -97,7 +97,9 @@ extension ServingHalf {
             logIn(request, id, arrival: arrival, into: &output)
         case .authUserAdd:
             let request = try AuthUserAddRequest(decoding: message)
-            if let error = Auth.check(newName: request.name) { return reject(id, error, name: name, into: &output) }
+            if let error = Auth.check(newName: request.name) {
+                return reject(id, error, arrival: arrival, into: &output)
+            }
             guard request.options?.noPassword != true else {
                 return try queueRequest(kind, message, id, arrival, into: &output)
             }
@@ -131,7 +133,8 @@ extension ServingHalf {
         do throws(APIError) {
             let hash = try state.auth.password(of: request.name)
             let call = PasswordCall(
-                kind: .logIn(request), request: id, arrival: arrival, identity: Identity(), revision: state.auth.revision)
+                kind: .logIn(request), request: id, arrival: arrival, identity: Identity(),
+                revision: state.auth.revision)
             begin(call, .compare(ByteSlice(wire: request.password), with: hash), into: &output)
         } catch { reject(id, error, arrival: arrival, into: &output) }
     }
@@ -203,7 +206,9 @@ extension ServingHalf {
             connection = call.connection
             return logIn(request, id, arrival: call.arrival, into: &output)
         }
-        guard call.isSigned else { return reply(id, since: start, arrival: call.arrival, because: event, into: &output) }
+        guard call.isSigned else {
+            return reply(id, since: start, arrival: call.arrival, because: event, into: &output)
+        }
         output.effects.append(.signToken(id, output.logIns.count))
         output.logIns.append(
             LogIn(user: request.name, revision: call.revision, response: start..<output.bytes.count))

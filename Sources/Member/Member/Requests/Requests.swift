@@ -81,7 +81,8 @@ extension ServingHalf {
                 try maintain(method, message, id, credentials, into: &output)
             case .command(let kind):
                 guard kind.isSupported else { return output.effects.append(.unimplemented(id)) }
-                let arrival = recordArrival(RequestReceivedOf(method: kind.traced, call: id.rawValue, sizeBytes: message.count))
+                let arrival = recordArrival(
+                    RequestReceivedOf(method: kind.traced, call: id.rawValue, sizeBytes: message.count))
                 switch kind {
                 case .authenticate, .authUserAdd, .authUserChangePassword:
                     try takePassword(kind, message, id, arrival, into: &output)
@@ -267,7 +268,8 @@ extension ServingHalf {
     private mutating func maintain(
         _ method: Method, _ message: ByteView, _ id: RequestID, _ credentials: Credentials, into output: inout Output
     ) throws(WireError) {
-        let arrival = recordArrival(RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
+        let arrival = recordArrival(
+            RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
         // Some of these requests have no fields. They must be valid messages all the same.
         _ = try StatusRequest(decoding: message)
         // The leader also compares the data of learners.
@@ -299,7 +301,9 @@ extension ServingHalf {
 extension Tracer {
     /// Rejects a call, and reports that.
     func reject(_ id: RequestID, _ error: APIError, arrival: EventSequence, into output: inout Member.Output) {
-        emit(RequestRejected(request: arrival, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: arrival)
+        emit(
+            RequestRejected(request: arrival, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: arrival
+        )
         output.reject(id, error)
     }
 }

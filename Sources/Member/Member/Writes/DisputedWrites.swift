@@ -35,7 +35,8 @@ extension ServingHalf {
 
     /// Proposes a disputed transaction, unless it would be rejected now. The member must be up to date.
     mutating func proposeDisputed(
-        _ txn: TxnRequest.View, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
+        _ txn: TxnRequest.View, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence,
+        into output: inout Output
     ) throws(WireError) {
         var cost = Budget(options.work.expensive)
         state.store.estimate(txn, &cost)

@@ -143,8 +143,8 @@ extension Member {
         precondition(isAway, "no job is in progress")
         inbox.summary = nil
         servingUnlessAway = job.serving.take()
-        standIn?.giveBack(to: &serving)
-        standIn = nil
+        var leases = standIn.take()
+        leases?.giveBack(to: &serving)
         servingUnlessAway?.report(to: trace)
         guard !hasFailed else { return }
         trace.cause = job.entry?.cause ?? .none

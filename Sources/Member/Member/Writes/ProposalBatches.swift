@@ -124,7 +124,8 @@ private struct PendingEntries {
         steps += entries.count
         var kept = 0
         for position in entries.indices {
-            if let request = origins[position].request, !waiting.isWaiting(request, forEntry: origins[position].number) {
+            if let request = origins[position].request, !waiting.isWaiting(request, forEntry: origins[position].number)
+            {
                 continue
             }
             if kept < position {
@@ -150,10 +151,10 @@ extension Entry {
     /// them. While auth is enabled, the command is therefore one of the user root, at this auth revision.
     init(_ command: InternalRaftRequest.Command, number: UInt64, byRootAt authRevision: UInt64?) {
         var header = RequestHeader(id: number)
-        if let authRevision { 
-header.username = "root"
-        header.authRevision = authRevision
- }
+        if let authRevision {
+            header.username = "root"
+            header.authRevision = authRevision
+        }
         self.init(data: InternalRaftRequest(command: command, header: header).encoded())
     }
 }

@@ -30,10 +30,10 @@ package struct WebSocketEnd: Error, Hashable, Sendable {
     package let code: UInt16
     package let reason: String
 
-    package init(code: UInt16, reason: String) { 
-self.code = code
+    package init(code: UInt16, reason: String) {
+        self.code = code
         self.reason = reason
- }
+    }
 
     /// Everything was sent.
     package static let complete = WebSocketEnd(code: 1000, reason: "")
@@ -165,7 +165,9 @@ package struct WebSocketReader: ~Copyable {
         let end = start + 4 + Int(length)
         guard bytes.count >= end else { return nil }
         var payload = [UInt8](repeating: 0, count: Int(length))
-        for position in payload.indices { payload[position] = bytes[start + 4 + position] ^ bytes[start + (position & 3)] }
+        for position in payload.indices {
+            payload[position] = bytes[start + 4 + position] ^ bytes[start + (position & 3)]
+        }
         input.consume(end)
         return (frame, isLast, ByteSlice(payload))
     }

@@ -96,7 +96,9 @@ final class ClientPages: HTTPService {
 
     private func serveV2(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
-        let isServed = Self.cleaned(path) == path && server.oldAPI?.serve(exchange, of: server, fields: crossOrigin(exchange)) == true
+        let isServed =
+            Self.cleaned(path) == path
+            && server.oldAPI?.serve(exchange, of: server, fields: crossOrigin(exchange)) == true
         if !isServed { missing(exchange) }
     }
 

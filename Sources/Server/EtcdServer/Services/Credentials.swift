@@ -21,7 +21,7 @@
 
 package import Bytes
 import Containers
-internal import Crypt
+package import Crypt
 internal import EtcdAPI
 internal import EventLoop
 internal import GRPC
@@ -172,7 +172,7 @@ package final class LogIns {
 
 extension Bcrypt {
     /// The hash of a password with a new salt. Nil if the password cannot be hashed.
-    static func hash(_ password: ByteSlice, cost: Int) -> String? {
+    package static func hash(_ password: ByteSlice, cost: Int) -> String? {
         let salt = Randomness.bytes(16)
         return hash(password.view, cost: cost, salt: salt.view)
     }

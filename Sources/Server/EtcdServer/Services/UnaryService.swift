@@ -12,13 +12,13 @@
 // READ NEXT  ../Turn.swift
 
 internal import Bytes
-internal import EtcdAPI
+package import EtcdAPI
 internal import EventLoop
-internal import GRPC
-internal import HTTP
+package import GRPC
+package import HTTP
 internal import HTTP2Session
 internal import Identifiers
-internal import Member
+package import Member
 internal import Membership
 internal import OpenTelemetry
 internal import Protobuf
@@ -104,7 +104,7 @@ final class UnaryService: GRPCCallHandler {
 }
 
 extension ClientConnection {
-    init(_ connection: ConnectionInfo) {
+    package init(_ connection: ConnectionInfo) {
         self.init(number: UInt64(connection.account.number), holdsLittle: connection.account.hasFewRequests)
     }
 }
@@ -117,5 +117,5 @@ extension GRPCStatus {
 }
 
 extension APIError {
-    var status: GRPCStatus { GRPCStatus(GRPCCode(rawValue: code.rawValue) ?? .unknown, "\(text)") }
+    package var status: GRPCStatus { GRPCStatus(GRPCCode(rawValue: code.rawValue) ?? .unknown, "\(text)") }
 }

@@ -48,10 +48,10 @@ package struct KeyChange: Hashable, Sendable {
     package var key: String
     package var state: KeyState?
 
-    package init(key: String, state: KeyState?) { 
-self.key = key
+    package init(key: String, state: KeyState?) {
+        self.key = key
         self.state = state
- }
+    }
 }
 
 /// All changes since the cluster was created.

@@ -229,6 +229,7 @@ extension Truth {
         }
         throw RuleViolation(
             .watchersMissNothing,
-            "watcher \(watcher.name) received \(event(received)) as its event \(position) instead of \(event(expected))")
+            "watcher \(watcher.name) received \(event(received)) as its event \(position) instead of \(event(expected))"
+        )
     }
 }

@@ -39,10 +39,10 @@ final class VersionOperator {
     private var isOver = false
     private(set) var hasMadeRoundTrip = false
 
-    init(of cluster: Cluster, seed: UInt64) { 
-self.cluster = cluster
+    init(of cluster: Cluster, seed: UInt64) {
+        self.cluster = cluster
         random = RandomGenerator(seed: seed)
- }
+    }
 
     /// Plans the next step, and all later ones.
     func plan() {

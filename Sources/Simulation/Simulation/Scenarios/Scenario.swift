@@ -222,7 +222,8 @@ package final class Scenario {
 
     private func isLost(_ message: Message) -> Bool {
         let link = Link(from: message.from, to: message.to)
-        guard let position = losses.firstIndex(where: { $0.type == message.type && ($0.link == nil || $0.link == link) })
+        guard
+            let position = losses.firstIndex(where: { $0.type == message.type && ($0.link == nil || $0.link == link) })
         else { return false }
         losses[position].count -= 1
         if losses[position].count == 0 { losses.remove(at: position) }

@@ -113,7 +113,9 @@ struct Checker {
             let position = Node.elementOffset(of: index)
             if node.isLeaf { _ = try node.element(index) }
             if let last, last >= key { throw BoltError(.keysOutOfOrder, page: node.page, at: position) }
-            if index == 0, let lower, lower != key { throw BoltError(.separatorMismatch, page: node.page, at: position) }
+            if index == 0, let lower, lower != key {
+                throw BoltError(.separatorMismatch, page: node.page, at: position)
+            }
             if let upper, key >= upper { throw BoltError(.keysOutOfOrder, page: node.page, at: position) }
             last = key
         }

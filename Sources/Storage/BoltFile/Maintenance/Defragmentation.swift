@@ -68,7 +68,8 @@ package struct Defragmentation: Sendable {
 
     package init() {}
 
-    fileprivate mutating func runSlice(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Completion {
+    fileprivate mutating func runSlice(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Completion
+    {
         pause = nil
         switch phase {
         case .walking:

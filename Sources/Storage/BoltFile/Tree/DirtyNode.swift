@@ -167,7 +167,9 @@ struct DirtyNode {
 
     /// Makes element `index` of a branch refer to another page.
     @inline(__always)
-    func setChild(_ index: Int, _ page: UInt64) { memory.store(littleEndian: page, at: Node.elementOffset(of: index) + 8) }
+    func setChild(_ index: Int, _ page: UInt64) {
+        memory.store(littleEndian: page, at: Node.elementOffset(of: index) + 8)
+    }
 
     /// Replaces a value by one of the same length.
     func overwriteValue(_ index: Int, with value: ByteView, flags: UInt32) {
@@ -213,7 +215,8 @@ struct DirtyNode {
     private func openSlot(_ index: Int, positionAt: Int) {
         let count = count
         let elementStart = Node.elementOffset(of: index)
-        memory.move(from: elementStart, to: elementStart + Node.elementBytes, count: (count - index) * Node.elementBytes)
+        memory.move(
+            from: elementStart, to: elementStart + Node.elementBytes, count: (count - index) * Node.elementBytes)
         memory.store(littleEndian: UInt16(count + 1), at: 10)
         if index < count { shiftPositions((index + 1)..<(count + 1), by: -Node.elementBytes) }
     }
@@ -224,7 +227,8 @@ struct DirtyNode {
         let delta = UInt32(truncatingIfNeeded: distance)
         for index in range {
             let elementStart = Node.elementOffset(of: index) + positionAt
-            memory.store(littleEndian: memory.littleEndian(at: elementStart, as: UInt32.self) &+ delta, at: elementStart)
+            memory.store(
+                littleEndian: memory.littleEndian(at: elementStart, as: UInt32.self) &+ delta, at: elementStart)
         }
     }
 }

@@ -40,10 +40,10 @@ struct TraceFollower {
     private var hasDropped = false
 
     /// `limit` is the number of the newest events to keep.
-    init(_ cluster: Cluster, keeping limit: Int) { 
-self.cluster = cluster
+    init(_ cluster: Cluster, keeping limit: Int) {
+        self.cluster = cluster
         self.limit = limit
- }
+    }
 
     /// Reads what the members have added. A file that cannot be read is skipped: members delete their oldest ones.
     mutating func update() {

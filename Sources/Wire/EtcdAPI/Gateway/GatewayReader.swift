@@ -43,8 +43,8 @@ package struct GatewayRejection: Error, Hashable, Sendable, CustomStringConverti
             // At the end of a complete text, Go's parser adds a space. Inside a number, literal or escape sequence, the
             // error is about that space. Elsewhere, a space would be allowed, and the text ends too early.
             let isInside = ["in numeric", "in literal", "after decimal", "in exponent", "in string escape", "in \\u"]
-                .contains(where: error.position.hasPrefix)
-            self.init(isInside ? "invalid character ' ' \(error.position)" : error.reason)
+                .contains(where: error.location.hasPrefix)
+            self.init(isInside ? "invalid character ' ' \(error.location)" : error.reason)
         }
     }
 }

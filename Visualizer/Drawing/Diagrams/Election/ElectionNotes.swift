@@ -26,7 +26,7 @@ extension ElectionScene {
                 return footnotes.omit("repeated timeout")
             }
             actors[lane].timeoutTerm = fired.term
-            let y = position(lane, gap: 27)
+            let y = place(lane, gap: 27)
             actors[lane].campaign = slots.last(of: lane)
             exchange.board.mark(lane, y, .diamond, Palette.vote, tooltip: "\(names[record.member]): election timeout")
             note(lane, y, sentence.label, Palette.voteInk, isNumbered: true, symbol: "◆")
@@ -44,7 +44,7 @@ extension ElectionScene {
             // If clients write all the time, the first commit also contains entries after the first one of the term.
             let first = leader.first(of: advanced.term).map { $0 < advanced.commit ? "\($0) is the " : "" } ?? ""
             let words = "commit \(advanced.commit) (\(first)first entry of its own term)"
-            note(lane, position(lane, gap: 12), words, Palette.entry, isNumbered: true, symbol: "✓")
+            note(lane, place(lane, gap: 12), words, Palette.entry, isNumbered: true, symbol: "✓")
         case .quorumLost, .diskOverdue: note(lane, gap: 24, sentence, isNumbered: true)
         case .voteIgnored, .entriesTruncated: note(lane, gap: 12, sentence)
         case .snapshotRestored: note(lane, gap: 12, sentence, isNumbered: true)
@@ -66,7 +66,7 @@ extension ElectionScene {
 
     /// Adds a note with the same words as in the timeline.
     private mutating func note(_ lane: Int, gap: Double, _ sentence: Sentence, isNumbered: Bool = false) {
-        let (y, color) = (position(lane, gap: gap), sentence.ink.color)
+        let (y, color) = (place(lane, gap: gap), sentence.ink.color)
         note(lane, y, sentence.label, color, isNumbered: isNumbered, symbol: "\(sentence.sign)")
     }
 
@@ -139,7 +139,7 @@ extension ElectionScene {
     private mutating func describeStart(_ started: RaftStarted, _ sentence: Sentence, _ event: Int, _ lane: Int) {
         if actors[lane].look == nil {
             actors[lane].initialCommit = started.commit
-            let y = slots.position(lane: lane, gap: 0)
+            let y = slots.place(lane: lane, gap: 0)
             let isNew = started.entries.isEmpty && started.configuration.voters.isEmpty
             showRole(lane, at: y)
             var words = isNew ? "started with an empty log" : replicas[members[lane]]!.roleAndTerm
@@ -160,7 +160,7 @@ extension ElectionScene {
 
     private mutating func describeEnd(_ words: String, _ lane: Int) {
         guard !actors[lane].isDown else { return }
-        let y = position(lane, gap: 24)
+        let y = place(lane, gap: 24)
         exchange.board.mark(lane, y, .cross, Palette.failure, tooltip: "\(names[members[lane]]): \(words)")
         note(lane, y + 1, words, Palette.failure, isNumbered: true, symbol: "✕")
         setLook(lane, Palette.down, named: "down", at: y)
@@ -176,7 +176,7 @@ extension ElectionScene {
     private mutating func describe(_ fault: FaultInjected, _ sentence: Sentence, _ event: Int, _ lane: Int) {
         if fault.fault.isCrash { return describeEnd(sentence.label, lane) }
         let isProcess = fault.fault == .pause || fault.fault == .resume
-        let y = position(lane, gap: isProcess ? 20 : 18)
+        let y = place(lane, gap: isProcess ? 20 : 18)
         switch fault.fault {
         case .pause: setLook(lane, Palette.paused, named: "paused", at: y)
         case .resume: showRole(lane, at: y)
@@ -255,19 +255,19 @@ extension ElectionScene {
         switch changed.role {
         case .preCandidate:
             guard actors[lane].name != role || filter.showsAll else { return }
-            let y = position(lane, gap: 16)
+            let y = place(lane, gap: 16)
             showRole(lane, at: y - 14)
             note(lane, y, "pre-candidate · still term \(changed.term)", Palette.voteInk, isBold: false, size: 8.5)
         case .candidate:
             setShownTerm(changed.term, lane)
-            let y = position(lane, gap: 20)
+            let y = place(lane, gap: 20)
             showRole(lane, at: y)
             note(lane, y + 6, "\(role) · votes for itself", Palette.voteInk, isNumbered: true, symbol: "◆")
             slots.reserve(lane: lane, 10)
-        case .leader where !changed.isElection: showRole(lane, at: position(lane, gap: 0))
+        case .leader where !changed.isElection: showRole(lane, at: place(lane, gap: 0))
         case .leader:
             setShownTerm(changed.term, lane)
-            let y = position(lane, gap: 14)
+            let y = place(lane, gap: 14)
             showRole(lane, at: y)
             claims.append(.leads(members[lane], changed.term, at: nil))
             exchange.board.mark(lane, y + 6, .star, Palette.successInk, tooltip: "\(names[members[lane]]): \(role)")
@@ -275,7 +275,7 @@ extension ElectionScene {
             slots.reserve(lane: lane, 16)
         case .follower:
             let wasMore = before.role != .follower
-            let y = position(lane, gap: wasMore ? 14 : 9)
+            let y = place(lane, gap: wasMore ? 14 : 9)
             showRole(lane, at: y)
             if before.role == .leader {
                 note(lane, y + 6, "steps down · term \(changed.term)", Palette.failure, isNumbered: true, symbol: "✕")
@@ -302,7 +302,7 @@ extension ElectionScene {
         setShownTerm(term, lane)
         actors[lane].shownLeader = leader
         let words = "follows \(names[leader]) · term \(term)"
-        note(lane, position(lane, gap: 11), words, Palette.followerInk, isBold: false, size: 8.5)
+        note(lane, place(lane, gap: 11), words, Palette.followerInk, isBold: false, size: 8.5)
     }
 
     // MARK: Votes
@@ -314,7 +314,7 @@ extension ElectionScene {
         let rise = isNew ? "term \(actors[lane].shownTerm)→\(reply.term), " : ""
         setShownTerm(reply.term, lane)
         let words = "\(rise)votes for \(names[reply.candidate]),\nsynced BEFORE it replies"
-        let y = position(lane, gap: 12)
+        let y = place(lane, gap: 12)
         note(lane, y + 3, words, Palette.followerInk, isNumbered: true, symbol: "▪", size: 8.5)
         slots.reserve(lane: lane, 14)
     }
@@ -323,7 +323,7 @@ extension ElectionScene {
         let candidate = members[lane]
         let tally = add(counted, for: candidate, at: event)
         if counted.peer == candidate, !counted.pre {
-            let y = position(lane, gap: 12)
+            let y = place(lane, gap: 12)
             exchange.board.mark(lane, y, .square, Palette.vote, tooltip: "\(names[candidate]): its own vote is durable")
             note(lane, y, "own vote is durable: it counts", Palette.followerInk, symbol: "▪", size: 8.5)
         }
@@ -351,7 +351,7 @@ extension ElectionScene {
         let isNewLearner =
             changed.configuration.outgoing.isEmpty && changed.configuration.learners.contains(members[lane])
         guard replica.role == .leader || isNewLearner || filter.showsAll else { return }
-        let y = position(lane, gap: 14)
+        let y = place(lane, gap: 14)
         note(
             lane, y + 2, words.configuration(changed.configuration), Palette.successInk,
             isNumbered: replica.role == .leader, symbol: "✓", size: 8.5)
@@ -371,7 +371,7 @@ extension ElectionScene {
         }
         let sentence = words.sentence(record)
         let color = sentence.ink == .read ? Palette.read : sentence.ink == .failure ? Palette.failure : Palette.entry
-        note(lane, position(lane, gap: 14), sentence.label, color, symbol: "\(sentence.sign)")
+        note(lane, place(lane, gap: 14), sentence.label, color, symbol: "\(sentence.sign)")
     }
 
     // MARK: Summary

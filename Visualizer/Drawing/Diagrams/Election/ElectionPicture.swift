@@ -111,7 +111,7 @@ extension ElectionScene {
     func paintTallies(on canvas: inout Canvas) -> (right: Double, bottom: Double) {
         let (board, layout) = (exchange.board, exchange.layout)
         let left = board.x(of: board.lanes.count - 1) + 26
-        var taken = layout.notes.map(\.position.area).filter { $0.right > left - 8 }
+        var taken = layout.notes.map(\.place.area).filter { $0.right > left - 8 }
         var corner = (right: layout.right, bottom: 0.0)
         for (tally, y) in shownTallies.sorted(by: { $0.y < $1.y }) where !tally.isPre {
             let sheet = tally.sheet(names)

@@ -159,12 +159,12 @@ package struct ReadPicture {
         let words = RequestWords.fitted(path.request, width: exchange.board.spacing - 110, size: 8.5)
         since = exchange.pass(client, gap: 14, to: lane, Palette.readRequest, "\(words)  (\(kind))").arrives
         if path.queued != nil {
-            let first = note(lane, exchange.position(lane, gap: 14), "waits for a read index", Palette.readInk)
+            let first = note(lane, exchange.place(lane, gap: 14), "waits for a read index", Palette.readInk)
             skipped = (first, first)
             let reads = history.payload(ReadIndexRequested.self, at: path.requested)?.reads ?? 0
             if reads > 1 {
                 let words = "with \(Lettering.counted(reads - 1, "other read"))"
-                note(lane, exchange.position(lane, gap: 14), words, Palette.quiet, isNumbered: false)
+                note(lane, exchange.place(lane, gap: 14), words, Palette.quiet, isNumbered: false)
             }
         }
         let own = [path.roundStarted, path.roundConfirmed, path.known, path.caughtUp]
@@ -205,17 +205,17 @@ package struct ReadPicture {
             // A long index would push the text into the next lane.
             let isLong = round.commit.rawValue > 99
             let words = "commit index \(round.commit);\(isLong ? "\n" : " ")checks that it still leads"
-            note(lane, exchange.position(lane, gap: isLong ? 22 : 16), words, Palette.readInk, side: .right)
+            note(lane, exchange.place(lane, gap: isLong ? 22 : 16), words, Palette.readInk, side: .right)
         case .readRoundConfirmed:
             claims.append(
                 .confirmed(history.lanes[history.lane(of: event)].member, by: path.confirming, at: event))
             let words = "a majority replied: still the leader"
-            note(lane, exchange.position(lane, gap: 16), words, Palette.successInk, side: .right)
+            note(lane, exchange.place(lane, gap: 16), words, Palette.successInk, side: .right)
         case .readIndexKnown:
             if let first = skipped?.first { skipped = (first, max(first, number)) }
             learn(own)
         case .entriesApplied(let now):
-            let applied = exchange.position(own, gap: 26)
+            let applied = exchange.place(own, gap: 26)
             exchange.board.mark(own, applied, .square, Palette.entry)
             note(own, applied, "applied \(now.applied)", Palette.entry, isNumbered: false)
         default: break
@@ -225,14 +225,14 @@ package struct ReadPicture {
     private mutating func send(_ message: TraceMessage) -> Exchange.Flight? {
         guard let from = lanes[message.from], let to = lanes[message.to] else { return nil }
         let isAppend = message.type == .app
-        _ = exchange.position(from, gap: isAppend ? 20 : 13, .sending)
+        _ = exchange.place(from, gap: isAppend ? 20 : 13, .sending)
         let words = MessageWords.label(message) { _ in nil } + (isAppend ? ", commit \(message.commit)" : "")
         return exchange.flight(from: from, to: to, MessageWords.look(message), words)
     }
 
     private mutating func learn(_ lane: Int) {
         guard let known = history.payload(ReadIndexKnown.self, at: path.known) else { return }
-        let position = exchange.position(lane, gap: 18)
+        let position = exchange.place(lane, gap: 18)
         if path.queued == nil {
             note(lane, position, "the only voter, nothing to wait for:", Palette.readInk)
             let words = "commit index \(known.index), applied \(known.applied)"
@@ -246,13 +246,13 @@ package struct ReadPicture {
 
     private mutating func reply(_ lane: Int) {
         if let rejected = history.payload(RequestRejected.self, at: path.rejected) { return reject(lane, rejected) }
-        let begins = exchange.position(lane, gap: path.known == nil ? 20 : 32)
+        let begins = exchange.place(lane, gap: path.known == nil ? 20 : 32)
         if path.queued != nil { exchange.board.bar(lane, since, begins, Palette.waiting) }
         guard path.replied != nil else {
             note(lane, begins, "no response in these traces", Palette.failureInk, isNumbered: false)
             return
         }
-        let ends = exchange.position(lane, gap: 40)
+        let ends = exchange.place(lane, gap: 40)
         exchange.work(lane, path.queued == nil ? since : begins, ends, Palette.reading)
         var value: String?
         if let range = history.payload(RangeEvaluated.self, at: path.evaluated) {
@@ -288,7 +288,7 @@ package struct ReadPicture {
         let words = Words(why, color: Palette.failureInk, isBold: true)
         // Start below all messages, because the arrows of lost ones end next to this lane too.
         exchange.wait(lane)
-        _ = exchange.position(lane, gap: 0)
+        _ = exchange.place(lane, gap: 0)
         let gap = words.height / 2 + 32
         let ends = exchange.pass(lane, gap: gap, to: client, Palette.rejection, "error \(rejected.code)").leaves
         exchange.work(lane, since, ends, path.queued == nil ? Palette.reading : Palette.waiting)

@@ -192,7 +192,7 @@ package struct WritePicture {
         if path.index == .zero {
             let words = Words("forwards it to the leader,\nand receives the entry", isBold: true)
             exchange.note(raft, raftTop + 12, words, side: .right)
-            _ = exchange.position(raft, gap: 34)
+            _ = exchange.place(raft, gap: 34)
         }
     }
 
@@ -231,11 +231,11 @@ package struct WritePicture {
     private mutating func finish(
         _ lane: Int, _ words: Words, isWaitedFor: Bool, _ label: String, isInferred: Bool = false
     ) {
-        let start = disks.removeValue(forKey: lane) ?? exchange.position(lane, gap: 14, .prelude)
+        let start = disks.removeValue(forKey: lane) ?? exchange.place(lane, gap: 14, .prelude)
         // Messages to the other followers pass on the right of this lane, so its note is at the lower end of the bar.
-        let middle = exchange.position(lane, gap: Self.diskHeight - words.height / 2, .prelude)
+        let middle = exchange.place(lane, gap: Self.diskHeight - words.height / 2, .prelude)
         exchange.note(lane, middle, words, side: lane == log ? .left : .right)
-        let leaves = exchange.position(lane, gap: words.height / 2 + (lane == log ? 14 : 0), .sending)
+        let leaves = exchange.place(lane, gap: words.height / 2 + (lane == log ? 14 : 0), .sending)
         let bar = isWaitedFor ? Palette.syncing : Palette.working
         exchange.work(lane, start, leaves, bar.drawn(isInferred: isInferred))
         let flight = exchange.flight(from: lane, to: raft, look(isWaitedFor).reply, label, isLabelEarly: true)
@@ -250,7 +250,7 @@ package struct WritePicture {
             return disks[lane] = exchange.pass(raft, gap: 17, to: lane, look, "append \(entry)").arrives
         }
         // The label of a lost message is above its arrow, near the sender, and needs more space there.
-        _ = exchange.position(raft, gap: 21)
+        _ = exchange.place(raft, gap: 21)
         let label =
             "append \(entry) to \(request.names[follower.member])"
             + (follower.fate == .notRecorded ? ": not recorded yet" : "")
@@ -268,7 +268,7 @@ package struct WritePicture {
     /// Ends the bars of parts that were still working when the trace ended or the member crashed.
     private mutating func endWork() {
         for (lane, start) in disks.sorted(by: { $0.key < $1.key }) {
-            let end = exchange.position(lane, gap: Self.diskHeight)
+            let end = exchange.place(lane, gap: Self.diskHeight)
             exchange.work(lane, start, end, Palette.working)
             let follower = path.followers.first { followerLanes[$0.member] == lane }
             let words = syncWords(follower?.issued, follower?.synced, false)
@@ -280,7 +280,7 @@ package struct WritePicture {
         guard path.replied == nil, path.rejected == nil else { return }
         exchange.wait(client)
         let words = Words("no response\nin these traces", color: Palette.failureInk)
-        exchange.note(client, exchange.position(client, gap: 14), words, side: .right)
+        exchange.note(client, exchange.place(client, gap: 14), words, side: .right)
     }
 
     private func syncWords(_ issued: Int?, _ synced: Int?, _ isWaitedFor: Bool) -> Words {
@@ -292,7 +292,7 @@ package struct WritePicture {
     }
 
     private mutating func lose() {
-        let position = exchange.position(raft, gap: 24)
+        let position = exchange.place(raft, gap: 24)
         exchange.board.mark(raft, position, .cross, Palette.failure)
         claims.append(.overwritten(path.index, path.term))
         let other = path.successor == .zero ? "an entry" : "\(path.successor)/\(path.index)"
@@ -301,7 +301,7 @@ package struct WritePicture {
     }
 
     private mutating func commit() {
-        let position = exchange.position(raft, gap: 16)
+        let position = exchange.place(raft, gap: 16)
         exchange.board.mark(raft, position, .square, Palette.successInk)
         let holders = path.holders
         if let event = path.committed {
@@ -316,7 +316,7 @@ package struct WritePicture {
     private mutating func reject() {
         guard let rejected = history.payload(RequestRejected.self, at: path.rejected) else { return }
         let words = Words(RequestWords.rejection(rejected, width: Self.spacing - 36), color: Palette.failureInk)
-        let begins = path.proposed == nil ? serviceTop : exchange.position(service, gap: 12)
+        let begins = path.proposed == nil ? serviceTop : exchange.place(service, gap: 12)
         let way = exchange.pass(
             service, gap: words.height + 12, to: client, Self.critical.reply, "error \(rejected.code)")
         exchange.work(service, begins, way.leaves, Palette.busy)
@@ -330,12 +330,12 @@ package struct WritePicture {
             begins = exchange.pass(raft, gap: 24, to: apply, Self.critical, "entry \(entry)").arrives
         } else {
             exchange.wait(apply)
-            begins = exchange.position(apply, gap: 14)
+            begins = exchange.place(apply, gap: 14)
         }
         exchange.work(raft, raftTop, exchange.slots.end(of: raft), Palette.busy)
         guard path.applied != nil else { return }
         let effects = effects
-        let ends = exchange.position(apply, gap: max(52, effects.height + 16))
+        let ends = exchange.place(apply, gap: max(52, effects.height + 16))
         exchange.work(apply, begins, ends, Palette.applying)
         exchange.note(apply, (begins + ends) / 2, effects, side: .right)
         guard path.replied != nil else { return }
@@ -385,7 +385,7 @@ package struct WritePicture {
         guard let done = history.payload(PagesDurable.self, at: path.pagesDurable) else {
             return exchange.note(pages, arrives + 4, Words("later, in a batch", color: Palette.faint), side: .right)
         }
-        let ends = exchange.position(pages, gap: 40)
+        let ends = exchange.place(pages, gap: 40)
         exchange.work(pages, arrives, ends, Palette.working)
         let elapsed = history.elapsed(from: path.pagesIssued, to: path.pagesDurable)
         let duration = done.nanoseconds > 0 ? Int64(clamping: done.nanoseconds) : elapsed

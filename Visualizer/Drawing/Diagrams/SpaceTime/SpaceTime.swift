@@ -223,11 +223,11 @@ package struct SpaceTime: Sendable {
             canvas.mark(moment.mark, at: point, moment.color, tooltip: moment.tooltip)
         }
         for note in layout.notes {
-            canvas.text(notes[note.number].words, at: note.point.anchor, note.point.alignment, classes: "note")
+            canvas.text(notes[note.number].words, at: note.place.anchor, note.place.alignment, classes: "note")
         }
         for label in layout.labels {
             let arrow = arrows[label.number]
-            canvas.text(words(of: arrow), at: label.point.anchor, .center, classes: arrow.classes)
+            canvas.text(words(of: arrow), at: label.place.anchor, .center, classes: arrow.classes)
         }
         return origin + bottom + 14
     }

@@ -101,7 +101,6 @@ package struct HistoryLoader: ~Copyable {
 
     /// Records which message an event sends or receives, and which log write a sent message waits for.
     private mutating func noteTraffic(_ record: TraceRecord, _ event: Int32) {
-        guard let record = try? TraceRecord(compact: writer.view, from: origin) else { return }
         switch record.event {
         case .raftMessageSent(let sent):
             if sent.afterTicket > 0 { tickets.append((event, sent.afterTicket)) }

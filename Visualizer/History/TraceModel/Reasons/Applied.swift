@@ -95,10 +95,10 @@ package struct KeyRange: Sendable {
     private let first: ByteSlice
     private let end: ByteSlice
 
-    package init(_ key: TraceBytes, _ rangeEnd: TraceBytes) { 
-first = key.slice
+    package init(_ key: TraceBytes, _ rangeEnd: TraceBytes) {
+        first = key.slice
         end = rangeEnd.slice
- }
+    }
 
     package func contains(_ key: ByteSlice) -> Bool {
         guard !end.isEmpty else { return key == first }

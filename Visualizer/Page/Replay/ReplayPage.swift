@@ -1,4 +1,4 @@
-// ReplayPage.swift: the page of a replay, assembled from the files in this folder. START HERE.
+// ReplayPage.swift: the page of a replay, assembled from the files in the folder ReplayPage.
 //
 // The JavaScript is not translated or bundled. Each file is a module, and an import map gives the browser its text as a
 // `data:` address, so the modules import each other by their file names although there is only one file.
@@ -15,35 +15,27 @@
 //
 //     Overview.js --> Film.js (with Flights.js): the scene at any time --> Ring.js (with RingLayout.js, RingMember.js)
 //
-// Package.swift lists the files, and the package manager turns them into arrays of bytes.
-//
 // READ NEXT  Start.js
 
+import EmbeddedFiles
+
 package enum ReplayPage {
-    private static let modules: KeyValuePairs<String, [UInt8]> = [
-        "Start.js": PackageResources.Start_js, "Chapter.js": PackageResources.Chapter_js,
-        "Viewer.js": PackageResources.Viewer_js, "Stage.js": PackageResources.Stage_js,
-        "Elements.js": PackageResources.Elements_js, "Axis.js": PackageResources.Axis_js,
-        "MembersView.js": PackageResources.MembersView_js, "LogsView.js": PackageResources.LogsView_js,
-        "KeysView.js": PackageResources.KeysView_js, "RequestView.js": PackageResources.RequestView_js,
-        "SentenceView.js": PackageResources.SentenceView_js, "Controls.js": PackageResources.Controls_js,
-        "Search.js": PackageResources.Search_js, "Address.js": PackageResources.Address_js,
-        "Live.js": PackageResources.Live_js, "Overview.js": PackageResources.Overview_js,
-        "Film.js": PackageResources.Film_js, "Flights.js": PackageResources.Flights_js,
-        "Ring.js": PackageResources.Ring_js, "RingLayout.js": PackageResources.RingLayout_js,
-        "RingMember.js": PackageResources.RingMember_js,
+    private static let modules = [
+        "Start.js", "Chapter.js", "Viewer.js", "Stage.js", "Elements.js", "Axis.js", "MembersView.js", "LogsView.js",
+        "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js", "Search.js", "Address.js", "Live.js",
+        "Overview.js", "Film.js", "Flights.js", "Ring.js", "RingLayout.js", "RingMember.js",
     ]
 
     /// For other pages with the same look.
-    package static let style = String(decoding: PackageResources.Page_css, as: UTF8.self)
-    package static let elements = String(decoding: PackageResources.Elements_js, as: UTF8.self)
+    package static let style = embeddedFile("Page.css")
+    package static let elements = embeddedFile("Elements.js")
 
     /// Everything before the data.
     private static let head = """
-        \(String(decoding: PackageResources.Page_html, as: UTF8.self))<style>
-        \(String(decoding: PackageResources.Page_css + PackageResources.Ring_css, as: UTF8.self))</style>
+        \(embeddedFile("Page.html"))<style>
+        \(style)\(embeddedFile("Ring.css"))</style>
         <script type="importmap">{"imports": {
-        \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped($1))\"" }.joined(separator: ",\n"))
+        \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped(embeddedFile($0)))\"" }.joined(separator: ",\n"))
         }}</script>
         <script type="module">import "Start.js";</script>
 
@@ -55,10 +47,10 @@ package enum ReplayPage {
     }
 
     /// Escapes the bytes that have a meaning in an address, in a JSON string or in a script element.
-    private static func escaped(_ source: [UInt8]) -> String {
+    private static func escaped(_ source: String) -> String {
         let special = Set("%#?\"\\<".utf8)
         var bytes: [UInt8] = []
-        for byte in source {
+        for byte in source.utf8 {
             if (32..<127).contains(byte), !special.contains(byte) {
                 bytes.append(byte)
             } else {
