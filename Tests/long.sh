@@ -1,28 +1,27 @@
 #!/usr/bin/env bash
 # Tests/long.sh: runs the tests for hours, with many more random seeds, sanitizers and the fuzzer.
 #
-#     bash Tests/long.sh 8                    all parts, in about eight hours
-#     bash Tests/long.sh 2 seeds fuzz         only these parts, in about two hours
+#     bash Tests/run.sh night 8               all parts, in about eight hours
+#     bash Tests/run.sh night 2 seeds fuzz    only these parts, in about two hours
 #
-# Tests/run.sh runs each test briefly. This script runs the same tests for longer:
+# `Tests/run.sh all` runs each test briefly. This script runs the same tests for longer:
 #
 #     part      what it runs                                                  time
 #     seeds     simulations, crash tests and random tests with new seeds,     the remaining time, or half of it
 #               all exhaustive tables, many rounds of kill -9                 if `fuzz` runs too
 #     fuzz      each decoder for the same time; keeps the inputs it finds     the other half
-#     thread    all tests with ThreadSanitizer, which finds data races;       once
-#               `turns` and `long-jobs` run jobs with tracing on
+#     thread    all tests with ThreadSanitizer, which finds data races        once
 #     address   all tests with AddressSanitizer, which finds memory errors    once
 #     bench     all benchmarks at full size; keeps their complete output      once
-#     commands  our etcdctl and etcdutl compared with the original ones:      once
-#               every command x every flag x every output format
+#     plain     `swift test`, in a debug build and without other programs     once
+#     full      all tests at their full size, and those marked `night`        once
 #
 # The parts that run once come first, because their findings are the easiest to understand. Each part runs Tests/run.sh
 # or Tests/Fuzzing/fuzz.sh with other settings, so it installs, builds and reports in the same way. At the end, this
-# script prints a line for each part, and the total: `N passed, N failed`.
+# script prints a line for each part.
 #
 # TO REPEAT A FAILURE  A random test that fails prints its seed. Set ETCD_TEST_FIRST_SEED to this seed and
-# ETCD_TEST_SEEDS to 1, and run the group of the test with Tests/run.sh.
+# ETCD_TEST_SEEDS to 1, and run that test (README.md).
 #
 # ENVIRONMENT VARIABLES of the tests (each test target describes its own in Settings.swift or in a head comment)
 #   ETCD_TEST_SEEDS=N        the number of seeds of each random test       (default: a small number, set by the test)
@@ -46,57 +45,42 @@ if [[ ! $hours =~ ^[0-9]+([.][0-9]+)?$ ]]; then
 fi
 shift
 parts=("$@")
-if ((${#parts[@]} == 0)); then parts=(thread address bench commands seeds fuzz); fi
+if ((${#parts[@]} == 0)); then parts=(plain thread address bench full seeds fuzz); fi
 deadline=$(awk -v hours="$hours" 'BEGIN { printf "%d", hours * 3600 }')
 logs=$PWD/.build/long
 mkdir -p "$logs"
 
-# The groups for the sanitizers and for `seeds`: all except `architecture` and `format`, which only check source text,
-# `decoders`, because `fuzz` tests the decoders, and `own-tools`, which is the part `commands`.
-groups=$(sed -nE 's/^([a-z0-9-]+) *\|.*/\1/p' Tests/Runner/groups.txt | grep -vxE 'architecture|format|decoders|own-tools' | xargs)
-
-passed=0 failed=0
+failed=0
 summary=()
 left() { echo $((deadline - SECONDS)); }
 includes() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 
-# part NAME COMMAND...: runs a command, prints its output, and adds its result to the total.
+# part NAME COMMAND...: runs a command, prints its output, and remembers its last line.
 part() {
-    local name=$1 since=$SECONDS result good bad
+    local name=$1 since=$SECONDS verdict=passed
     shift
     printf '\n==== %s (%d:%02d of %s h)\n' "$name" $((SECONDS / 3600)) $((SECONDS / 60 % 60)) "$hours"
-    "$@" 2>&1 | tee "$logs/$name.log"
-    result=$(grep -E '^[0-9]+ passed, [0-9]+ failed' "$logs/$name.log" | tail -n 1)
-    good=$(sed -nE 's/^([0-9]+) passed.*/\1/p' <<<"$result")
-    bad=$(sed -nE 's/.* ([0-9]+) failed.*/\1/p' <<<"$result")
-    passed=$((passed + ${good:-0})) failed=$((failed + ${bad:-1}))
-    summary+=("$(printf '%-16s %s in %d s' "$name" "${result:-no result, because it did not finish}" $((SECONDS - since)))")
+    "$@" 2>&1 | tee "$logs/$name.log" || verdict=FAILED failed=1
+    summary+=("$(printf '%-10s %s in %d s: %s' "$name" $verdict $((SECONDS - since)) "$(tail -n 1 "$logs/$name.log")")")
 }
 
 sanitized() {
-    # With a sanitizer, tests are ten to twenty times slower. `message-cost` and `whole-server` cannot run, because they
-    # replace malloc, and so does the sanitizer. The tests in `end-to-end` have time limits of their own.
-    # shellcheck disable=SC2046
-    ETCD_TEST_SANITIZE=$1 ETCD_TEST_SLOWER=10 ETCD_TEST_LOGS=$logs/$1 \
-        bash Tests/run.sh $(tr ' ' '\n' <<<"$groups" | grep -vxE 'message-cost|whole-server|end-to-end' | xargs)
+    # With a sanitizer, tests are ten to twenty times slower. Two programs cannot run, because they replace malloc, and so does
+    # the sanitizer. etcd's end-to-end tests have time limits of their own, and `fuzz` tests the decoders.
+    ETCD_TEST_SANITIZE=$1 ETCD_TEST_SLOWER=10 bash Tests/run.sh all -k 'not test_message_cost and not test_whole_server and not test_decoders and not test_end_to_end'
 }
 
-benchmarks() {
-    # shellcheck disable=SC2086
-    ETCD_BENCH=1 ETCD_BENCH_DIR=${ETCD_BENCH_DIR:-$logs/bench} ETCD_TEST_SLOWER=10 ETCD_TEST_LOGS=$logs/bench \
-        bash Tests/run.sh $groups
-}
+benchmarks() { ETCD_BENCH=1 ETCD_BENCH_DIR=${ETCD_BENCH_DIR:-$logs/bench} ETCD_TEST_SLOWER=10 bash Tests/run.sh all -m benchmark -n 0 -s; }
 
-commands() { ETCD_TEST_LONG=1 ETCD_TEST_SLOWER=10 ETCD_TEST_LOGS=$logs/commands bash Tests/run.sh own-tools; }
+full_size() { ETCD_TEST_LONG=1 ETCD_TEST_SLOWER=10 bash Tests/run.sh all -m ''; }
 
 # Runs rounds with new seeds until the time is up. Continues after a failed round, whose logs are kept.
 seeds() {
     local until=$1 round=1 count=${ETCD_LONG_SEEDS:-20000} first=${ETCD_LONG_FIRST_SEED:-$(date +%s)000}
     while ((round == 1 || SECONDS < until)); do
-        # shellcheck disable=SC2086
+        echo "$count seeds from $first"
         ETCD_TEST_LONG=1 ETCD_TEST_SEEDS=$count ETCD_TEST_FIRST_SEED=$first ETCD_TEST_SLOWER=100 \
-            ETCD_TEST_LOGS=$logs/seeds-$round part "seeds-$round" \
-            bash -c 'echo "seeds $ETCD_TEST_FIRST_SEED and the next $ETCD_TEST_SEEDS"; exec bash Tests/run.sh "$@"' round $groups
+            part "seeds-$round" bash Tests/run.sh all -k 'not test_tool_commands and not test_decoders'
         round=$((round + 1)) first=$((first + count))
     done
 }
@@ -109,15 +93,16 @@ fuzz() {
 }
 
 for name in "${parts[@]}"; do
-    if [[ ! $name =~ ^(seeds|fuzz|thread|address|bench|commands)$ ]]; then
-        echo "There is no part $name. The parts are: seeds fuzz thread address bench commands" >&2
+    if [[ ! $name =~ ^(seeds|fuzz|thread|address|bench|full|plain)$ ]]; then
+        echo "There is no part $name. The parts are: seeds fuzz thread address bench full plain" >&2
         exit 2
     fi
 done
+if includes plain; then part plain env PATH="$PWD/.toolchain/usr/bin:$PATH" swift test; fi
 if includes thread; then part thread sanitized thread; fi
 if includes address; then part address sanitized address; fi
 if includes bench; then part bench benchmarks; fi
-if includes commands; then part commands commands; fi
+if includes full; then part full full_size; fi
 if includes seeds; then
     share=1
     if includes fuzz; then share=2; fi
@@ -127,5 +112,4 @@ if includes fuzz; then fuzz; fi
 
 echo
 printf '%s\n' "${summary[@]}"
-echo "$passed passed, $failed failed"
-((failed == 0))
+exit $failed

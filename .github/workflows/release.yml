@@ -30,8 +30,8 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: bash Tutorials/scripts/install.sh
-      # This group makes the archive and tests it.
-      - run: bash .ci/run archive
+      # These tests make the archive.
+      - run: bash Tests/run.sh all Tests/Release
       - uses: actions/upload-artifact@v7
         with:
           name: archive-${{ matrix.runner }}

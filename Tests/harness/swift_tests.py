@@ -1,0 +1,23 @@
+"""swift_tests.py: runs some of the Swift tests. They are all in one program, which `swift test` would start only once at a time."""
+import os
+import re
+import subprocess
+from pathlib import Path
+
+from harness.servers import CHECKOUT, program
+
+#: The folder of each test target.
+MODULES = {
+    name: Path(CHECKOUT, folder)
+    for name, folder in re.findall(r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text())}
+
+
+def run_swift_tests(pattern, **variables):
+    """Runs the tests whose IDs match, and returns their output."""
+    done = subprocess.run([program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern], cwd=CHECKOUT,
+                          env=os.environ | variables | {"NO_COLOR": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace")
+    print(*(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)), sep="\n")
+    assert done.returncode == 0, f"`swift test -c release --filter '{pattern}'` repeats this"
+    assert re.search(r"Test run with [1-9]\d* test", done.stdout), "no test ran"
+    return done.stdout

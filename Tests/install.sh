@@ -1,0 +1,103 @@
+#!/usr/bin/env bash
+# Tests/install.sh: installs what the tests need. Tests/run.sh calls it.
+#
+#     bash Tests/install.sh        for the essential tests: a few packages, pytest in .venv, and etcd 3.5.16 in .debian
+#     bash Tests/install.sh all    for all others, too
+#
+# If nothing is missing, this needs neither the network nor root.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+export DEBIAN_FRONTEND=noninteractive
+debian=${ETCD_DEBIAN:-$PWD/.debian} log=.build/tests/install.log
+
+essential=(
+    python3-venv      # pytest and grpcio
+    protobuf-compiler # reads .proto files, and checks our encoding against its own
+    iproute2          # networks for single tests
+    xz-utils zstd     # recorded data
+)
+others=(
+    etcd-client etcd-server           # etcd 3.4
+    nghttp2-client                    # h2load, the load of benchmarks
+    dnsmasq-base                      # discovery in DNS
+    prometheus postgresql vip-manager # programs that use etcd; PostgreSQL is for Patroni
+    systemd busybox-static buildah    # the unit file, the archive and the image
+    gpg                               # signs a toolchain, for a test of its installation
+    chromium firefox-esr              # replays, the book, and the cluster in a browser tab
+    wasi-libc libclang-rt-14-dev-wasm32 # WebAssembly
+    strace valgrind                   # kill a program at a chosen system call, and count instructions
+    rustc default-jdk-headless        # templates of the course
+)
+
+# quietly WHAT COMMAND...: shows the output only if the command fails.
+quietly() {
+    echo "Installing $1"
+    "${@:2}" >"$log" 2>&1 </dev/null || { tail -n 15 "$log"; echo "Could not install $1. See $log."; exit 1; }
+}
+
+apt_install() {
+    local root=() policy=/usr/sbin/policy-rc.d ours= status=0
+    if ((EUID != 0)); then root=(sudo); fi
+    # Debian starts the servers that it installs, unless a policy file forbids it. The tests start their own.
+    if [[ ! -e $policy ]]; then
+        ours=yes
+        printf '#!/bin/sh\nexit 101\n' | "${root[@]}" tee "$policy" && "${root[@]}" chmod +x "$policy"
+    fi
+    "${root[@]}" apt-get update
+    "${root[@]}" apt-get install -y --no-install-recommends "$@" || status=$?
+    if [[ -n $ours ]]; then "${root[@]}" rm -f "$policy"; fi
+    return $status
+}
+
+packages() {
+    local name missing=()
+    for name; do
+        [[ $(dpkg-query -W -f='${Status}' "$name" 2>/dev/null) == 'install ok installed' ]] || missing+=("$name")
+    done
+    if ((${#missing[@]} > 0)); then quietly "${missing[*]}" apt_install "${missing[@]}"; fi
+}
+
+# has FOLDER NAME...: whether all these packages were installed in the folder.
+has() {
+    local name
+    for name in "${@:2}"; do grep -qsxF "$name" "$1/installed" || return; done
+}
+
+# release NAME PACKAGE...: unpacks packages of another Debian release.
+release() {
+    has "$debian/$1" "${@:2}" && return
+    quietly "${*:2} of Debian $1" bash Tests/debian.sh "$debian/$1" "$@"
+    printf '%s\n' "${@:2}" >"$debian/$1/installed"
+}
+
+# python_packages LIST [FOLDER]: installs a list of pyproject.toml in .venv, or by itself in the folder.
+python_packages() {
+    local names folder=${2:-.venv}
+    mapfile -t names < <(.venv/bin/python -c 'import sys, tomllib
+project = tomllib.load(sys.stdin.buffer)["project"]
+print(*(project | project["optional-dependencies"])[sys.argv[1]], sep="\n")' "$1" <Tests/pyproject.toml)
+    has "$folder" "${names[@]}" && return
+    quietly "${names[*]}" env -u PYTHONPATH .venv/bin/python -m pip install ${2:+--no-deps --upgrade --target "$2"} "${names[@]}"
+    printf '%s\n' "${names[@]}" >>"$folder/installed"
+}
+
+command -v dpkg-query >/dev/null || { echo 'The tests of processes need Debian 12. `swift test` runs without it.'; exit 1; }
+mkdir -p .build/tests
+bash Tutorials/scripts/install.sh >"$log" || { cat "$log"; exit 1; }
+packages "${essential[@]}"
+# Debian's own Python, because tests run Patroni as another user, who may not be able to read a private one.
+[[ -e .venv/bin/pip ]] || quietly 'a virtual environment for Python' /usr/bin/python3 -m venv .venv
+python_packages dependencies
+if [[ ${1:-} != all ]]; then
+    release trixie etcd-server etcd-client
+    exit
+fi
+
+packages "${others[@]}"
+python_packages all
+for library in etcd3 aetcd; do python_packages $library .venv/clients/$library; done
+release trixie etcd-server etcd-client golang-1.24-go golang-etcd-server-dev golang-github-stretchr-testify-dev # etcd's end-to-end tests
+release forky etcd-server etcd-client docker-compose # etcd 3.5.30 or later
+quietly mdbook bash Tutorials/scripts/book/tool.sh mdbook
+quietly actionlint bash Tutorials/scripts/book/tool.sh actionlint
+quietly Kubernetes bash Tutorials/scripts/kubernetes.sh --yes

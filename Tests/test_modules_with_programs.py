@@ -1,0 +1,25 @@
+"""test_modules_with_programs.py: the Swift tests that `swift test` leaves out, because they need other programs, or take long."""
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from harness.swift_tests import MODULES, run_swift_tests
+
+pytestmark = pytest.mark.slow
+
+
+def files_that_need_programs(module):
+    return [file.name for file in MODULES[module].glob("*.swift") if ".needsOtherPrograms" in file.read_text()]
+
+
+@pytest.mark.releases
+@pytest.mark.parametrize("module", list(filter(files_that_need_programs, MODULES)))
+def test_the_swift_tests_with_other_programs_pass(module):
+    files = "|".join(map(re.escape, files_that_need_programs(module)))
+    assert " skipped" not in run_swift_tests(rf"^{module}\..*/({files}):", ETCD_OTHER_PROGRAMS="1")
+
+
+def test_simulated_clusters_keep_their_guarantees_with_a_thousand_seeds():
+    run_swift_tests(r"^SimulationTests\.(RandomFaultTests/(rules|versions)\(|DamagedLogTests)", ETCD_TEST_SEEDS=os.environ.get("ETCD_TEST_SEEDS", "1000"))

@@ -1,0 +1,20 @@
+"""test_style.py: the rules for the text of the code. Tests/Architecture has those that are our own."""
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness.servers import CHECKOUT
+
+pytestmark = pytest.mark.essential
+FOLDERS = ["Sources", "Tests", "Tutorials", "Visualizer"]
+
+
+def test_the_swift_is_as_swift_format_would_leave_it():
+    subprocess.run(["swift", "format", "lint", "--strict", "--parallel", "--recursive", "Package.swift", *FOLDERS], cwd=CHECKOUT, check=True)
+
+
+def test_the_python_passes_ruff():
+    files = [file for folder in FOLDERS for file in Path(CHECKOUT, folder).rglob("*") if file.is_file()]
+    programs = [file for file in files if not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
+    subprocess.run(["ruff", "check", "--config", "Tests/pyproject.toml", *FOLDERS, *programs], cwd=CHECKOUT, check=True)
