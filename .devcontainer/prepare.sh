@@ -23,7 +23,5 @@ if archive=$(download 2>/dev/null); then
     bash Tutorials/quickstart.sh --archive "$archive"
 else
     echo 'No release was found, so the programs are built.'
-    bash Tutorials/scripts/install.sh
-    PATH=$PWD/.toolchain/usr/bin:$PATH swift build -c release
     bash Tutorials/quickstart.sh
 fi

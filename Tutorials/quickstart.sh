@@ -7,7 +7,7 @@
 # Each command is printed after a `$` before it runs, so you can also type them yourself. These are the steps:
 #
 #     install  what a build needs, if it is missing (install.sh): Debian packages and a Swift toolchain
-#     build    `playground`, which starts clusters and breaks them, with the server and the client `etcdctl`
+#     build    the server, its tools, and `playground`, which starts clusters and breaks them
 #     start    three members, each a process of its own
 #     use      write and read keys
 #     crash    kill the leader (kill -9) while clients write, and check that no confirmed write is lost
@@ -72,10 +72,11 @@ else
     chapter 'install'
     bash Tutorials/scripts/install.sh
     PATH=$PWD/.toolchain/usr/bin:$PATH
-    chapter 'build: a few minutes the first time'
+    chapter 'build: about ten minutes the first time'
+    echo "Meanwhile, open $PWD/Visualizer/Pictures/cluster.html in a browser. It runs the same code, and needs no build."
     # If the tests run with a sanitizer, they have already built the programs with the flags for it.
     if [[ -z ${ETCD_TEST_SANITIZE:-} ]]; then
-        show swift build -c release --product playground
+        show swift build -c release
     fi
     programs=.build/${ETCD_TEST_SANITIZE:+$ETCD_TEST_SANITIZE/}release
 fi
