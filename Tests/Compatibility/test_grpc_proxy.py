@@ -1,10 +1,7 @@
 """test_grpc_proxy.py: clients get the same through `etcd grpc-proxy`, and the members have less to do.
 
-    python3 test_grpc_proxy.py [NAME ...]    all scenarios, or only these functions
-
 Three members are behind most proxies. Their own metrics show how many watches, renewals and reads have reached them.
-The scenarios share the cluster, so the one that enables auth comes last. test_client_libraries.py uses two client libraries
-through a proxy.
+test_client_libraries.py uses two client libraries through a proxy.
 """
 import json
 import os
@@ -14,127 +11,43 @@ import signal
 import ssl
 import subprocess
 import threading
-import traceback
-import urllib.error
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from types import SimpleNamespace
 
 import grpc
+import pytest
+from proxy_clients import Client, Stream, Watch, etcdctl, metric, own, page, watchers
 
-from harness import results
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.servers import CERTIFICATES_SCRIPT, ETCDCTL, GRPC_OPTIONS, PROGRAMS, Proxy, Server, free_ports, work_directory
+from harness.servers import ETCDCTL, IS_LONG, PROGRAMS, Proxy, Server, at_end, certificates, free_ports, program, work_directory
 
-SCENARIOS = []
-Code = grpc.StatusCode
-
-
-def scenario(function):
-    SCENARIOS.append(function)
-    return function
+pytestmark = pytest.mark.etcd
 
 
-class Client:
-    """One connection, with the token of a user."""
-
-    def __init__(self, server, token=None, options=()):
-        self.channel = grpc.insecure_channel(server.address, GRPC_OPTIONS + list(options))
-        self.metadata = [("token", token)] if token else []
-
-    def ask(self, call, **fields):
-        method = METHODS[call]
-        request = method.request(**fields).SerializeToString()
-        return method.response.FromString(self.channel.unary_unary(method.path)(request, timeout=PATIENCE, metadata=self.metadata))
-
-    def put(self, key, value=b"", **fields):
-        return self.ask("Put", key=key, value=value, **fields).header.revision
-
-    def values(self, key, **fields):
-        return [pair.value for pair in self.ask("Range", key=key, **fields).kvs]
-
-    def error(self, call, **fields):
-        try:
-            return f"no error: {self.ask(call, **fields)}"
-        except grpc.RpcError as error:
-            return error.details()
+@pytest.fixture(scope="module")
+def cluster():
+    """Shared by the tests, which use different keys. Tests with short leases use `server`, because here a lease outlasts an election."""
+    return Cluster(["ours"] * 3, STEADY).start()
 
 
-class Stream:
-    """A call with many messages. It reads only in `next`."""
+@pytest.fixture
+def start():
+    """Starts a proxy in front of some members. It must survive the test."""
+    proxies = []
 
-    def __init__(self, client, call, metadata=()):
-        self.method, self.requests = METHODS[call], queue.Queue()
-        self.call = client.channel.stream_stream(self.method.path)(iter(self.requests.get, None), timeout=3 * PATIENCE,
-                                                                    metadata=client.metadata + list(metadata))
-
-    def send(self, **fields):
-        self.requests.put(self.method.request(**fields).SerializeToString())
-        return self
-
-    def next(self):
-        return self.method.response.FromString(next(self.call))
-
-    def close(self):
-        self.requests.put(None)
-        self.call.cancel()
-
-
-class Watch(Stream):
-    def __init__(self, client, key, metadata=(), **fields):
-        super().__init__(client, "Watch", metadata)
-        self.created = self.add(key, **fields).next()
-
-    def add(self, key, **fields):
-        return self.send(create_request=pb.WatchCreateRequest(key=key, **fields))
-
-    def until(self, revision):
-        """The revisions of all events up to this one."""
-        found = []
-        while not found or found[-1] < revision:
-            reply = self.next()
-            assert not reply.canceled, reply
-            found += [event.kv.mod_revision for event in reply.events]
-        return [one for one in found if one <= revision]
-
-
-def page(server, path, scheme="http", context=None):
-    try:
-        with urllib.request.urlopen(f"{scheme}://{server.address}{path}", timeout=PATIENCE, context=context) as response:
-            return response.status, response.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
-
-
-def metric(server, name, path="/metrics"):
-    return sum(float(line.split()[-1]) for line in page(server, path)[1].splitlines() if re.match(rf"{name}[ {{]", line))
-
-
-def own(proxy, name):
-    return metric(proxy, "etcd_grpc_proxy_" + name, "/proxy/metrics")
-
-
-def watchers():
-    return sum(metric(member, "etcd_debugging_mvcc_watcher_total") for member in cluster.members)
-
-
-def start(*flags, members=None):
-    proxies.append(Proxy(members or cluster.members, flags))
-    return proxies[-1].start()
-
-
-def etcdctl(proxy, *words, text=""):
-    done = subprocess.run([ETCDCTL, f"--endpoints={proxy.address}", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words],
-                          input=text, capture_output=True, text=True, env={}, timeout=2 * PATIENCE)
-    return done.stdout + done.stderr
+    def start(members, *flags):
+        proxies.append(Proxy(members, flags))
+        return proxies[-1].start()
+    yield start
+    assert all(proxy.process is None or proxy.process.poll() is None for proxy in proxies), "a proxy has ended"
 
 
 # ---- Watches ------------------------------------------------------------------------------------------------
 
-@scenario
-def equal_watches():
-    """2,000 equal watchers are one at the members, and each receives each event"""
-    proxy = start()
+def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event(cluster, start):
+    proxy = start(cluster.members)
     client = Client(proxy)
     streams = [Watch(Client(proxy), b"equal") for _ in range(4)]
     for stream in streams:
@@ -143,7 +56,7 @@ def equal_watches():
     for stream in streams:
         assert [stream.next().watch_id for _ in range(499)] == list(range(1, 500))
     different = Watch(client, b"equal", prev_kv=True)
-    wait_for(lambda: watchers() == 2, "one watch of each kind")
+    wait_for(lambda: watchers(cluster) == 2, "one watch of each kind")
     assert own(proxy, "watchers_coalescing_total") == 1999
     revisions = [client.put(b"equal", b"1"), client.put(b"equal", b"2")]
     for stream in streams:
@@ -157,12 +70,11 @@ def equal_watches():
     events = different.next().events
     assert (events[1] if len(events) > 1 else different.next().events[0]).prev_kv.value == b"1"
     different.close()
-    wait_for(lambda: watchers() == 0, "the end of the watches")
+    wait_for(lambda: watchers(cluster) == 0, "the end of the watches")
 
 
-@scenario
-def watch_requests():
-    """IDs, cancellations, progress, fragments and compactions are answered as by a member"""
+def test_watch_requests_are_answered_as_by_a_member(cluster, start):
+    """IDs, cancellations, progress, fragments and compactions."""
     def conversation(server, key):
         client = Client(server)
         first = client.put(key + b"0")
@@ -186,14 +98,12 @@ def watch_requests():
         assert replies[-1].compact_revision == last
         watch.close()
         return [(reply.watch_id, reply.created, reply.canceled, reply.cancel_reason, len(reply.events)) for reply in replies]
-    direct, proxied = conversation(cluster.members[0], b"direct"), conversation(start(), b"proxied")
-    assert direct == proxied, (direct, proxied)
+    direct, proxied = conversation(cluster.members[0], b"direct"), conversation(start(cluster.members), b"proxied")
+    assert direct == proxied
 
 
-@scenario
-def slow_client():
-    """a client that reads nothing delays no other, is not buffered for, and misses nothing"""
-    proxy = start()
+def test_a_watcher_that_reads_nothing_delays_no_other_is_not_buffered_for_and_misses_nothing(cluster, start):
+    proxy = start(cluster.members)
     client = Client(proxy)
     slow = Watch(Client(proxy, options=[("grpc.http2.bdp_probe", 0)]), b"slow")
     fast = Watch(client, b"slow")
@@ -208,10 +118,8 @@ def slow_client():
     assert slow.until(last) == fast.until(last) == [last]
 
 
-@scenario
-def different_revisions():
-    """a watcher neither repeats nor misses events when it moves between watches at different revisions"""
-    proxy = start()
+def test_a_watcher_neither_repeats_nor_misses_events_when_it_moves_between_watches(cluster, start):
+    proxy = start(cluster.members)
     client = Client(proxy)
     old = [client.put(b"lag") for _ in range(3)]
     for member in cluster.members:
@@ -219,22 +127,20 @@ def different_revisions():
     now = Watch(client, b"lag")
     past, future = Watch(client, b"lag", start_revision=old[1]), Watch(client, b"lag", start_revision=old[-1] + 3)
     assert past.until(old[-1]) == old[1:]
-    wait_for(lambda: watchers() == 1, "one watch")
+    wait_for(lambda: watchers(cluster) == 1, "one watch")
     new = [client.put(b"lag") for _ in range(4)]
     assert (now.until(new[-1]), past.until(new[-1]), future.until(new[-1])) == (new, new, new[2:])
 
 
 # ---- Leases, the cache, and everything else -----------------------------------------------------------------
 
-@scenario
-def keep_alives():
-    """600 keep-alives cause few renewals, and a lease expires when its clients stop"""
-    proxy = start(members=[single])
+def test_600_keep_alives_cause_few_renewals_and_a_lease_expires_when_they_stop(server, start):
+    proxy = start([server])
     client = Client(proxy)
     leases = [client.ask("LeaseGrant", TTL=ttl).ID for ttl in (1000, 2000)]
     streams = [Stream(Client(proxy), "LeaseKeepAlive") for _ in range(3)]
     assert [stream.send(ID=5).next().TTL for stream in streams] == [0] * 3
-    before = metric(single, "etcd_debugging_lease_renewed_total")
+    before = metric(server, "etcd_debugging_lease_renewed_total")
     proxy.process.send_signal(signal.SIGSTOP)
     for stream in streams:
         for lease in leases * 100:
@@ -245,19 +151,16 @@ def keep_alives():
     for stream in streams:
         replies = [pb.LeaseKeepAliveResponse.FromString(reply) for reply in stream.call]
         assert sorted((reply.TTL, reply.ID) for reply in replies) == [(1000, leases[0])] * 100 + [(2000, leases[1])] * 100
-    renewals = metric(single, "etcd_debugging_lease_renewed_total") - before
+    renewals = metric(server, "etcd_debugging_lease_renewed_total") - before
     assert 2 <= renewals <= 30, renewals
     short = client.ask("LeaseGrant", TTL=2).ID
     Stream(client, "LeaseKeepAlive").send(ID=short).next()
     wait_for(lambda: client.ask("LeaseTimeToLive", ID=short).TTL == -1, "the lease to expire")
-    return f"{renewals:.0f} renewals"
 
 
-@scenario
-def cache():
-    """serializable reads come from the cache until a write changes their keys, or their time is over"""
+def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cluster, start):
     member = cluster.members[0]
-    proxy = start("--cache-ttl=1h", members=[member])
+    proxy = start([member], "--cache-ttl=1h")
     client, direct = Client(proxy), Client(member)
     def read():
         return client.values(b"cache/", range_end=b"cache0", serializable=True)
@@ -278,7 +181,7 @@ def cache():
     for number in range(2100):
         client.values(b"%d" % number, serializable=True)
     assert own(proxy, "cache_keys_total") == 2048
-    client = Client(start(members=[member]))
+    client = Client(start([member]))
     assert read() == [b"4"]
     direct.put(b"cache/c", b"5")
     wait_for(lambda: read() == [b"5"], "the entry to expire")
@@ -294,6 +197,8 @@ class Puppet:
         self.server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler("etcdserverpb.KV", handlers)])
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         self.server.start()
+        at_end(self.clients.shutdown, wait=False)
+        at_end(self.server.stop, 0)
 
     def wait(self, request, context):
         replies = queue.Queue()
@@ -313,11 +218,9 @@ class Puppet:
         return result.result().header.revision
 
 
-@scenario
-def late_replies():
-    """the cache keeps no reply that a write has overtaken, or that lacks a write; reads can be kept in order"""
+def test_the_cache_keeps_no_reply_that_a_write_has_overtaken_or_that_lacks_a_write(start):
     member = Puppet()
-    client = Client(start("--cache-ttl=1h", members=[member]))
+    client = Client(start([member], "--cache-ttl=1h"))
     overtaken = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
     read = member.take()
     member.ask(client, "Put", 6)
@@ -325,20 +228,21 @@ def late_replies():
     assert overtaken.result().header.revision == 5
     assert [member.ask(client, "Range", revision, serializable=True) for revision in (4, 6)] == [4, 6]
     assert client.ask("Range", key=b"a", serializable=True).header.revision == 6
-    client = Client(start("--cache-ttl=1h", "--experimental-serializable-ordering", members=[member]))
+
+
+def test_serializable_reads_can_be_kept_in_order(start):
+    member = Puppet()
+    client = Client(start([member], "--cache-ttl=1h", "--experimental-serializable-ordering"))
     assert [member.ask(client, "Range", 7, serializable=True), member.ask(client, "Range", 9)] == [7, 9]
     ordered = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
     member.reply(member.take(), 8)
     again = member.take()
     member.reply(again, 9)
     assert not pb.RangeRequest.FromString(again[0]).serializable and ordered.result().header.revision == 9
-    member.server.stop(0)
 
 
-@scenario
-def unread_lists():
-    """a client that reads none of its 60 long lists delays no other, and most of them wait for memory"""
-    proxy = start("--max-client-memory-bytes=200000000", members=cluster.members[:1])
+def test_a_client_that_reads_none_of_60_long_lists_delays_no_other_and_most_of_them_wait_for_memory(cluster, start):
+    proxy = start(cluster.members[:1], "--max-client-memory-bytes=200000000")
     client, slow = Client(proxy), Client(proxy, options=[("grpc.http2.bdp_probe", 0)])
     for number in range(2):
         client.put(b"list/%d" % number, b"x" * 500_000)
@@ -351,11 +255,9 @@ def unread_lists():
         assert list(pool.map(lambda call: [len(pb.RangeResponse.FromString(reply).kvs) for reply in call], calls)) == [[2]] * 60
 
 
-@scenario
-def many_streams():
-    """a client with more watchers and calls than a member allows on one connection blocks no other"""
+def test_a_client_with_more_streams_than_a_member_allows_on_a_connection_blocks_no_other(start):
     member = Server("ours", flags=["--max-concurrent-streams=25"]).start()
-    proxy = start(members=[member])
+    proxy = start([member])
     greedy, client = Client(proxy), Client(proxy)
 
     def descriptors():
@@ -379,10 +281,8 @@ def many_streams():
     member.stop()
 
 
-@scenario
-def namespace():
-    """a namespace has its own keys, watches, locks and elections"""
-    proxy = start("--namespace=app/")
+def test_a_namespace_has_its_own_keys_watches_locks_and_elections(cluster, start):
+    proxy = start(cluster.members, "--namespace=app/")
     client, direct = Client(proxy), Client(cluster.members[0])
     lease = client.ask("LeaseGrant", TTL=1000).ID
     watch = Watch(client, b"", range_end=b"\0", prev_kv=True, start_revision=direct.put(b"app", b"before"))
@@ -408,10 +308,8 @@ def namespace():
     assert direct.values(b"app", range_end=b"app1") == [b"before", b"after"]
 
 
-@scenario
-def other_calls():
-    """snapshots, limits, malformed requests and the cancellation of a lock pass through"""
-    proxy = start("--max-send-bytes=1000000")
+def test_snapshots_limits_and_malformed_requests_pass_through(cluster, start):
+    proxy = start(cluster.members, "--max-send-bytes=1000000")
     client, file = Client(proxy), os.path.join(work_directory(), "snapshot.db")
     for _ in range(8):
         client.put(b"large", b"x" * 900_000)
@@ -419,10 +317,13 @@ def other_calls():
     assert "larger than max" in client.error("Put", key=b"large", value=b"x" * 1_000_001)
     assert "lease not found" in client.error("LeaseRevoke", ID=5)
     for name in ("Put", "Watch", "LeaseKeepAlive"):
-        try:
-            raise AssertionError(list(client.channel.unary_stream(METHODS[name].path)(b"\x0a\xff", timeout=PATIENCE)))
-        except grpc.RpcError as error:
-            assert error.code() is Code.INTERNAL, error
+        with pytest.raises(grpc.RpcError) as raised:
+            list(client.channel.unary_stream(METHODS[name].path)(b"\x0a\xff", timeout=PATIENCE))
+        assert raised.value.code() is grpc.StatusCode.INTERNAL, name
+
+
+def test_a_client_that_cancels_its_call_leaves_the_queue_of_a_lock(cluster, start):
+    client = Client(start(cluster.members))
     first, second = (client.ask("LeaseGrant", TTL=1000).ID for _ in range(2))
     client.ask("Lock", name=b"queue", lease=first)
     waiting = client.channel.unary_unary(METHODS["Lock"].path).future(pb.LockRequest(name=b"queue", lease=second).SerializeToString())
@@ -431,54 +332,54 @@ def other_calls():
     wait_for(lambda: len(client.values(b"queue/", range_end=b"queue0")) == 1, "it to leave")
 
 
-@scenario
-def resolver():
-    """the list of members has the proxies that are running"""
+def test_the_list_of_members_has_the_proxies_that_are_running(cluster, server, start):
     def listed(proxy):
         return sorted(url for member in Client(proxy).ask("MemberList").members for url in member.clientURLs)
-    alone = start()
+    alone = start(cluster.members)
     assert listed(alone) == [alone.address]
-    first, second = (start("--resolver-prefix=proxies", "--resolver-ttl=2", members=[single]) for _ in range(2))
+    first, second = (start([server], "--resolver-prefix=proxies", "--resolver-ttl=2") for _ in range(2))
     wait_for(lambda: listed(first) == sorted([first.address, second.address]), "both proxies")
-    direct = Client(single)
+    direct = Client(server)
     entry, = wait_for(lambda: direct.ask("Range", key=f"proxies/{first.address}".encode()).kvs, "the key of a proxy")
     assert json.loads(entry.value) == {"Op": 0, "Addr": first.address, "Metadata": '{"name":"%s"}' % os.uname().nodename}
     second.kill()
     direct.error("LeaseRevoke", ID=entry.lease)
-    wait_for(lambda: [pair.key for pair in direct.ask("Range", key=b"proxies/", range_end=b"proxies0").kvs] == [entry.key], "one registered proxy")
+    wait_for(lambda: [pair.key for pair in direct.ask("Range", key=b"proxies/", range_end=b"proxies0").kvs] == [entry.key], "one proxy")
 
 
-@scenario
-def pages_and_flags():
-    """/health, /metrics, --metrics-addr, and mistakes in the flags"""
+def test_health_and_metrics_are_served_on_both_addresses(cluster, start):
     port, = free_ports(1)
-    proxy = start(f"--metrics-addr=http://127.0.0.1:{port}")
-    for server in (proxy, type("Pages", (), {"address": f"127.0.0.1:{port}"})):
+    proxy = start(cluster.members, f"--metrics-addr=http://127.0.0.1:{port}")
+    for server in (proxy, SimpleNamespace(address=f"127.0.0.1:{port}")):
         wait_for(lambda: page(server, "/health") == page(server, "/proxy/health") == (200, '{"health":"true","reason":""}'), "health")
         text = wait_for(lambda: "etcd_server_has_leader 1" in (text := page(server, "/metrics")[1]) and text, "the metrics of a member")
         assert len(re.findall(r"^etcd_grpc_proxy_\w+ 0$", text, re.MULTILINE)) == 5
-    real = subprocess.run([PROGRAMS["real"], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
-    ours = subprocess.run([PROGRAMS["ours"], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
+
+
+def test_the_help_has_all_flags_of_etcd():
+    real, ours = (subprocess.run([PROGRAMS[kind], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
+                  for kind in ("real", "ours"))
     flags = set(re.findall(r"^ +(--[a-z-]+)", real, re.MULTILINE))
-    assert len(flags) > 30 and flags <= set(re.findall(r"--[a-z-]+", ours)), ours
-    for flag, message in (("--resolver-prefix=a", "invalid resolver-ttl 0"), ("--resolver-ttl=5", "invalid resolver-prefix"), ("--nothing", "unknown flag"),
-                          (f"--listen-addr={proxy.address}", "address already in use"), ("--endpoints=ftp://a:1", "scheme")):
-        done = subprocess.run([PROGRAMS["ours"], "grpc-proxy", "start", flag], capture_output=True, text=True, timeout=PATIENCE)
-        assert done.returncode == 1 and message in done.stderr, done
+    assert len(flags) > 30 and flags <= set(re.findall(r"--[a-z-]+", ours))
 
 
-@scenario
-def encryption():
-    """TLS with client certificates on both sides, and --auto-tls"""
-    os.chdir(work_directory())
-    subprocess.run(["bash", CERTIFICATES_SCRIPT, "."], check=True, capture_output=True)
+def test_a_mistake_in_the_flags_is_reported(server):
+    for flag, message in (("--resolver-prefix=a", "invalid resolver-ttl 0"), ("--resolver-ttl=5", "invalid resolver-prefix"),
+                          ("--nothing", "unknown flag"), (f"--listen-addr={server.address}", "address already in use"),
+                          ("--endpoints=ftp://a:1", "scheme")):
+        done = subprocess.run([program("etcd"), "grpc-proxy", "start", flag], capture_output=True, text=True, timeout=PATIENCE)
+        assert done.returncode == 1 and message in done.stderr, flag
+
+
+def test_tls_works_with_client_certificates_on_both_sides_and_with_auto_tls(start, monkeypatch):
+    monkeypatch.chdir(certificates())
     subprocess.run("openssl req -new -key alice.key -subj /O=proxies | openssl x509 -req -CA ca.pem -CAkey ca.key -days 2 -out nameless.pem",
                    shell=True, check=True, capture_output=True)
     files = ["--cert-file=server.pem", "--key-file=server.key", "--trusted-ca-file=ca.pem"]
-    secure = Cluster(["ours"], files, credentials=grpc.ssl_channel_credentials(*(open(name, "rb").read() for name in ("ca.pem", "alice.key", "alice.pem"))),
-                     peer_scheme="http").start()
+    credentials = grpc.ssl_channel_credentials(*(Path(name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
+    secure = Cluster(["ours"], files, credentials=credentials, peer_scheme="http").start()
     towards_members = ["--cacert=ca.pem", "--cert=nameless.pem", "--key=alice.key"]
-    proxy = start(*files, "--client-crl-file=revoked.crl", *towards_members, members=secure.members)
+    proxy = start(secure.members, *files, "--client-crl-file=revoked.crl", *towards_members)
     assert etcdctl(proxy, "--cacert=ca.pem", "--cert=alice.pem", "--key=alice.key", "put", "secret", "1") == "OK\n"
     for name in ("alice", "stranger", "revoked", None):
         context = ssl.create_default_context(cafile="ca.pem")
@@ -490,21 +391,19 @@ def encryption():
         except OSError:
             is_served = False
         assert is_served == (name == "alice"), name
-    automatic = start("--auto-tls", "--data-dir=automatic", *towards_members, members=secure.members)
+    automatic = start(secure.members, "--auto-tls", "--data-dir=automatic", *towards_members)
     assert etcdctl(automatic, "--cacert=automatic/fixtures/proxy/cert.pem", "get", "secret") == "secret\n1\n"
-    distrustful = start("--cacert=other-ca.pem", *towards_members[1:], members=secure.members)
+    distrustful = start(secure.members, "--cacert=other-ca.pem", *towards_members[1:])
     assert "certificate" in Client(distrustful).error("Range", key=b"secret")
-    secure.close()
 
 
 # ---- Failures and users -------------------------------------------------------------------------------------
 
-@scenario
-def killed_member():
-    """watches, keep-alives, reads and etcdctl continue when the leader is killed; without a majority, the proxy says so"""
+def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
+    """Without a majority, the proxy reports that it is unhealthy."""
     # The shared cluster takes long to notice that its leader is gone.
     cluster = Cluster(["ours"] * 3).start()
-    proxy = start(members=cluster.members)
+    proxy = start(cluster.members)
     client, keys = Client(proxy), [b"kill%d" % number for number in range(6)]
     lease, first = retry(lambda: client.ask("LeaseGrant", TTL=1000).ID, "a grant"), retry(lambda: client.put(b"start"), "a write") + 1
     for member in cluster.members:
@@ -512,17 +411,23 @@ def killed_member():
     renewals = Stream(client, "LeaseKeepAlive")
     command = subprocess.Popen([ETCDCTL, f"--endpoints={proxy.address}", "watch", "--prefix", "kill", f"--rev={first}", "-w", "json"], env={},
                                stdout=subprocess.PIPE, text=True)
+    at_end(command.kill)
     stop = threading.Event()
+
     def write():
-        while not stop.wait(0.002):
+        while not stop.wait(0.002 if IS_LONG else 0.01):
             client.error("Put", key=b"kill9")
     writer = threading.Thread(target=write)
     writer.start()
     try:
         # Different ends make different watches, so that each member has some.
         watches = [Watch(client, b"kill", range_end=b"kill:" + key, start_revision=first) for key in keys * 2]
-        leader = wait_for(lambda: metric(member := cluster.leader(), "etcd_debugging_mvcc_watcher_total") and member
-                          or watches.append(Watch(client, b"kill", range_end=b"kill;%d" % len(watches), start_revision=first)), "a watch at the leader")
+
+        def leader_with_a_watch():
+            if metric(member := cluster.leader(), "etcd_debugging_mvcc_watcher_total"):
+                return member
+            watches.append(Watch(client, b"kill", range_end=b"kill;%d" % len(watches), start_revision=first))
+        leader = wait_for(leader_with_a_watch, "a watch at the leader")
         wait_for(lambda: client.ask("Range", key=b"start").header.revision > first + 50, "events before the failure")
         leader.kill()
         assert all(client.values(b"start", serializable=True, limit=limit) == [b""] for limit in range(1, 7))
@@ -544,25 +449,22 @@ def killed_member():
     second = cluster.leader()
     second.kill()
     wait_for(lambda: page(proxy, "/health")[0] == 503, "the proxy to be unhealthy")
-    try:
-        raise AssertionError(strict.next())
-    except grpc.RpcError as error:
-        assert error.details() == "etcdserver: no leader", error
+    with pytest.raises(grpc.RpcError) as raised:
+        strict.next()
+    assert raised.value.details() == "etcdserver: no leader"
     for member in (leader, second):
         member.spawn()
     last = retry(lambda: client.put(b"kill7"), "a write")
     assert all(watch.until(last)[-1] == last for watch in watches)
-    cluster.close()
-    return f"{len(watches)} watchers, {len(history)} events each"
 
 
-@scenario
-def users():
-    """neither the cache nor a shared watch shows data to a client that may not read it"""
-    proxy = start("--cache-ttl=1h")
+def test_neither_the_cache_nor_a_shared_watch_shows_data_to_a_client_that_may_not_read_it(start):
+    cluster = Cluster(["ours"] * 3, ["--bcrypt-cost=4", *STEADY]).start()
+    proxy = start(cluster.members, "--cache-ttl=1h")
     nobody, direct = Client(proxy), Client(cluster.leader())
     direct.put(b"private", b"1")
-    earlier = Watch(nobody, b"private")
+    # This watch began before auth was enabled. No later client may share it.
+    Watch(nobody, b"private")
     for name in ("root", "alice", "bob"):
         direct.ask("UserAdd", name=name, password="pw")
         direct.ask("RoleAdd", name=name)
@@ -575,7 +477,8 @@ def users():
         for member in cluster.members:
             retry(lambda: Client(member, root.metadata[0][1]).ask("Range", key=b"all have applied it"), "a read")
     settle()
-    watches = [Watch(alice, b"private") for _ in range(2)]
+    for _ in range(2):
+        Watch(alice, b"private")
     assert alice.values(b"private", serializable=True) == alice.values(b"private", serializable=True) == [b"1"]
     assert own(proxy, "cache_hits_total") == 1
     for client, error in ((bob, "permission denied"), (nobody, "user name is empty"), (Client(proxy, "forged.1"), "invalid auth token")):
@@ -586,26 +489,3 @@ def users():
     settle()
     assert Watch(alice, b"private").created.canceled and "permission denied" in alice.error("Range", key=b"private", serializable=True)
     assert etcdctl(proxy, "--user=root:pw", "get", "private") == "private\n1\n"
-    for watch in watches + [earlier]:
-        watch.close()
-
-
-def with_proxies(function):
-    """Runs a scenario, whose proxies must survive it."""
-    try:
-        figures = function()
-        assert all(proxy.process is None or proxy.process.poll() is None for proxy in proxies), "a proxy has ended"
-        return function.__doc__ + (f" ({figures})" if figures else "")
-    except Exception as error:
-        raise AssertionError(f"{function.__doc__}\n{traceback.format_exc()}{proxies[-1].tail(5) if proxies else ''}") from error
-    finally:
-        while proxies:
-            proxies.pop().kill()
-
-
-cluster, proxies = Cluster(["ours"] * 3, ["--bcrypt-cost=4", *STEADY]).start(), []
-#: For leases that expire soon. In the cluster, they last longer than its election timeout.
-single = Server("ours").start()
-for function in results.chosen(SCENARIOS):
-    results.run(with_proxies, function, name=function.__name__)
-results.finish()

@@ -7,16 +7,23 @@ makes later lines differ, too.
 import os
 import re
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 
-from harness import differences, results
+import pytest
+
+from harness import differences
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
-from harness.servers import CERTIFICATES_SCRIPT, PROGRAMS, Server, free_ports, work_directory
+from harness.servers import Server, certificates, free_ports, program, work_directory
+from harness.v2 import OLD_ETCDCTL, ask
 
-TOOLS = {"ours": os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdctl"), "old": os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")}
+pytestmark = pytest.mark.releases
+
+TOOLS = {"ours": program("etcdctl"), "old": OLD_ETCDCTL}
+NOBODY = "http://127.0.0.1:2"
+QUICK_ELECTION = ["--election-timeout=500", "--heartbeat-interval=50"]
 #: `e` is the tool. `index` prints the index of a key, and `lines N COMMAND` interrupts a command when it has printed N lines.
 #: The warning with which our tool begins does not count.
 FUNCTIONS = r"""
+PRINT_EVENT='echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX'
 e() { "$TOOL" --timeout 60s --total-timeout 60s "$@"; }
 index() { e -o extended get "$1" | sed -n 's/Modified-Index: //p'; }
 lines() {
@@ -59,7 +66,7 @@ e rm --with-value wrong /message; e rm --with-index 1 /message; e rm --with-valu
 e set /w/a 1; i=$(index /w/a); e set /w/a 2; e mkdir /w/d; e rm /w/a; e set /w/b 3; e watch --after-index $i /w/a; echo $i >index
 e watch -r --after-index $(($(cat index) + 1)) /w; e -o json watch --after-index $(cat index) /w/a --no-sync
 lines 6 watch -f -r --after-index $(cat index) /w
-lines 1 exec-watch --after-index $(cat index) -- /w/b -- sh -c 'echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX'
+lines 1 exec-watch --after-index $(cat index) -- /w/b -- sh -c "$PRINT_EVENT"
 e exec-watch /w
 e watch /later & until ! kill -0 $! 2>/dev/null; do e set /later now >/dev/null; done; wait $!
 e nothing
@@ -95,7 +102,7 @@ id=$(e member list | sed -n 's/.unstarted.*//p'); e member update $id $NEW,http:
 """
 
 
-def run(tool, line, url, **variables):
+def shell(tool, line, url, **variables):
     """Returns what a line prints, without the parts that differ between two runs."""
     folder = os.path.join(work_directory(), tool)
     os.makedirs(folder, exist_ok=True)
@@ -111,22 +118,19 @@ def run(tool, line, url, **variables):
     return text
 
 
-def compare(lines, urls):
-    for line in lines.strip().splitlines():
-        ours, old = (run(tool, line, urls[tool]) for tool in TOOLS)
-        results.check(ours == old, line[:130], f"ours:\n{ours}\netcdctl 3.4:\n{old}")
+def compare(lines, outputs):
+    """`outputs` returns what a tool prints for a line. Each tool runs all lines before the other one begins."""
+    lines = lines.strip().splitlines()
+    ours, old = ([outputs(tool, line) for line in lines] for tool in TOOLS)
+    different = [f"{line}\nours:\n{one}\netcdctl 3.4:\n{other}" for line, one, other in zip(lines, ours, old) if one != other]
+    assert lines and not different, "\n\n".join(different)
 
 
-def in_any_order(text):
-    """Members are sorted by their IDs, and each new one has another ID."""
-    return "\n".join(sorted(text.splitlines()))
-
-
-def start(kinds, *flags):
-    cluster = Cluster(kinds, ["--enable-v2", "--bcrypt-cost=4", *flags]).start()
+def start(count, *flags):
+    cluster = Cluster(["old"] * count, ["--enable-v2", "--bcrypt-cost=4", *flags]).start()
     # Deciding the version of the cluster is the last change of the store that no client has made.
     for member in cluster.members:
-        wait_for(lambda: '"etcdcluster":"3.4' in subprocess.run(["curl", "-s", f"{member.address}/version"], capture_output=True, text=True).stdout, "a version")
+        wait_for(lambda: ask(member, "GET", "/version")["etcdcluster"].startswith("3.4"), "a version")
     return cluster
 
 
@@ -134,74 +138,54 @@ def url_of(member):
     return f"http://{member.address}"
 
 
-def keys():
-    clusters = {tool: start(["old"], "--election-timeout=500", "--heartbeat-interval=50") for tool in TOOLS}
-    compare(KEYS, {tool: url_of(cluster.members[0]) for tool, cluster in clusters.items()})
-    return clusters["ours"].members[0]
+def test_commands_for_keys_users_and_roles_do_the_same():
+    urls = {tool: url_of(start(1, *QUICK_ELECTION).members[0]) for tool in TOOLS}
+    compare(KEYS, lambda tool, line: shell(tool, line, urls[tool]))
 
 
-def members(cluster):
-    urls = dict.fromkeys(TOOLS, url_of(cluster.leader()))
-    lines = MEMBERS.strip().splitlines()
+def test_commands_for_members_do_the_same_also_after_one_has_failed():
+    cluster = start(3, "--strict-reconfig-check=false", *STEADY)
+    url = url_of(cluster.leader())
     # The ID of a new member is a hash of its URL and the current second, and no ID can be used twice.
     new = {tool: f"http://127.0.0.1:{free_ports(1)[0]}" for tool in TOOLS}
-    ours, old = ([in_any_order(run(tool, line, urls[tool], NEW=new[tool]).replace(new[tool], "NEW")) for line in lines] for tool in TOOLS)
-    for line, one, other in zip(lines, ours, old):
-        results.check(one == other, line[:130], f"ours:\n{one}\netcdctl 3.4:\n{other}")
-    first, second = cluster.followers()
-    first.kill()
-    compare("e cluster-health", urls)
-    text = run("ours", f"e --endpoints {url_of(first)},$ETCDCTL_ENDPOINTS --no-sync mk /once 1", urls["ours"])
-    results.check(text.startswith("1\n"), "a write goes to the next member if the first one refuses the connection", text)
-    cluster.close()
+    # Members are listed by their IDs, so the order of the lines differs.
+    compare(MEMBERS, lambda tool, line: sorted(shell(tool, line, url, NEW=new[tool]).replace(new[tool], "NEW").splitlines()))
+    failed = cluster.followers()[0]
+    failed.kill()
+    compare("e cluster-health", lambda tool, line: shell(tool, line, url))
+    text = shell("ours", f"e --endpoints {url_of(failed)},{url} --no-sync mk /once 1", url)
+    assert text.startswith("1\n"), "a write must go to the next member if the first one refuses the connection"
 
 
-def backup(member):
-    """A copy of a running member has its v2 keys, and the others only with --with-v3."""
-    url = url_of(member)
-    run("ours", "e set /saved old; ETCDCTL_API=3 $TOOL put saved new; ETCDCTL_API=3 $TOOL put /_v2/saved kept", url)
-    for flag, wanted in (("", "old\nkept\n---"), ("--with-v3", "old\nkept\nnew\n---")):
-        if flag:
-            member.stop()
-        copy = os.path.join(work_directory(), f"copy{flag}")
-        # Without a time limit, a tool that waited for the lock of the running member would never end.
-        made = run("ours", f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}", url)
-        server = Server("old", copy, ["--enable-v2", "--force-new-cluster", "--election-timeout=500", "--heartbeat-interval=50"]).start()
-        found = run("ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", f"http://{server.address}")
-        server.kill()
-        results.check(made.endswith("exit code 0") and found.startswith(wanted), f"backup {flag}", made + found)
+@pytest.mark.parametrize("flag, wanted", [("", "old\nkept\n---"), ("--with-v3", "old\nkept\nnew\n---")], ids=["running", "stopped-with-v3"])
+def test_a_backup_has_the_v2_keys_and_the_others_only_with_a_flag(flag, wanted):
+    member, = start(1, *QUICK_ELECTION).members
+    url, copy = url_of(member), os.path.join(work_directory(), "copy")
+    shell("ours", "e set /saved old; ETCDCTL_API=3 $TOOL put saved new; ETCDCTL_API=3 $TOOL put /_v2/saved kept", url)
+    if flag:
+        member.stop()
+    # Without a time limit, a tool that waited for the lock of the running member would never end.
+    made = shell("ours", f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}", url)
+    assert made.endswith("exit code 0")
+    server = Server("old", copy, ["--enable-v2", "--force-new-cluster", *QUICK_ELECTION]).start()
+    assert shell("ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", url_of(server)).startswith(wanted)
 
 
-def encrypted():
-    folder = work_directory()
-    subprocess.run(["bash", CERTIFICATES_SCRIPT, folder], check=True, capture_output=True)
-    port, = free_ports(1)
-    url = f"https://127.0.0.1:{port}"
-    server = Server("old", flags=["--enable-v2", "--election-timeout=500", "--heartbeat-interval=50", f"--cert-file={folder}/server.pem",
-                                  f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"])
+def test_with_tls_only_a_server_of_the_trusted_ca_gets_a_request():
+    folder, url = certificates(), f"https://127.0.0.1:{free_ports(1)[0]}"
+    server = Server("old", flags=["--enable-v2", *QUICK_ELECTION, f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key",
+                                  f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"])
     server.flags += [f"--listen-client-urls=http://{server.address},{url}", f"--advertise-client-urls={url}"]
     server.start()
-    compare("e --ca-file ../ca.pem --cert-file ../alice.pem --key-file ../alice.key set /secret 1", dict.fromkeys(TOOLS, url))
-    text = run("ours", "e --ca-file ../other-ca.pem --cert-file ../alice.pem --key-file ../alice.key get /secret", url)
-    results.check(text.startswith("--- errors\nError:  ") and "certificate" in text, "a server whose CA is not trusted gets no request", text)
-    server.kill()
+    alice = f"--cert-file {folder}/alice.pem --key-file {folder}/alice.key"
+    compare(f"e --ca-file {folder}/ca.pem {alice} set /secret 1", lambda tool, line: shell(tool, line, url))
+    text = shell("ours", f"e --ca-file {folder}/other-ca.pem {alice} get /secret", url).replace(folder, "")
+    assert text.startswith("--- errors\nError:  ") and "certificate" in text
 
 
-def without_the_flag():
-    for kind in ("ours", "old"):
-        server = Server(kind, flags=["--election-timeout=500", "--heartbeat-interval=50"]).start()
-        for line, code in (("e get /a", 4), ("e --no-sync set /a b", 4), ("e member list", 1), ("e cluster-health", 4)):
-            text = run("ours", line, f"http://{server.address}")
-            results.check("--enable-v2" in text and text.endswith(f"exit code {code}"), f"{kind} without the old API: {line}", text)
-        server.kill()
-
-
-NOBODY = f"http://127.0.0.1:{free_ports(1)[0]}"
-with ThreadPoolExecutor() as pool:
-    # The first election of this cluster takes seconds.
-    three = pool.submit(start, ["old"] * 3, "--strict-reconfig-check=false", *STEADY)
-    backup(keys())
-    encrypted()
-    without_the_flag()
-    members(three.result())
-results.finish()
+@pytest.mark.parametrize("kind", ["ours", "old"])
+def test_the_error_names_the_flag_if_a_server_lacks_the_old_api(kind):
+    server = Server(kind, flags=QUICK_ELECTION).start()
+    for line, code in (("e get /a", 4), ("e --no-sync set /a b", 4), ("e member list", 1), ("e cluster-health", 4)):
+        text = shell("ours", line, url_of(server))
+        assert "--enable-v2" in text and text.endswith(f"exit code {code}"), line

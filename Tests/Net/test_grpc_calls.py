@@ -1,110 +1,130 @@
-"""test_grpc_calls.py: calls of all four kinds from the official gRPC client for Python to our server.
-
-    python3 test_grpc_calls.py HOST:PORT [CA-FILE]
+"""test_grpc_calls.py: calls of all four kinds from the official gRPC client for Python to our network modules.
 
 The messages are plain bytes, because this tests gRPC itself and not etcd's API.
 """
-import sys
 import threading
 import time
+from pathlib import Path
 
 import grpc
+import pytest
 
-from harness import results
+from harness.members import PATIENCE
+from harness.servers import at_end
 
-address = sys.argv[1]
-
-
-def check(name, condition, got=""):
-    results.check(condition, f"grpcio: {name}", f"      {got!r}")
-
-
-def make(options=(), compression=None):
-    if len(sys.argv) > 2:
-        credentials = grpc.ssl_channel_credentials(open(sys.argv[2], "rb").read())
-        return grpc.secure_channel(address, credentials, options=options, compression=compression)
-    return grpc.insecure_channel(address, options=options, compression=compression)
+Code = grpc.StatusCode
+LIMIT = 4 << 20
 
 
-def error_of(call):
-    try:
-        call()
-    except grpc.RpcError as error:
-        return error
-    return None
+@pytest.fixture(params=["plain", "tls"])
+def server(request, netserver):
+    """The server with TLS has the same limit by default."""
+    return netserver(certificate="server") if request.param == "tls" else netserver("--limit", f"receive={LIMIT}")
 
 
-channel = make([("grpc.max_receive_message_length", -1)])
-unary = channel.unary_unary("/test.Test/Unary")
-fail = channel.unary_unary("/test.Test/Fail")
-feed = channel.unary_stream("/test.Test/ServerStream")
-gather = channel.stream_unary("/test.Test/ClientStream")
-talk = channel.stream_stream("/test.Test/Bidi")
-sleep = channel.stream_stream("/test.Test/Sleep")
-
-check("unary", unary(b"hello") == b"hello")
-check("an empty message", unary(b"") == b"")
-for size in (16384, 65535, 65536, 1000000, 4194304):
-    check(f"a message of {size} bytes", unary(b"x" * size) == b"x" * size)
-reply, call = unary.with_call(b"m", metadata=(("echo", "there"),))
-trailers = dict(call.trailing_metadata())
-check("metadata", trailers.get("echo") == "there", trailers)
-zipped = make(compression=grpc.Compression.Gzip)
-check("gzip in both directions", zipped.unary_unary("/test.Test/Unary")(b"z" * 100000) == b"z" * 100000)
-
-for code in grpc.StatusCode:
-    if code is grpc.StatusCode.OK:
-        continue
-    error = error_of(lambda: fail(f"{code.value[0]} an error: 100% ä".encode()))
-    check(f"status {code.value[1]}", error and error.code() is code and error.details() == "an error: 100% ä", error)
-
-error = error_of(lambda: channel.unary_unary("/test.Test/Missing")(b""))
-check("an unknown method", error.code() is grpc.StatusCode.UNIMPLEMENTED
-      and error.details() == "unknown method Missing for service test.Test", error)
-error = error_of(lambda: unary(b"x" * 4194305))
-check("a message that is too large", error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
-      and error.details() == "grpc: received message larger than max (4194305 vs. 4194304)", error)
-
-check("server stream", [len(m) for m in feed(b"1000 100")] == [100] * 1000)
-check("a server stream of 50 MB", sum(len(m) for m in feed(b"50 1000000")) == 50000000)
-check("client stream", gather(iter([b"x" * 10] * 1000)) == b"1000 10000")
-check("bidirectional", list(talk(iter([bytes([i]) for i in range(200)]))) == [bytes([i]) for i in range(200)])
-
-gate = threading.Semaphore(0)
+class Client:
+    def __init__(self, server, options=(("grpc.max_receive_message_length", -1),), compression=None):
+        if server.context:
+            credentials = grpc.ssl_channel_credentials(Path("ca.pem").read_bytes())
+            self.channel = grpc.secure_channel(f"localhost:{server.port}", credentials, options, compression)
+        else:
+            self.channel = grpc.insecure_channel(server.address, options, compression)
+        at_end(self.channel.close)
+        self.echo = self.channel.unary_unary("/test.Test/Unary")
+        self.fail = self.channel.unary_unary("/test.Test/Fail")
+        self.feed = self.channel.unary_stream("/test.Test/ServerStream")
+        self.gather = self.channel.stream_unary("/test.Test/ClientStream")
+        self.talk = self.channel.stream_stream("/test.Test/Bidi")
+        self.sleep = self.channel.stream_stream("/test.Test/Sleep")
 
 
-def ping_pong():
-    for number in range(20):
-        yield b"%d" % number
-        gate.acquire()
+@pytest.fixture
+def client(server):
+    return Client(server)
 
 
-received = []
-for message in talk(ping_pong()):
-    received.append(message)
-    gate.release()
-check("messages in alternation", received == [b"%d" % i for i in range(20)])
+def error_of(function, *arguments):
+    with pytest.raises(grpc.RpcError) as raised:
+        function(*arguments)
+    return raised.value.code(), raised.value.details()
 
-begin = time.time()
-error = error_of(lambda: list(sleep(iter([b"x"]), timeout=0.3)))
-check("the deadline", error.code() is grpc.StatusCode.DEADLINE_EXCEEDED and time.time() - begin > 0.25, error)
 
-call = sleep(iter([b"x"]))
-time.sleep(0.1)
-call.cancel()
-check("cancellation", error_of(lambda: list(call)).code() is grpc.StatusCode.CANCELLED)
+def test_messages_up_to_the_limit_come_back_and_a_larger_one_is_rejected(client):
+    for message in (b"hello", *(b"x" * size for size in (0, 16384, 65535, 65536, 1_000_000, LIMIT))):
+        assert client.echo(message) == message
+    assert error_of(client.echo, b"x" * (LIMIT + 1)) == (Code.RESOURCE_EXHAUSTED, "grpc: received message larger than max (4194305 vs. 4194304)")
 
-futures = [unary.future(b"%d" % i) for i in range(2000)]
-check("2000 concurrent calls", [f.result() for f in futures] == [b"%d" % i for i in range(2000)])
 
-slow = feed(b"200 100000")
-first = next(slow)
-check("a slow reader does not delay other calls", unary(b"quick", timeout=60) == b"quick")
-check("and receives everything in the end", 1 + sum(1 for _ in slow) == 200)
+def test_metadata_goes_in_both_directions(client):
+    _, call = client.echo.with_call(b"m", metadata=[("echo", "there")])
+    assert dict(call.trailing_metadata())["echo"] == "there"
 
-impatient = make([("grpc.keepalive_time_ms", 100), ("grpc.keepalive_timeout_ms", 60_000),
-                  ("grpc.keepalive_permit_without_calls", 1), ("grpc.http2.max_pings_without_data", 0),
-                  ("grpc.http2.min_ping_interval_without_data_ms", 100), ("grpc.enable_retries", 0)])
-error = error_of(lambda: list(impatient.stream_stream("/test.Test/Sleep")(iter([b"x"]), timeout=60)))
-check("too many pings", error.code() is grpc.StatusCode.UNAVAILABLE, error)
-results.finish()
+
+def test_gzip_works_in_both_directions(server):
+    assert Client(server, compression=grpc.Compression.Gzip).echo(b"z" * 100_000) == b"z" * 100_000
+
+
+def test_each_status_arrives_with_its_message(client):
+    for code in Code:
+        if code is not Code.OK:
+            assert error_of(client.fail, f"{code.value[0]} an error: 100% ä".encode()) == (code, "an error: 100% ä")
+
+
+def test_an_unknown_method_is_named(client):
+    assert error_of(client.channel.unary_unary("/test.Test/Missing"), b"") == (Code.UNIMPLEMENTED, "unknown method Missing for service test.Test")
+
+
+def test_streams_of_all_three_kinds_carry_all_messages(client):
+    assert [len(message) for message in client.feed(b"1000 100")] == [100] * 1000
+    assert sum(map(len, client.feed(b"50 1000000"))) == 50_000_000
+    assert client.gather(iter([b"x" * 10] * 1000)) == b"1000 10000"
+    messages = [bytes([number]) for number in range(200)]
+    assert list(client.talk(iter(messages))) == messages
+
+
+def test_client_and_server_can_take_turns(client):
+    messages, received, turn = [b"%d" % number for number in range(20)], [], threading.Semaphore(0)
+
+    def one_by_one():
+        for message in messages:
+            yield message
+            turn.acquire()
+    for message in client.talk(one_by_one(), timeout=PATIENCE):
+        received.append(message)
+        turn.release()
+    assert received == messages
+
+
+def test_a_call_ends_at_its_deadline(client):
+    begin = time.monotonic()
+    assert error_of(list, client.sleep(iter([b"x"]), timeout=0.3))[0] is Code.DEADLINE_EXCEEDED
+    assert time.monotonic() - begin > 0.25
+
+
+def test_a_call_can_be_cancelled(client):
+    call = client.sleep(iter([b"x"]))
+    assert client.echo(b"before") == b"before"
+    call.cancel()
+    assert error_of(list, call)[0] is Code.CANCELLED
+    assert client.echo(b"after") == b"after"
+
+
+def test_2000_concurrent_calls_get_their_own_replies(client):
+    messages = [b"%d" % number for number in range(2000)]
+    calls = [client.echo.future(message) for message in messages]
+    assert [call.result() for call in calls] == messages
+
+
+def test_a_slow_reader_delays_no_other_call_and_receives_everything(client):
+    slow = client.feed(b"200 100000")
+    next(slow)
+    assert client.echo(b"quick", timeout=PATIENCE) == b"quick"
+    assert sum(1 for _ in slow) == 199
+
+
+def test_a_client_that_pings_too_often_is_disconnected_and_logged(server):
+    client = Client(server, [("grpc.keepalive_time_ms", 100), ("grpc.keepalive_timeout_ms", 60_000), ("grpc.keepalive_permit_without_calls", 1),
+                             ("grpc.http2.max_pings_without_data", 0), ("grpc.http2.min_ping_interval_without_data_ms", 100),
+                             ("grpc.enable_retries", 0)])
+    assert error_of(list, client.sleep(iter([b"x"]), timeout=PATIENCE))[0] is Code.UNAVAILABLE
+    server.wait_for_line("too_many_pings")

@@ -14,7 +14,7 @@
 // Each member of a cluster is migrated by itself. They get the same data only if their logs end at the same entry.
 //
 // READ NEXT  OldBackup.swift
-// SHOWN BY   Tests/Compatibility/test_v2_cluster.py and test_v2_migration.py
+// SHOWN BY   Tests/Compatibility/test_v2_migration.py
 
 internal import Backend
 internal import BoltFile

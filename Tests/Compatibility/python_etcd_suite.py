@@ -1,0 +1,68 @@
+"""python_etcd_suite.py: runs the tests that come with python-etcd against the `etcd` in PATH, for test_v2_programs.py.
+
+It is a program of its own, because these tests fork and need changes to Python's library. Its last line is JSON: the number of
+tests, and the names of those that have failed.
+"""
+import http.client
+import json
+import multiprocessing.queues
+import sys
+import types
+import unittest
+import urllib.request
+
+from harness.idle import wait_idle
+from harness.members import PATIENCE, wait_for
+
+
+def serves(port):
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/v2/keys?quorum=true", timeout=2):
+            return True
+    except (OSError, http.client.HTTPException):
+        return False
+
+
+def wait_for_servers(helpers):
+    """The tests sleep for two seconds after each start and each kill. This makes them wait for what they need."""
+    helpers.time = types.SimpleNamespace(sleep=lambda seconds: None)
+    start, kill = helpers.EtcdProcessHelper.run, helpers.EtcdProcessHelper.kill_one
+
+    def run_and_wait(helper, number=1, proc_args=()):
+        start(helper, number, list(proc_args))
+        for slot in helper.processes:
+            wait_for(lambda: serves(helper.port_range_start + slot), f"member {slot}")
+
+    def kill_and_wait(helper, slot):
+        process = helper.processes[slot][1]
+        process.kill()
+        process.wait()
+        kill(helper, slot)
+    helpers.EtcdProcessHelper.run, helpers.EtcdProcessHelper.kill_one = run_and_wait, kill_and_wait
+
+
+def wait_for_watchers(test_simple):
+    """The tests of watches sleep until a new process has begun to watch, and give it only a few seconds for its result."""
+    def sleep(seconds):
+        servers = [process for _, process in test_simple.TestWatch.processHelper.processes.values()]
+        wait_idle(seconds, *(process.pid for process in multiprocessing.active_children() + servers))
+    test_simple.time = types.SimpleNamespace(sleep=sleep)
+    get, join = multiprocessing.queues.Queue.get, multiprocessing.Process.join
+    multiprocessing.queues.Queue.get = lambda queue, timeout=None: get(queue, timeout=PATIENCE)
+    multiprocessing.Process.join = lambda process, timeout=None: join(process, PATIENCE)
+
+
+if __name__ == "__main__":
+    # The tests import two packages that only those for TLS need.
+    for name, content in (("nose", {}), ("nose.tools", {"nottest": lambda test: test}), ("OpenSSL", {"crypto": None})):
+        sys.modules[name] = types.SimpleNamespace(**content)
+    from etcd.tests import test_auth
+    from etcd.tests.integration import helpers, test_simple
+    wait_for_servers(helpers)
+    wait_for_watchers(test_simple)
+    load = unittest.defaultTestLoader.loadTestsFromModule
+    # A test of auth that fails does not delete its users, so each one gets a new server.
+    suites = [load(test_simple)] + [unittest.TestSuite([test]) for tests in load(test_auth) for test in tests]
+    outcomes = [unittest.TextTestRunner(warnings="ignore").run(suite) for suite in suites]
+    failed = [".".join(test.id().split(".")[-2:]) for result in outcomes for test, _ in result.failures + result.errors]
+    print(json.dumps([sum(result.testsRun for result in outcomes), failed]))
