@@ -17,7 +17,6 @@ from typing import NamedTuple
 
 import grpc
 
-from harness import results
 from harness.api import METHODS, pb
 from harness.auth_workload import Secured, token
 from harness.members import PATIENCE, STEADY, Cluster
@@ -80,7 +79,8 @@ RULES = [
 DISAGREEMENTS = [
     Row("a transaction that may write one key, but not read another", "alice", txn(put(b"a3"), get(b"x1")), b"a3", "follower", until=(3, 7)),
     Row("the same, received by this server", "alice", txn(put(b"a4"), get(b"x1")), b"a4", "none", is_ours=True),
-    Row("a transaction that writes, and reads a future revision", "root", txn(put(b"x3"), get(b"x1", revision=1 << 40)), b"x3", "follower", until=(3, 7)),
+    Row("a transaction that writes, and reads a future revision", "root", txn(put(b"x3"), get(b"x1", revision=1 << 40)), b"x3", "follower",
+        until=(3, 7)),
     Row("the same, received by this server", "root", txn(put(b"x9"), get(b"x1", revision=1 << 40)), b"x9", "none", is_ours=True),
     alarm(RAISE, NOSPACE),
     Row("a put during the alarm NOSPACE", "root", pb.PutRequest(key=b"x4"), b"x4", "none"),
@@ -96,7 +96,7 @@ NAMES = {method.request: name for name, method in reversed(METHODS.items())}
 
 
 class Table:
-    """The cluster, and the checks of its rows."""
+    """The cluster, and what its members do with a row."""
 
     def __init__(self):
         version = subprocess.run([PROGRAMS["newest"], "--version"], capture_output=True, text=True, check=True).stdout
@@ -141,11 +141,12 @@ class Table:
             return None
         return [member for member, reply in replies.items() if not reply.kvs or reply.kvs[0].value != b"old"]
 
-    def check(self, row):
+    def mismatch(self, row):
+        """Sends the request of a row. Returns None if the expected members execute it, and otherwise a text."""
         self.send(row.request, row.user, self.ours if row.is_ours else self.first)
         wanted, found = "none" if self.version >= row.until else row.executed_by, self.changed(row.key)
         how = "the members have different users" if found is None else f"it was executed by {[member.name for member in found]}"
-        results.check(found == self.groups[wanted], f"{row.what}: executed by {wanted}", f"      but {how}")
+        return None if found == self.groups[wanted] else f"{row.what} should be executed by {wanted}, but {how}"
 
     def check_restart(self):
         """An etcd is killed before its database contains the last entries, and this server starts with its directory, so it judges
@@ -156,23 +157,5 @@ class Table:
         self.follower.become("ours").wait_until_ready(PATIENCE)
         found = [self.changed(row.key) for row in rejected]
         self.follower.become("newest").wait_until_ready(PATIENCE)
-        is_right = all(members is not None and self.follower not in members for members in found)
-        results.check(is_right, "the same when an etcd is killed, and this server starts with its directory")
-
-
-def run():
-    """Prints the table."""
-    table = Table()
-    try:
-        table.prepare()
-        print("etcd " + ".".join(map(str, table.version)))
-        for row in RULES:
-            table.check(row)
-        table.check_restart()
-        for row in DISAGREEMENTS:
-            if isinstance(row, Row):
-                table.check(row)
-            else:
-                table.send(row)
-    finally:
-        table.cluster.close()
+        wrong = [row.what for row, members in zip(rejected, found) if members is None or self.follower in members]
+        assert not wrong, f"this server has executed these requests in the log of etcd: {wrong}"

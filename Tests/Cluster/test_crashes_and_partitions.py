@@ -1,4 +1,9 @@
-"""test_crashes_and_partitions.py: scenarios in which members crash, hang, or cannot reach each other."""
+"""test_crashes_and_partitions.py: clusters of processes whose members crash, hang, or cannot reach each other.
+
+A test with clients ends with the checks of harness/consistency.py: no acknowledged write was lost, all members have the same data,
+each watcher received all events, and the clients cannot tell the cluster from a single server. Most faults among members of this
+server are left to the simulator (Tests/WholeServer), which tries thousands of them in the same time.
+"""
 import math
 import os
 import socket
@@ -9,29 +14,26 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import grpc
+import pytest
 
 from harness.api import METHODS, pb
+from harness.flags import metric
 from harness.load import SOME, cluster_under_load
 from harness.members import PATIENCE, Cluster, retry, wait_for
 from harness.network import Network
-from harness.results import JUDGES_TIMES, Wrong
-from harness.servers import PROGRAMS, work_directory
-from server_flags import metric
+from harness.servers import JUDGES_TIMES, program, work_directory
 
-def crash_and_recover(cluster, load, members):
-    for member in members:
-        member.kill()
-    load.wait_for_replies(SOME)
-    for member in members:
-        member.spawn()
-    for member in members:
-        member.wait_until_ready()
-    load.wait_for_replies(SOME)
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
+
+OURS = ["ours"] * 3
+WATCHERS = "etcd_debugging_mvcc_watcher_total"
+#: Additional seconds for a busy machine.
+SLACK = PATIENCE / 30
+TIMED_OUT = "etcdserver: request timed out"
 
 
-def pauses(options):
-    """A leader and a follower stop for a while (SIGSTOP), and then continue as if nothing had happened."""
-    with cluster_under_load(options.kinds(3)) as (cluster, load):
+def test_a_paused_leader_and_follower_continue_as_if_nothing_had_happened():
+    with cluster_under_load(OURS) as (cluster, load):
         for member in (cluster.leader(), cluster.followers()[0]):
             member.pause()
             cluster.leader()
@@ -39,7 +41,7 @@ def pauses(options):
             member.resume()
             load.wait_for_replies(SOME)
         wait_for(lambda: counts_late_heartbeats(cluster.leader()), "a leader that counts its late heartbeats")
-        return load.finish()
+        load.finish()
 
 
 def counts_late_heartbeats(leader):
@@ -51,7 +53,8 @@ def counts_late_heartbeats(leader):
     return metric(leader, "etcd_server_heartbeat_send_failures_total") > 0
 
 
-def partitions(options):
+@pytest.mark.essential
+def test_partitions_lose_no_write():
     """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are slow."""
     network, never = Network(), math.inf
     faults = {
@@ -59,7 +62,7 @@ def partitions(options):
         "cannot send": lambda leader, others: network.delay(never, [leader], others),
         "cannot receive": lambda leader, others: network.delay(never, others, [leader]),
     }
-    with cluster_under_load(options.kinds(3), network=network) as (cluster, load):
+    with cluster_under_load(OURS, network=network) as (cluster, load):
         for name, fault in faults.items():
             old = cluster.leader()
             others = [member for member in cluster.members if member is not old]
@@ -76,88 +79,58 @@ def partitions(options):
         network.delay(0.03, cluster.members, cluster.members)
         load.wait_for_replies(SOME)
         network.heal()
-        return load.finish()
+        load.finish()
 
 
-def distant(options):
-    """The members of a new cluster are on different continents. Their first reply needs several round trips with TLS, and takes more
-    than a second."""
-    cluster = Cluster(options.kinds(3), flags=["--election-timeout=3000"], network=Network())
-    try:
-        # Only requests for information are this slow. The proxies do not know which member sends them.
-        for member in cluster.members:
-            cluster.network.delays |= {(None, member.advertised_port): 0.6, (member.advertised_port, None): 0.6}
+def test_members_on_different_continents_form_a_cluster():
+    """Their first reply needs several round trips with TLS, and takes more than a second."""
+    cluster = Cluster(OURS, flags=["--election-timeout=3000"], network=Network())
+    # Only requests for information are this slow. The proxies do not know which member sends them.
+    for member in cluster.members:
+        cluster.network.delays |= {(None, member.advertised_port): 0.6, (member.advertised_port, None): 0.6}
+    cluster.start()
+
+
+def test_a_member_without_a_majority_closes_the_connections_of_clients_that_gave_up():
+    """Without a free file descriptor, it could not reach the others any more."""
+    member, *others = Cluster(OURS).members
+    member.spawn()
+
+    def connect():
+        try:
+            socket.create_connection(("127.0.0.1", member.client_port), 5).close()
+            return True
+        except ConnectionRefusedError:
+            return False
+
+    def descriptors():
+        return len(os.listdir(f"/proc/{member.pid}/fd"))
+    wait_for(connect, "a member that listens")
+    time.sleep(1)
+    before = descriptors()
+    for _ in range(300):
+        connect()
+    time.sleep(0.2)
+    assert descriptors() - before <= 30
+    for other in others:
+        other.spawn()
+    member.wait_until_ready(PATIENCE)
+
+
+def test_a_member_without_a_leader_stops_without_waiting_for_a_write():
+    left, lost = Cluster(["ours"] * 2).start().members
+    lost.kill()
+    wait_for(lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader")
+    # An election could still succeed in this time.
+    time.sleep(4)
+    with ThreadPoolExecutor(1) as pool:
+        put = pool.submit(left.ask, "Put", pb.PutRequest(key=b"a"), timeout=30)
+        time.sleep(0.5)
         begin = time.monotonic()
-        cluster.start()
-        return f"it served clients after {time.monotonic() - begin:.1f} s"
-    finally:
-        cluster.close()
-
-
-def early_clients(options):
-    """Clients connect to a member that has no majority yet, and give up. It must not keep their connections: without a free file
-    descriptor, it could not reach the others any more."""
-    cluster = Cluster(options.kinds(3))
-    try:
-        member = cluster.members[0].spawn()
-
-        def connect():
-            try:
-                socket.create_connection(("127.0.0.1", member.client_port), 5).close()
-                return True
-            except ConnectionRefusedError:
-                return False
-        wait_for(connect, "a member that listens")
-        time.sleep(1)
-        count = lambda: len(os.listdir(f"/proc/{member.pid}/fd"))
-        before = count()
-        for _ in range(300):
-            connect()
-        time.sleep(0.2)
-        if (kept := count() - before) > 30:
-            raise AssertionError(f"300 clients that gave up cost {kept} file descriptors")
-        for other in cluster.members[1:]:
-            other.spawn()
-        member.wait_until_ready(PATIENCE)
-        return f"300 clients that gave up cost {kept} file descriptors"
-    finally:
-        cluster.close()
-
-
-def health_delay(member, limit):
-    """Runs `etcdctl endpoint health` with a time limit. Returns a text if it takes longer, and None otherwise."""
-    program = os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdctl")
-    begin = time.monotonic()
-    done = subprocess.run([program, f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
-                          capture_output=True, text=True)
-    seconds = time.monotonic() - begin
-    if "is unhealthy" not in done.stderr:
-        raise AssertionError(f"the health of a member without a majority is {done.stdout}{done.stderr}")
-    return f"`etcdctl endpoint health` took {seconds:.1f} s instead of {limit} s" if seconds > limit + SLACK else None
-
-
-def lonely_stop(options):
-    """The last running member is stopped while a client waits for a write. Without a leader, the member does not wait for it."""
-    cluster = Cluster(options.kinds(2)).start()
-    try:
-        left, lost = cluster.members
-        lost.kill()
-        wait_for(lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader")
-        # An election could still succeed in this time.
-        time.sleep(4)
-        with ThreadPoolExecutor(1) as pool:
-            put = pool.submit(left.ask, "Put", pb.PutRequest(key=b"a"), timeout=30)
-            time.sleep(0.5)
-            begin = time.monotonic()
-            left.stop()
-            seconds = time.monotonic() - begin
-            if not isinstance(put.exception(), grpc.RpcError):
-                raise AssertionError("a write succeeded without a quorum")
-        if seconds > 1 + SLACK:
-            raise AssertionError(f"a member without a leader ended {seconds:.1f} s after SIGTERM")
-        return f"it ended after {seconds:.1f} s"
-    finally:
-        cluster.close()
+        left.stop()
+        seconds = time.monotonic() - begin
+        assert isinstance(put.exception(), grpc.RpcError), "a write succeeded without a quorum"
+    assert seconds <= 1 + SLACK
 
 
 #: A library that sets the clock of a process back by an hour.
@@ -173,27 +146,23 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 """
 
 
-def clocks(options):
-    """The clock of one member is an hour late. The cluster works, and the member logs the difference to each of the others."""
+@pytest.mark.etcd
+@pytest.mark.compilers
+def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference(monkeypatch):
     library = os.path.join(work_directory(), "late.so")
     subprocess.run(["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=LATE, text=True, check=True)
     # The members write their times in different formats.
     cluster = Cluster(["ours", "ours", "real"])
-    try:
-        late, *others = cluster.members
-        preloaded = os.environ.get("LD_PRELOAD", "")
-        os.environ["LD_PRELOAD"] = f"{preloaded} {library}"
+    late, *others = cluster.members
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {library}")
         late.spawn()
-        os.environ["LD_PRELOAD"] = preloaded
-        for member in others:
-            member.spawn()
-        for member in cluster.members:
-            member.wait_until_ready()
-        cluster.ask("Put", pb.PutRequest(key=b"a"))
-        wait_for(lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2)
-        return "the cluster works, and two warnings were logged"
-    finally:
-        cluster.close()
+    for member in others:
+        member.spawn()
+    for member in cluster.members:
+        member.wait_until_ready()
+    cluster.ask("Put", pb.PutRequest(key=b"a"))
+    wait_for(lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2)
 
 
 class Expected(NamedTuple):
@@ -219,8 +188,7 @@ class Expected(NamedTuple):
         seconds = time.monotonic() - begin
         wanted = f"{' or '.join(self.codes)} {self.text!r} after {self.earliest} to {self.latest} s"
         found = f"{self.name} ended after {seconds:.1f} s with {code} {text!r} instead of {wanted}"
-        if code not in self.codes or text != self.text or seconds < self.earliest - 0.1:
-            raise AssertionError(found)
+        assert code in self.codes and text == self.text and seconds >= self.earliest - 0.1, found
         return found if seconds > self.latest + SLACK else None
 
 
@@ -231,26 +199,30 @@ def read_while_there_is_a_leader(member, name, request):
     def requests():
         yield request.SerializeToString()
         ended.wait()
-    try:
-        stream = member.channel().stream_stream(METHODS[name].path)
-        for _ in stream(requests(), timeout=30, metadata=[("hasleader", "true")]):
-            pass
-    finally:
-        ended.set()
+    with member.channel() as channel:
+        try:
+            list(channel.stream_stream(METHODS[name].path)(requests(), timeout=30, metadata=[("hasleader", "true")]))
+        finally:
+            ended.set()
 
 
-WATCHERS = "etcd_debugging_mvcc_watcher_total"
-#: Additional seconds for a busy machine.
-SLACK = PATIENCE / 30
-TIMED_OUT = "etcdserver: request timed out"
+def health_delay(member, limit):
+    """Runs `etcdctl endpoint health` with a time limit. Returns a text if it takes longer, and None otherwise."""
+    begin = time.monotonic()
+    done = subprocess.run([program("etcdctl"), f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
+                          capture_output=True, text=True)
+    seconds = time.monotonic() - begin
+    assert "is unhealthy" in done.stderr, done.stdout
+    return f"`etcdctl endpoint health` took {seconds:.1f} s instead of {limit} s" if seconds > limit + SLACK else None
 
 
-def quorum(options):
-    """Two of three members crash. The third one must reply like etcd 3.5, and the cluster must recover when one returns."""
-    with cluster_under_load(options.kinds(3)) as (cluster, load):
-        if (delays := lose_quorum(cluster, load)) and JUDGES_TIMES:
-            raise AssertionError("; ".join(delays))
-        return load.finish()
+@pytest.mark.benchmark
+def test_a_member_without_a_quorum_replies_like_etcd_and_recovers_when_another_returns():
+    with cluster_under_load(OURS) as (cluster, load):
+        delays = lose_quorum(cluster, load)
+        load.finish()
+    if JUDGES_TIMES:
+        assert not delays
 
 
 def lose_quorum(cluster, load):

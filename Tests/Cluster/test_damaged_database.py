@@ -1,10 +1,13 @@
-"""test_damaged_database.py: scenarios in which the database of one member is damaged while the member is stopped."""
+"""test_damaged_database.py: the other members notice if the database of one member was damaged while it was stopped."""
 import time
 
 import grpc
+import pytest
 
 from harness.api import pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
+
+pytestmark = pytest.mark.usefixtures("repeated_at_night")
 
 CORRUPT = 2
 RIGHT, WRONG = b"one letter of this changes", b"one better of this changes"
@@ -12,63 +15,39 @@ RIGHT, WRONG = b"one letter of this changes", b"one better of this changes"
 REFUSAL = "found data inconsistency with peers"
 
 
-def damaged_member(options):
-    """The other members find the damage, when the member starts and later. All writes stop until it is repaired."""
-    return find_damage(options.kinds(3))
-
-
-def damaged_guest(options):
-    """The same, with a guest in a cluster of hosts."""
-    return find_damage([options.host, options.host, options.guest])
-
-
-def damaged_host(options):
-    """The same, with a host in a cluster of guests."""
-    return find_damage([options.guest, options.guest, options.host])
-
-
-def find_damage(kinds):
-    """Damages the last member."""
+@pytest.mark.parametrize("others, kind", [
+    ("ours", "ours"), pytest.param("real", "ours", marks=pytest.mark.etcd), pytest.param("ours", "real", marks=pytest.mark.etcd)])
+def test_damage_is_found_at_the_start_and_later_and_stops_all_writes_until_its_repair(others, kind):
     # When etcd 3.5 starts, it knows the other members only from a snapshot.
-    cluster = Cluster(kinds, flags=["--experimental-corrupt-check-time=1s", "--snapshot-count=5"] + STEADY)
-    try:
-        cluster.start()
-        leader, *_, damaged = cluster.members
-        cluster.move_leader(leader)
-        for _ in range(10):
-            retry(lambda: leader.ask("Put", pb.PutRequest(key=b"damaged", value=RIGHT)), "a put")
-        identity = cluster.identity(damaged)
-        damaged.stop()
-        damaged.edit_database(RIGHT, WRONG)
-        check_refusal(damaged)
-        damaged.spawn().wait_until_ready()
-        found = wait_for(lambda: alarms(leader), "an alarm")
-        # etcd 3.5 does not say which member it is.
-        if found != [(0 if leader.kind == "real" else identity, CORRUPT)]:
-            raise AssertionError(f"the alarms are {found}, and member {identity} is damaged")
-        for member in cluster.members:
-            if (error := put_error(member)) != "DATA_LOSS: etcdserver: corrupt cluster":
-                raise AssertionError(f"a put at {member.name} during the alarm: {error}")
-        damaged.stop()
-        damaged.edit_database(WRONG, RIGHT)
-        damaged.flags.append("--experimental-initial-corrupt-check")
-        damaged.spawn().wait_until_ready()
-        retry(lambda: leader.ask("Alarm", pb.AlarmRequest(action=2, memberID=found[0][0], alarm=CORRUPT)), "clearing the alarm")
-        time.sleep(2)
-        if error := put_error(damaged) or retry(lambda: [alarms(leader)], "a list of alarms")[0]:
-            raise AssertionError(f"after the repair: {error}")
-        return "the damage was found twice, and writes continued after the repair"
-    finally:
-        cluster.close()
+    cluster = Cluster([others, others, kind], flags=["--experimental-corrupt-check-time=1s", "--snapshot-count=5"] + STEADY).start()
+    leader, _, damaged = cluster.members
+    cluster.move_leader(leader)
+    for _ in range(10):
+        retry(lambda: leader.ask("Put", pb.PutRequest(key=b"damaged", value=RIGHT)), "a put")
+    identity = cluster.identity(damaged)
+    damaged.stop()
+    damaged.edit_database(RIGHT, WRONG)
 
+    damaged.flags = ["--experimental-initial-corrupt-check"]
+    assert damaged.spawn().process.wait(PATIENCE) == 1
+    assert REFUSAL in damaged.tail(100)
 
-def check_refusal(damaged):
-    """Checks that the member does not start if it compares its data first."""
-    damaged.flags.append("--experimental-initial-corrupt-check")
-    status = damaged.spawn().process.wait(PATIENCE)
-    damaged.flags.pop()
-    if status != 1 or REFUSAL not in damaged.tail(100):
-        raise AssertionError(f"{damaged.name} ended with status {status} instead of an error about its data:\n{damaged.tail()}")
+    damaged.flags = []
+    damaged.spawn().wait_until_ready()
+    # etcd 3.5 does not say which member it is.
+    blamed = 0 if leader.kind == "real" else identity
+    assert wait_for(lambda: alarms(leader), "an alarm") == [(blamed, CORRUPT)]
+    for member in cluster.members:
+        assert put_error(member) == "DATA_LOSS: etcdserver: corrupt cluster", member.name
+
+    damaged.stop()
+    damaged.edit_database(WRONG, RIGHT)
+    damaged.flags = ["--experimental-initial-corrupt-check"]
+    damaged.spawn().wait_until_ready()
+    retry(lambda: leader.ask("Alarm", pb.AlarmRequest(action=2, memberID=blamed, alarm=CORRUPT)), "clearing the alarm")
+    time.sleep(2)
+    assert put_error(damaged) is None
+    assert retry(lambda: [alarms(leader)], "a list of alarms") == [[]]
 
 
 def alarms(member):

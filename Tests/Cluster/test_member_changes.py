@@ -1,43 +1,22 @@
-"""test_member_changes.py: sends the requests in member_changes.txt to three members, and checks the responses.
+"""test_member_changes.py: three members of etcd, and three of ours, respond to the requests in member_changes.txt as written there.
 
-    python3 test_member_changes.py [KIND]    KIND: real (the default) or ours, as in servers.py
-
-The Swift tests send the same requests to three members in memory (MemberChangeTests), which compares our members with
-etcd's without processes and without waiting.
-
-Then all members are killed, and one of them continues alone with `--force-new-cluster`: first under our server, and then
-under etcd.
+MemberChangeTests sends the same requests to three members in memory, without processes and without waiting.
 """
 import base64
 import json
-import os
 import re
-import sys
 import time
 import urllib.error
 import urllib.request
+from pathlib import Path
 
-from harness import results
-from harness.members import PATIENCE, STEADY, wait_for
-from harness.servers import Server
+import pytest
+
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
 
 PATHS = {"add": "cluster/member/add", "learner": "cluster/member/add", "remove": "cluster/member/remove",
          "update": "cluster/member/update", "promote": "cluster/member/promote",
          "move": "maintenance/transfer-leadership", "downgrade": "maintenance/downgrade"}
-
-
-def start(kind):
-    servers = [Server(kind, name=f"m{number}") for number in (1, 2, 3)]
-    for server in servers:
-        server.url = f"http://127.0.0.1:{server.peer_port}"
-    cluster = ",".join(f"{server.name}={server.url}" for server in servers)
-    for server in servers:
-        server.flags = [f"--name={server.name}", f"--initial-advertise-peer-urls={server.url}",
-                        f"--advertise-client-urls=http://{server.address}", f"--initial-cluster={cluster}"] + STEADY
-        server.spawn()
-    for server in servers:
-        server.wait_until_ready()
-    return servers
 
 
 def call(server, path, request):
@@ -71,39 +50,45 @@ def message(words, ids):
     return request | ({"peerURLs": rest[1:]} if verb == "update" else {})
 
 
-servers = start(sys.argv[1] if len(sys.argv) > 1 else "real")
-status = [call(server, "maintenance/status", {})[0] for server in servers]
-ids = [reply["header"]["member_id"] for reply in status]
-leader = ids.index(status[0]["leader"])
-order = [leader] + [place for place in range(3) if place != leader]
-members = dict(zip(["leader", "follower", "other"], [servers[place] for place in order]))
-known = dict(zip(members, [ids[place] for place in order])) | {"unknown": "4660"}
-# etcd rejects new members until the voters have been connected for five seconds.
-time.sleep(6)
+def send(member, path, request, expected):
+    """On a busy machine, connections between members can be opened late, or again. Until then, the cluster is unhealthy."""
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        reply, found = call(member, path, request)
+        if found == expected or "unhealthy cluster" not in found or time.monotonic() > deadline:
+            return reply, found
+        time.sleep(0.5)
 
 
-def check(what, found, expected):
-    results.check(found == expected, f"{what}: {found}, expected {expected}", quiet=True)
-
-
-with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "member_changes.txt")) as lines:
-    for line in lines:
+@pytest.fixture(scope="module", params=["ours", pytest.param("real", marks=pytest.mark.etcd)])
+def changed(request):
+    """A cluster that has received all requests, and each request with its response and the expected one."""
+    cluster = Cluster([request.param] * 3, STEADY).start()
+    leader = cluster.leader()
+    members = dict(zip(["leader", "follower", "other"], sorted(cluster.members, key=lambda member: member is not leader)))
+    ids = {name: call(member, "maintenance/status", {})[0]["header"]["member_id"] for name, member in members.items()} | {"unknown": "4660"}
+    # etcd rejects new members until the voters have been connected for five seconds.
+    time.sleep(6)
+    responses = []
+    for line in Path(__file__).with_name("member_changes.txt").read_text().splitlines():
         if line.startswith("#") or not line.strip():
             continue
-        request, expected = [part.strip() for part in line.split("->")]
-        member, text = request.split(": ")
-        words = [re.sub(r"url\((\w+)\)", lambda found: members[found[1]].url, word) for word in text.split()]
-        deadline = time.monotonic() + PATIENCE
-        while True:
-            reply, found = call(members[member], PATHS[words[0]], message(words, known))
-            # On a busy machine, connections can be opened late, or again.
-            if found == expected or "unhealthy cluster" not in found or time.monotonic() > deadline:
-                break
-            time.sleep(0.5)
+        asked, expected = [part.strip() for part in line.split("->")]
+        name, text = asked.split(": ")
+        words = re.sub(r"url\((\w+)\)", lambda found: members[found[1]].peer_url, text).split()
+        reply, found = send(members[name], PATHS[words[0]], message(words, ids), expected)
         if "member" in reply:
-            known["new"] = reply["member"]["ID"]
-        check(request, found, expected)
-        settle(servers)
+            ids["new"] = reply["member"]["ID"]
+        responses.append((asked, found, expected))
+        settle(cluster.members)
+    yield cluster, responses
+    cluster.close()
+
+
+def test_each_request_gets_the_response_in_the_table(changed):
+    _, responses = changed
+    wrong = [f"{asked}: {found} instead of {expected}" for asked, found, expected in responses if found != expected]
+    assert responses and not wrong
 
 
 def put(server, key):
@@ -114,25 +99,27 @@ def count(server):
     return call(server, "kv/range", {"key": "AA==", "range_end": "AA==", "count_only": True})[0].get("count")
 
 
-for number in range(50):
-    check("a put before the cluster is lost", put(servers[number % 3], b"%d" % number), "ok")
-for server in servers:
-    server.kill()
-survivor = servers[1]
-for kind in ("ours", "real"):
-    alone = Server(kind, directory=survivor.directory, name=f"alone-{kind}", flags=survivor.flags)
-    alone.flags.append("--force-new-cluster" if kind == "ours" else "--force-new-cluster=false")
-    alone.start()
-    check(f"keys under {kind}", count(alone), "50" if kind == "ours" else "51")
-    check(f"a put under {kind}", put(alone, kind.encode()), "ok")
-    check(f"members under {kind}", [member["name"] for member in call(alone, "cluster/member/list", {})[0]["members"]],
-          [survivor.name])
-    alone.stop()
+@pytest.mark.etcd
+def test_after_these_changes_one_member_continues_alone_with_this_server_and_then_with_etcd(changed):
+    cluster, _ = changed
+    for number in range(50):
+        assert put(cluster.members[number % 3], b"%d" % number) == "ok"
+    for member in cluster.members:
+        member.kill()
+    survivor = cluster.members[1]
+    for kind, flags, keys in (("ours", ["--force-new-cluster"], "50"), ("real", [], "51")):
+        survivor.flags = flags
+        survivor.become(kind).wait_until_ready()
+        assert count(survivor) == keys
+        assert put(survivor, kind.encode()) == "ok"
+        assert [member["name"] for member in call(survivor, "cluster/member/list", {})[0]["members"]] == [survivor.name]
+        survivor.stop()
 
-adding, ids = Server("ours").start(), []
-for _ in range(2):
-    added = call(adding, PATHS["learner"], {"peerURLs": ["http://127.0.0.1:9"], "isLearner": True})[0]["member"]["ID"]
-    call(adding, PATHS["remove"], {"ID": added})
-    ids.append(f"{int(added):016x}")
-check(f"the IDs {ids} of added members differ in most digits", sum(a != b for a, b in zip(*ids)) >= 7, True)
-results.finish()
+
+def test_the_ids_of_added_members_differ_in_most_digits(server):
+    ids = []
+    for _ in range(2):
+        added = call(server, PATHS["learner"], {"peerURLs": ["http://127.0.0.1:9"], "isLearner": True})[0]["member"]["ID"]
+        call(server, PATHS["remove"], {"ID": added})
+        ids.append(f"{int(added):016x}")
+    assert sum(a != b for a, b in zip(*ids)) >= 7, ids

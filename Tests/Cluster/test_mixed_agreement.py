@@ -1,8 +1,6 @@
 """test_mixed_agreement.py: clusters of etcd 3.5.30 and this server, whose members must have the same data after each random request.
 
-    python3 test_mixed_agreement.py                   the table of mixed_verdicts.py, and two seeds
-    ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7    20 seeds, beginning with the seventh
-    ETCD_OURS=PROGRAM                            another build of this server
+    ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7 pytest Tests/Cluster/test_mixed_agreement.py      20 seeds, beginning with the seventh
 
 People replace the members of a running cluster one by one. If a member executes an entry of the log that the others
 reject, it gets other data without any error, which is why both programs must follow the same rules
@@ -13,20 +11,22 @@ and roles, and alarms. In between, members are killed, and the other program con
 step, all members must have the same keys, hash, leases, alarms, users and permissions. A seed always sends the same
 requests to the same members. It leaves out the requests about which etcd's members disagree (mixed_verdicts.py).
 """
+import collections
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import pytest
+from mixed_verdicts import CLEAR, CORRUPT, DISAGREEMENTS, RAISE, RULES, Row, Table, alarm
 
-import mixed_verdicts
-from harness import results
 from harness.api import pb
 from harness.auth_workload import Secured, token
 from harness.members import PATIENCE, STEADY, Cluster
-from harness.servers import wanted_seeds
+from harness.servers import IS_LONG, wanted_seeds
 from harness.workload import LEASES, Call, operations
-from mixed_verdicts import CLEAR, CORRUPT, RAISE, alarm
+
+pytestmark = pytest.mark.releases
 
 #: The random steps of a seed.
 STEPS = 150
@@ -142,13 +142,12 @@ class Requests(Secured):
                 return Call(call.name, call.request)
 
     def corrupt(self):
-        change = lambda action: Call("Alarm", alarm(action, CORRUPT))
-        return [change(RAISE), *[self.by_root] * self.random.randrange(2, 8), change(CLEAR)]
+        return [Call("Alarm", alarm(RAISE, CORRUPT)), *[self.by_root] * self.random.randrange(2, 8), Call("Alarm", alarm(CLEAR, CORRUPT))]
 
     def full(self):
         """The second put raises the alarm NOSPACE."""
-        fill = lambda key: Call("Put", pb.PutRequest(key=key, value=bytes(HALF)))
-        return [fill(b"large/1"), fill(b"large/2"), *[self.by_root] * self.random.randrange(2, 8),
+        puts = [Call("Put", pb.PutRequest(key=key, value=bytes(HALF))) for key in (b"large/1", b"large/2")]
+        return [*puts, *[self.by_root] * self.random.randrange(2, 8),
                 Call("DeleteRange", pb.DeleteRangeRequest(key=b"large/", range_end=b"large0")),
                 lambda: Call("Compact", pb.CompactionRequest(revision=self.revision, physical=True)), FreeSpace()]
 
@@ -190,24 +189,26 @@ class Mixture:
                 self.take(step() if isinstance(step, type) else step)
                 self.compare()
         except AssertionError as error:
-            raise AssertionError("\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]]) + f"\n{error}")
+            error.add_note("\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]]))
+            raise
         finally:
             self.cluster.close()
+            self.threads.shutdown()
 
     def take(self, step):
         member, other = self.random.sample(self.cluster.members, 2)
         if isinstance(step, Call):
             try:
                 self.ask(member, step.name, step.request, step.metadata)
-                self.count(f"{step.name} accepted")
+                self.counts[f"{step.name} accepted"] += 1
                 result = "accepted"
             except grpc.RpcError as error:
-                self.count(f"{step.name} rejected")
+                self.counts[f"{step.name} rejected"] += 1
                 result = error.details()
             request = " ".join(str(step.request).split()) if step.request.ByteSize() < HALF else "a large value"
             text = f"{step.name} {{ {request} }}: {result}"
         elif isinstance(step, FreeSpace):
-            self.count("full databases")
+            self.counts["full databases"] += 1
             text = f"free space, and clear {self.alarms}"
             for one in self.cluster.members:
                 self.ask(one, "Defragment", pb.DefragmentRequest())
@@ -231,13 +232,10 @@ class Mixture:
             member.metadata = self.work.call_metadata
 
     def replace(self, member):
-        self.count("replaced members")
+        self.counts["replaced members"] += 1
         self.auth = None
         member.become("newest" if member.kind == "ours" else "ours").wait_until_ready(PATIENCE)
         return member.kind
-
-    def count(self, what):
-        self.counts[what] = self.counts.get(what, 0) + 1
 
     # ---- What the members have
 
@@ -274,8 +272,9 @@ class Mixture:
 
     def agreed(self, views):
         """Makes these calls to all members. Returns their data if all of them agree."""
+        def ask(member):
+            return {what: view(self.ask(member, name, request)) for what, (name, request, view) in views.items()}
         members = self.cluster.members
-        ask = lambda member: {what: view(self.ask(member, name, request)) for what, (name, request, view) in views.items()}
         states = list(self.threads.map(ask, members))
         if lines := [f"   {what} of {member.name} ({member.kind}): {str(state[what])[:1500]}" for what in views
                      if any(state[what] != states[0][what] for state in states) for member, state in zip(members, states)]:
@@ -283,15 +282,23 @@ class Mixture:
         return states[0]
 
 
-def main():
-    mixed_verdicts.run()
-    seeds, first = wanted_seeds(2, 1000)
-    counts = {}
+def test_disputed_requests_are_executed_by_the_members_that_the_table_names():
+    table = Table()
+    table.prepare()
+    assert not [text for row in RULES if (text := table.mismatch(row))]
+    table.check_restart()
+    wrong = []
+    for row in DISAGREEMENTS:
+        if not isinstance(row, Row):
+            table.send(row)
+        elif text := table.mismatch(row):
+            wrong.append(text)
+    assert not wrong
+
+
+def test_all_members_agree_after_each_random_step():
+    seeds, first = wanted_seeds(2 if IS_LONG else 1, 1000)
+    counts = collections.Counter()
     for seed in range(first, first + seeds):
-        results.run(lambda: Mixture(seed, counts).run() or "all members agree after each step", name=f"seed {seed}")
-    print("      " + ", ".join(f"{count} {what}" for what, count in sorted(counts.items())))
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+        Mixture(seed, counts).run()
+    print(", ".join(f"{count} {what}" for what, count in sorted(counts.items())))

@@ -1,33 +1,43 @@
-"""test_planted_errors.py: scenarios with planted errors in clusters of etcd. The checks in consistency.py, history.py and
-test_leases_and_locks.py must find them."""
+"""test_planted_errors.py: the checks in consistency.py, history.py and competing_clients.py find errors that are planted for them.
+
+The clusters run etcd, so a bug of this server cannot hide or cause an error.
+"""
 import os
 import shutil
+
+import pytest
+from competing_clients import Candidate, Worker, take_turns
 
 from harness.api import pb
 from harness.history import DELETE, PUT, History, Watch, check_revisions
 from harness.load import SOME, cluster_under_load
 from harness.members import Cluster
 from harness.network import Network
-from scenarios import leases_and_locks
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
 
-def stale_reads(_):
+@pytest.mark.etcd
+def test_stale_reads_are_found():
     """The clients use serializable reads, which do not ask the leader, while a member is isolated."""
     with cluster_under_load(["real"] * 3, network=Network(), stale=True) as (cluster, load):
-        others = [member for member in cluster.members if member is not (isolated := cluster.followers()[0])]
-        cluster.network.isolate(isolated, others)
+        isolated = cluster.followers()[0]
+        cluster.network.isolate(isolated, [member for member in cluster.members if member is not isolated])
         load.wait_for_replies(5 * SOME)
         cluster.network.heal()
-        return error_of(load, "C3")
+        with pytest.raises(AssertionError, match="^C3"):
+            load.finish()
 
 
-def forgotten_writes(_):
+@pytest.mark.etcd
+def test_forgotten_writes_are_found():
     """All disks return to the state of a moment ago."""
     with cluster_under_load(["real"] * 3) as (cluster, load):
         restart_all(cluster, lambda directory: shutil.copytree(directory, directory + ".copy"))
         load.wait_for_replies(2 * SOME)
         restart_all(cluster, lambda directory: (shutil.rmtree(directory), os.rename(directory + ".copy", directory)))
-        return error_of(load, "K2")
+        with pytest.raises(AssertionError, match="^K2"):
+            load.finish()
 
 
 def restart_all(cluster, change):
@@ -39,36 +49,29 @@ def restart_all(cluster, change):
         member.spawn()
 
 
-def damaged_value(_):
-    """One letter of a value changes in the database of one member."""
+@pytest.mark.etcd
+def test_one_changed_letter_in_a_database_is_found():
     with cluster_under_load(["real"] * 3) as (cluster, load):
         cluster.ask("Put", pb.PutRequest(key=b"damaged", value=b"one letter of this changes"))
         member = cluster.followers()[0]
         member.stop()
         member.edit_database(b"one letter", b"one better")
         member.spawn().wait_until_ready()
-        return error_of(load, "C1")
+        with pytest.raises(AssertionError, match="^C1"):
+            load.finish()
 
 
-def shared_locks(_):
-    """A server lets several clients have a lock, and lead an election, at the same time (see mutant.py)."""
-    cluster, found = Cluster(["real!lock"]), []
-    try:
-        cluster.members[0].start()
-        for kind in (leases_and_locks.Worker, leases_and_locks.Candidate):
-            try:
-                leases_and_locks.take_turns(cluster, kind, failures=0)
-            except AssertionError as error:
-                found.append(str(error))
-    finally:
-        cluster.close()
-    if [error.partition(":")[0] for error in found] != ["two clients had their turn at the same time"] * 2:
-        raise AssertionError(f"the planted errors were not found: {found}")
-    return f"found twice: {found[0]}"
+@pytest.mark.etcd
+@pytest.mark.parametrize("client", [Worker, Candidate], ids=["lock", "election"])
+def test_two_owners_at_the_same_time_are_found(client):
+    """The proxy of harness/mutant.py lets several clients have a lock, and lead an election."""
+    cluster = Cluster(["real!lock"])
+    cluster.members[0].start()
+    with pytest.raises(AssertionError, match="^two clients had their turn at the same time"):
+        take_turns(cluster, client, failures=0)
 
 
-def wrong_replies(_):
-    """Replies that contradict a short history, each in one way."""
+def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
     history = History([(2, b"a", b"1", None), (3, b"a", b"2", None), (3, b"b", b"2", None), (4, b"a", None, None), (5, b"a", b"3", None)],
                       last=5, leases={b"3": 7})
 
@@ -107,11 +110,8 @@ def wrong_replies(_):
                watch([a2, a3, b3], prev_kv=False)],
         "W8": [watch([a2], end), watch([a2, a3, b3], end, compacted=4)],
     }
-    for rule, checks in cases.items():
-        for number, check in enumerate(checks, 1):
-            if (found := violated_rule(check)) != rule:
-                raise AssertionError(f"case {number} of {rule} violates {found}")
-    return f"found {sum(len(checks) for rule, checks in cases.items() if rule)} errors, and none in the right replies"
+    found = {rule: [violated_rule(check) for check in checks] for rule, checks in cases.items()}
+    assert found == {rule: [rule] * len(checks) for rule, checks in cases.items()}
 
 
 def violated_rule(check):
@@ -119,14 +119,3 @@ def violated_rule(check):
         return check()
     except AssertionError as error:
         return str(error).partition(":")[0]
-
-
-def error_of(load, rule):
-    """Checks that this rule is violated, and returns the error."""
-    try:
-        load.finish()
-    except AssertionError as error:
-        if str(error).startswith(rule):
-            return "found: " + str(error).splitlines()[0]
-        raise
-    raise AssertionError("the planted error was not found")

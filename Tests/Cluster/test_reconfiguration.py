@@ -1,36 +1,36 @@
-"""test_reconfiguration.py: scenarios in which members are added, replaced, promoted, and restored from snapshots."""
+"""test_reconfiguration.py: members are added, replaced, promoted, and restored from snapshots."""
 import os
 import shutil
 import subprocess
-import tempfile
 import time
 
 import grpc
+import pytest
 
 from harness.api import METHODS, pb
+from harness.directories import tool
 from harness.load import SOME, Load, cluster_under_load
-from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
+from harness.members import PATIENCE, Cluster, retry, wait_for
 from harness.network import Network
 from harness.servers import ETCDCTL, ETCDUTL, work_directory
-from data_directories import tool
 
-#: A leader keeps 5,000 entries of its log before the last snapshot. A member that needs older ones receives a snapshot.
-SMALL_LOG = ["--snapshot-count=500"]
-MORE_THAN_THE_LOG = 5700
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
+
+OURS = ["ours"] * 3
 
 
-def learner(options):
-    """A member joins as a learner, receives the log, and becomes a voter. One old member then crashes."""
-    with cluster_under_load(options.kinds(3)) as (cluster, load):
-        new = cluster.add(options.kinds(4)[-1], learner=True)
+def test_a_learner_serves_little_until_it_is_promoted_and_then_votes():
+    with cluster_under_load(OURS) as (cluster, load):
+        new = cluster.add("ours", learner=True)
         wait_for(new.status, "the learner's status")
         check_learner(new)
         check_health(new)
         cluster.promote(new)
-        cluster.leader().kill()
+        old = cluster.leader()
+        old.kill()
         load.wait_for_replies(SOME)
-        next(member for member in cluster.members if not member.is_running).spawn()
-        return load.finish()
+        old.spawn()
+        load.finish()
 
 
 def check_learner(member):
@@ -41,178 +41,45 @@ def check_learner(member):
             if name in ("Status", "Snapshot", "RangeStream"):
                 continue
             request = pb.RangeRequest(key=b"k") if name == "Range" else method.request()
-            try:
+            with pytest.raises(grpc.RpcError) as error:
                 list(channel.stream_stream(method.path)(iter([request.SerializeToString()]), timeout=10))
-                raise AssertionError(f"a learner served {name}")
-            except grpc.RpcError as error:
-                if (error.code(), error.details()) != (grpc.StatusCode.UNAVAILABLE, "etcdserver: rpc not supported for learner"):
-                    raise AssertionError(f"a learner rejected {name} with {error.code().name} {error.details()}")
+                pytest.fail(f"a learner served {name}")
+            assert (error.value.code(), error.value.details()) == (grpc.StatusCode.UNAVAILABLE, "etcdserver: rpc not supported for learner"), name
 
 
 def check_health(member):
     """A learner is healthy, although it would reject the same read from a client. Only one check of /readyz fails. The leader can
     compare its data."""
     page = ["curl", "-s", "-X", "GET", "-d", '{"revision":0}', f"http://127.0.0.1:{member.peer_port}/members/hashkv"]
-    if '"hash":' not in (reply := subprocess.run(page, capture_output=True, text=True).stdout):
-        raise AssertionError(f"the hash of a learner's data is {reply}")
-    pages = {"/health": '{"health":"true","reason":""}'}
-    if member.kind == "ours":
-        pages["/readyz?exclude=non_learner"] = "ok\n"
-    for path, wanted in pages.items():
+    assert '"hash":' in subprocess.run(page, capture_output=True, text=True).stdout
+    for path, wanted in {"/health": '{"health":"true","reason":""}', "/readyz?exclude=non_learner": "ok\n"}.items():
         page = ["curl", "-s", "-m", "10", f"http://{member.address}{path}"]
         wait_for(lambda: subprocess.run(page, capture_output=True, text=True).stdout == wanted, f"the text {wanted} at {path} of a learner")
 
 
-def fall_behind(cluster, load, member):
-    """Lets a member miss so many entries that it needs a snapshot. The member is only paused, so that its watchers continue when
-    the snapshot replaces its data. Its connections are closed, because the leader can have thousands of entries in flight, which
-    it would still receive."""
-    def needed_snapshot():
-        before = cluster.network.snapshots[member.advertised_port]
-        member.pause()
-        cluster.network.close_links([member], [other for other in cluster.members if other is not member])
-        load.write_many(MORE_THAN_THE_LOG)
-        cluster.network.heal()
-        member.resume()
-        member.wait_until_ready()
-        return cluster.network.snapshots[member.advertised_port] > before
-    # etcd deletes old entries in the background, so a busy leader can still have them.
-    wait_for(needed_snapshot, f"a snapshot for {member.name}", 2 * PATIENCE)
-
-
-def restore(options):
-    """A new cluster starts from a snapshot file. Then it is reduced to one member with --force-new-cluster, and grows again."""
-    file = os.path.join(tempfile.mkdtemp(dir=work_directory()), "snapshot.db")
-    with cluster_under_load(options.kinds(3)) as (cluster, load):
-        reports = [load.run_until_checked()]
+@pytest.mark.etcd
+def test_a_cluster_keeps_its_data_when_it_is_restored_reduced_to_one_member_and_grown_again():
+    file = os.path.join(work_directory(), "snapshot.db")
+    with cluster_under_load(OURS) as (cluster, load):
+        load.run_until_checked()
         tool(ETCDCTL, f"--endpoints={cluster.leader().address}", "snapshot", "save", file)
         wanted = contents(cluster)
-    cluster = Cluster(options.kinds(3))
-    try:
-        for member in cluster.members:
-            os.rmdir(member.directory)
-            tool(ETCDUTL, "snapshot", "restore", file, f"--data-dir={member.directory}", f"--name={member.name}",
-                 f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0])
-        check_contents(cluster.start(), wanted, "the restored cluster")
-        reports.append(Load(cluster).start().run_until_checked())
-        wanted = contents(cluster)
-        keep_one_member(cluster)
-        check_contents(cluster, wanted, "the single member")
-        load = Load(cluster).start()
-        # With two voters, every write needs both of them. While the second one is starting, nothing could be written. Therefore it
-        # joins as a learner first.
-        cluster.promote(cluster.add(cluster.members[0].kind, learner=True))
-        cluster.add(cluster.members[0].kind)
-        reports.append(load.finish())
-        return "; after the restore: ".join(reports[:2]) + "; after --force-new-cluster: " + reports[2]
-    finally:
-        cluster.close()
-
-
-def empty_disk(options):
-    """After all members have stopped, the first one to start has an empty disk. With one that missed a write, it would be a majority,
-    and the write would be lost. It stops instead, and says how to replace it."""
-    cluster = Cluster(options.kinds(3)).start()
-    try:
-        leader = cluster.leader()
-        late, *others = sorted(cluster.members, key=lambda member: member is leader)
-        # Now this member has received the addresses of the others. After its restart, it does not know yet that they are committed.
-        retry(lambda: late.ask("Put", pb.PutRequest(key=b"earlier")), "a put")
-        late.kill()
-        cluster.ask("Put", pb.PutRequest(key=b"important", value=b"yes"))
-        for member in others:
-            member.kill()
-        shutil.rmtree(others[0].directory)
-        others[0].spawn()
-        # It asked the others before this line, and none replied.
-        wait_for(lambda: others[0].tail(100).count("starting local member") == 2, "the start of the empty member")
-        late.spawn()
-        if others[0].process.wait(PATIENCE) != 1 or "has already been bootstrapped, but its data directory is empty" not in others[0].tail(100):
-            raise AssertionError(f"a member with an empty disk continues:\n{others[0].tail()}")
-        others[1].spawn()
-        reply = retry(lambda: late.ask("Range", pb.RangeRequest(key=b"important")), "a read with two of three members")
-        if [pair.value for pair in reply.kvs] != [b"yes"]:
-            raise AssertionError("a confirmed write was lost")
-        return "no confirmed write was lost"
-    finally:
-        cluster.close()
-
-
-def late_member(options):
-    """A member of a new cluster is paused until the last one has started. The first reply that it receives from there contains its own
-    client URLs. It must not conclude from them that it has lost its data."""
-    cluster = Cluster(options.kinds(3))
-    try:
-        *early, late = cluster.members
-        for member in early:
-            member.spawn()
-        for member in early:
-            member.wait_until_ready()
-        early[1].pause()
-        late.spawn().wait_until_ready()
-        early[1].resume()
-        early[1].wait_until_ready()
-        cluster.ask("Put", pb.PutRequest(key=b"a"))
-        time.sleep(0.5)
-        if early[1].process.poll() is not None:
-            raise AssertionError(f"a member with all its data stopped:\n{early[1].tail()}")
-        return "all members continue"
-    finally:
-        cluster.close()
-
-
-def newer_database(options):
-    """The log of the last remaining member is older than a database that was saved from another machine. With this database,
-    --force-new-cluster keeps all writes, although the member has already voted in the term of the last ones."""
-    cluster = Cluster(options.kinds(3), flags=STEADY).start()
-    try:
-        leader = cluster.leader()
-        kept, other = [member for member in cluster.members if member is not leader]
-        cluster.ask("Put", pb.PutRequest(key=b"a"))
-        kept.stop()
-        cluster.ask("Put", pb.PutRequest(key=b"b"))
-        for member in (other, leader):
-            member.stop()
-        shutil.copy(os.path.join(other.directory, "member/snap/db"), os.path.join(kept.directory, "member/snap/db"))
-        kept.flags.append("--force-new-cluster")
-        kept.spawn().wait_until_ready()
-        reply = kept.ask("Range", pb.RangeRequest(key=b"a", range_end=b"c"))
-        if [pair.key for pair in reply.kvs] != [b"a", b"b"]:
-            raise AssertionError("the newer database was not kept")
-        return "all writes were kept"
-    finally:
-        cluster.close()
-
-
-def forgotten_flag(options):
-    """A member is added to a running cluster, but its flags still contain --force-new-cluster. It joins the cluster instead of starting
-    another one with the same ID."""
-    cluster = Cluster(options.kinds(3)).start()
-    try:
-        cluster.flags.append("--force-new-cluster")
-        new = cluster.add(options.kinds(4)[-1], learner=True)
-        status = wait_for(lambda: (found := new.status()) and found.leader and found, "a leader for the new member")
-        if not status.isLearner:
-            raise AssertionError("the new member has started a cluster of its own")
-        return "the new member joined the cluster"
-    finally:
-        cluster.close()
-
-
-def unaware_member(options):
-    """A member joins, although the first member that it asks has not applied `member add` yet."""
-    cluster = Cluster(options.kinds(3), ["--strict-reconfig-check=false"], Network()).start()
-    try:
-        first, *others = sorted(cluster.members, key=lambda member: member.peer_url)
-        cluster.move_leader(others[0])
-        cluster.network.isolate(first, others)
-        new = cluster.add("ours", learner=True)
-        wait_for(lambda: not new.is_running or (status := new.status()) and status.leader, "a leader for the new member")
-        if not new.is_running:
-            raise AssertionError(f"the new member has stopped:\n{new.tail()}")
-        return "the new member joined the cluster"
-    finally:
-        cluster.close()
+    cluster = Cluster(OURS)
+    for member in cluster.members:
+        os.rmdir(member.directory)
+        tool(ETCDUTL, "snapshot", "restore", file, f"--data-dir={member.directory}", f"--name={member.name}",
+             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0])
+    assert contents(cluster.start()) == wanted
+    Load(cluster).start().run_until_checked()
+    wanted = contents(cluster)
+    keep_one_member(cluster)
+    assert contents(cluster) == wanted
+    load = Load(cluster).start()
+    # With two voters, every write needs both of them. While the second one is starting, nothing could be written. Therefore it
+    # joins as a learner first.
+    cluster.promote(cluster.add("ours", learner=True))
+    cluster.add("ours")
+    load.finish()
 
 
 def keep_one_member(cluster):
@@ -220,7 +87,8 @@ def keep_one_member(cluster):
     for member in cluster.members:
         member.stop()
     kept = cluster.members[0]
-    del cluster.members[1:]
+    while len(cluster.members) > 1:
+        cluster.members.pop().close()
     kept.flags.append("--force-new-cluster")
     kept.spawn().wait_until_ready()
     kept.stop()
@@ -234,6 +102,78 @@ def contents(cluster):
     return reply.header.revision, reply.hash
 
 
-def check_contents(cluster, wanted, who):
-    if contents(cluster) != wanted:
-        raise AssertionError(f"{who} has the revision and hash {contents(cluster)} instead of {wanted}")
+def test_a_member_with_an_empty_disk_stops_instead_of_losing_a_write():
+    """After all members have stopped, the first one to start has an empty disk. With one that missed a write, it would be a majority,
+    and the write would be lost. It stops instead, and says how to replace it."""
+    cluster = Cluster(OURS).start()
+    leader = cluster.leader()
+    late, *others = sorted(cluster.members, key=lambda member: member is leader)
+    # Now this member has received the addresses of the others. After its restart, it does not know yet that they are committed.
+    retry(lambda: late.ask("Put", pb.PutRequest(key=b"earlier")), "a put")
+    late.kill()
+    cluster.ask("Put", pb.PutRequest(key=b"important", value=b"yes"))
+    for member in others:
+        member.kill()
+    shutil.rmtree(others[0].directory)
+    others[0].spawn()
+    # It asked the others before this line, and none replied.
+    wait_for(lambda: others[0].tail(100).count("starting local member") == 2, "the start of the empty member")
+    late.spawn()
+    assert others[0].process.wait(PATIENCE) == 1
+    assert "has already been bootstrapped, but its data directory is empty" in others[0].tail(100)
+    others[1].spawn()
+    reply = retry(lambda: late.ask("Range", pb.RangeRequest(key=b"important")), "a read with two of three members")
+    assert [pair.value for pair in reply.kvs] == [b"yes"]
+
+
+def test_a_member_that_hears_late_from_the_last_founder_continues():
+    """A member of a new cluster is paused until the last one has started. The first reply that it receives from there contains its own
+    client URLs. It must not conclude from them that it has lost its data."""
+    cluster = Cluster(OURS)
+    *early, late = cluster.members
+    for member in early:
+        member.spawn()
+    for member in early:
+        member.wait_until_ready()
+    early[1].pause()
+    late.spawn().wait_until_ready()
+    early[1].resume()
+    early[1].wait_until_ready()
+    cluster.ask("Put", pb.PutRequest(key=b"a"))
+    time.sleep(0.5)
+    assert early[1].is_running
+
+
+def test_force_new_cluster_keeps_a_database_that_is_newer_than_the_log(cluster):
+    """The log of the last remaining member is older than a database that was saved from another machine. With this database,
+    --force-new-cluster keeps all writes, although the member has already voted in the term of the last ones."""
+    leader = cluster.leader()
+    kept, other = [member for member in cluster.members if member is not leader]
+    cluster.ask("Put", pb.PutRequest(key=b"a"))
+    kept.stop()
+    cluster.ask("Put", pb.PutRequest(key=b"b"))
+    for member in (other, leader):
+        member.stop()
+    shutil.copy(os.path.join(other.directory, "member/snap/db"), os.path.join(kept.directory, "member/snap/db"))
+    kept.flags.append("--force-new-cluster")
+    kept.spawn().wait_until_ready()
+    reply = kept.ask("Range", pb.RangeRequest(key=b"a", range_end=b"c"))
+    assert [pair.key for pair in reply.kvs] == [b"a", b"b"]
+
+
+def test_an_added_member_joins_although_its_flags_still_contain_force_new_cluster():
+    cluster = Cluster(OURS).start()
+    cluster.flags.append("--force-new-cluster")
+    new = cluster.add("ours", learner=True)
+    status = wait_for(lambda: (found := new.status()) and found.leader and found, "a leader for the new member")
+    assert status.isLearner, "the new member has started a cluster of its own with the same ID"
+
+
+def test_a_member_joins_although_the_first_one_that_it_asks_does_not_know_it_yet():
+    cluster = Cluster(OURS, ["--strict-reconfig-check=false"], Network()).start()
+    first, *others = sorted(cluster.members, key=lambda member: member.peer_url)
+    cluster.move_leader(others[0])
+    cluster.network.isolate(first, others)
+    new = cluster.add("ours", learner=True)
+    wait_for(lambda: not new.is_running or (status := new.status()) and status.leader, "a leader for the new member")
+    assert new.is_running

@@ -1,6 +1,4 @@
-"""versions.py: this server as etcd 3.5, 3.6 and 3.7: upgrades, downgrades, and what those programs have written.
-
-    python3 versions.py [TEST...]
+"""test_versions.py: this server as etcd 3.5, 3.6 and 3.7: upgrades, downgrades, and what those programs have written.
 
 No package has etcd 3.6 or 3.7, so these tests use recordings of them in Golden/versions. test_newer_etcd.py runs the programs themselves.
 """
@@ -9,27 +7,27 @@ import http.server
 import json
 import os
 import subprocess
-import tempfile
 import threading
 import urllib.request
 
 import grpc
+import pytest
 
-from harness import results
 from harness.api import pb
 from harness.load import SOME, Load
 from harness.members import PATIENCE, STEADY, retry, wait_for
 from harness.peer_recording import Recording, varint_field
-from harness.servers import PROGRAMS, work_directory
+from harness.servers import program, work_directory
 from harness.versions import downgrade, has_logged, replace, set_up, versions, wait_for_version
 
+pytestmark = pytest.mark.slow
+
 GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Golden", "versions")
-ETCDUTL = os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdutl")
 HELD_BACK = "only --cluster-version holds back an upgrade"
 
 
 def migrate(member, target):
-    done = subprocess.run([ETCDUTL, "migrate", "--data-dir", member.directory, "--target-version", target],
+    done = subprocess.run([program("etcdutl"), "migrate", "--data-dir", member.directory, "--target-version", target],
                           capture_output=True, text=True, timeout=PATIENCE)
     return done.returncode, done.stderr
 
@@ -39,17 +37,18 @@ def refuses_to_start(member, reason):
     assert reason in member.tail(), f"{member.name} has ended for another reason:\n{member.tail()}"
 
 
-def new_cluster():
-    """A new cluster has the lowest version of its first members, which they keep."""
-    for programs, version in ((["ours", "ours"], "3.7"), (["ours", "ours@3.6"], "3.6"), (["ours", "newest"], "3.5"), (["ours", "old"], "3.4")):
-        with set_up(programs) as cluster:
-            wait_for_version(cluster, version)
-            announced = versions(cluster.members[0])["etcdserver"][:3]
-            assert announced == max(version, "3.5"), f"in a cluster of {version}, it announces {announced}"
-            cluster.ask("Put", pb.PutRequest(key=b"a"))
+@pytest.mark.parametrize("other, version", [
+    ("ours", "3.7"), ("ours@3.6", "3.6"),
+    pytest.param("newest", "3.5", marks=pytest.mark.releases), pytest.param("old", "3.4", marks=pytest.mark.releases)])
+def test_a_new_cluster_has_the_lowest_version_of_its_first_members(other, version):
+    with set_up(["ours", other]) as cluster:
+        wait_for_version(cluster, version)
+        assert versions(cluster.members[0])["etcdserver"][:3] == max(version, "3.5")
+        cluster.ask("Put", pb.PutRequest(key=b"a"))
 
 
-def late_founder():
+@pytest.mark.releases
+def test_a_late_founder_with_etcd_3_4_lowers_the_version():
     """etcd 3.4 starts after the others have announced themselves in the form of 3.7, and never receives those entries."""
     with set_up(["ours", "ours", "old"], starts=False) as cluster:
         for member in [member.spawn() for member in cluster.members[:2]]:
@@ -59,17 +58,18 @@ def late_founder():
         retry(lambda: cluster.members[2].ask("Put", pb.PutRequest(key=b"a")), "a put")
 
 
-def status():
-    """Status, HashKV and /version have the fields of the announced version."""
-    for program, wanted in (("ours", ("3.7.1", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.33", "", 0, False, False))):
-        with set_up([program]) as cluster:
-            cluster.ask("Put", pb.PutRequest(key=b"a"))
-            reply = cluster.ask("Status")
-            found = reply.version, reply.storageVersion, reply.dbSizeQuota, reply.HasField("downgradeInfo"), cluster.ask("HashKV").hash_revision > 0
-            assert found == wanted and versions(cluster.members[0]).get("storage", "") == wanted[1], f"{program}: {found}"
+@pytest.mark.parametrize("kind, wanted", [("ours", ("3.7.1", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.33", "", 0, False, False))],
+                         ids=["3.7", "3.5"])
+def test_status_hash_and_version_page_have_the_fields_of_the_announced_version(kind, wanted):
+    with set_up([kind]) as cluster:
+        cluster.ask("Put", pb.PutRequest(key=b"a"))
+        reply, hashed = cluster.ask("Status"), cluster.ask("HashKV")
+        assert (reply.version, reply.storageVersion, reply.dbSizeQuota, reply.HasField("downgradeInfo"), hashed.hash_revision > 0) == wanted
+        assert versions(cluster.members[0]).get("storage", "") == wanted[1]
 
 
-def round_trip():
+@pytest.mark.releases
+def test_a_round_trip_from_3_5_to_3_7_loses_nothing():
     """Under load from etcd 3.5.30 up to 3.7 and back, with a cancelled downgrade. Then a new member of 3.5.30 joins."""
     with set_up(["newest"] * 3) as cluster:
         wait_for_version(cluster, "3.5")
@@ -93,43 +93,39 @@ def round_trip():
         cluster.move_leader(cluster.members[0])
         cluster.promote(cluster.add("newest", learner=True))
         load.wait_for_replies(SOME)
-        return load.finish()
+        load.finish()
 
 
-def directories():
-    """It continues with directories of 3.5, 3.6 and 3.7, ends the downgrades in them, and can upgrade afterwards."""
-    for step, (name, version) in enumerate([("3.5", "3.5"), ("3.6", "3.6"), ("3.7-downgrade-enabled", "3.6"),
-                                            ("back-to-3.6-downgrade-enabled", "3.5")], 1):
-        with set_up(["ours"], starts=False) as cluster:
-            member, place = cluster.members[0], tempfile.mkdtemp(dir=work_directory())
-            subprocess.run(["tar", "-C", place, "-xf", f"{GOLDEN}/step{step}-{name}.tar.xz"], check=True)
-            os.rename(f"{place}/d/member", f"{member.directory}/member")
-            cluster.start()
-            wait_for_version(cluster, version)
-            count = cluster.ask("Range", pb.RangeRequest(key=b"step", range_end=b"steq", count_only=True)).count
-            assert count == 60 * step and versions(member)["etcdserver"][:3] == version, f"{name}: {count} keys, {versions(member)}"
-            replace(cluster, None, "ours@3.7")
-            wait_for_version(cluster, "3.7")
+@pytest.mark.parametrize("step, name, version", [
+    (1, "3.5", "3.5"), (2, "3.6", "3.6"), (3, "3.7-downgrade-enabled", "3.6"), (4, "back-to-3.6-downgrade-enabled", "3.5")])
+def test_it_continues_with_a_directory_of_etcd_ends_its_downgrade_and_can_upgrade(step, name, version):
+    with set_up(["ours"], starts=False) as cluster:
+        member = cluster.members[0]
+        subprocess.run(["tar", "-C", work_directory(), "-xf", f"{GOLDEN}/step{step}-{name}.tar.xz"], check=True)
+        os.rename(f"{work_directory()}/d/member", f"{member.directory}/member")
+        wait_for_version(cluster.start(), version)
+        assert cluster.ask("Range", pb.RangeRequest(key=b"step", range_end=b"steq", count_only=True)).count == 60 * step
+        assert versions(member)["etcdserver"][:3] == version
+        replace(cluster, None, "ours@3.7")
+        wait_for_version(cluster, "3.7")
 
 
-def refusals():
-    """A setting below the cluster version and migrations that etcd would not survive are refused, with the remedy."""
+def test_a_setting_or_migration_that_etcd_would_not_survive_is_refused_with_the_remedy():
     with set_up(["ours@3.5"]) as cluster:
         member = cluster.members[0]
         member.stop()
-        assert "must not skip one" in migrate(member, "3.7")[1], "a migration from 3.5 to 3.7"
-        assert migrate(member, "3.6")[0] == 0 and migrate(member, "3.5")[0] == 0, "a migration to 3.6 and back"
+        assert "must not skip one" in migrate(member, "3.7")[1]
+        assert migrate(member, "3.6")[0] == 0 and migrate(member, "3.5")[0] == 0
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
         member.stop()
-        assert migrate(member, "3.7") == (0, f"updated storage version: {member.directory} can now be used by etcd 3.7.\n"), "a migration from 3.6 to 3.7"
+        assert migrate(member, "3.7") == (0, f"updated storage version: {member.directory} can now be used by etcd 3.7.\n")
         assert "etcdctl downgrade enable 3.5" in migrate(member, "3.5")[1], "a migration below the cluster version"
         member.version = "3.5"
         refuses_to_start(member.spawn(), "etcdctl downgrade enable 3.5")
 
 
-def learners():
-    """--max-learners counts from 3.6 on, and a restart with a lower value does not change who was added."""
+def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
     def add(cluster, port):
         try:
             return cluster.leader().ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE).member.ID
@@ -155,11 +151,10 @@ def learners():
         member.flags = ["--max-learners=1"]
         member.start()
         left = [one.ID for one in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members if one.isLearner]
-        assert left == [second], f"the learners are {left}"
+        assert left == [second]
 
 
-def skipped_version():
-    """The leader of a cluster of 3.5 sends no entries to etcd 3.7, but to 3.6."""
+def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
     with set_up(["ours@3.5"]) as cluster:
         leader, refusal = cluster.members[0], "its version of etcd would panic"
         added = cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True))
@@ -200,31 +195,31 @@ def pages(replies):
             server.shutdown()
 
 
-def conversations():
-    """It takes the place of a learner in recordings of 3.6 and 3.7: joins, receives a snapshot and entries, and is promoted."""
-    for release in ("3.6.14", "3.7.1"):
-        recording, replies = Recording(f"{GOLDEN}/peer-{release}.pcap.xz"), {}
-        with set_up(["ours"], STEADY, starts=False) as cluster, pages(replies) as port:
-            member = cluster.members[0]
-            fields, body = recording.last_reply("/members")
-            peers = json.loads(body)
-            for peer in peers:
-                peer["peerURLs"] = [member.peer_url if peer.get("isLearner") else f"http://127.0.0.{peers.index(peer) + 1}:{port}"]
-            own = next(peer for peer in peers if peer.get("isLearner"))
-            replies["/members"] = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"]}, json.dumps(peers).encode()
-            replies["/version"] = {}, recording.last_reply("/version")[1]
-            urls = ",".join(f"{member.name if peer is own else peer['name']}={peer['peerURLs'][0]}" for peer in peers)
-            member.initial = [f"--initial-cluster={urls}", "--initial-cluster-state=existing"]
-            member.spawn()
-            wait_for(lambda: has_logged(member, "starting local member"), "the start")
-            sender = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"], "X-Server-Version": release, "X-Min-Cluster-Version": "3.0.0"}
-            wait_for(lambda: accepts_messages(member), "the peer port")
-            for path, body in recording.messages_for(own["id"]):
-                # The member must not connect to the ports of the recording.
-                post(member, path, body.replace(b"http://127.0.0.1:2", b"http://127.0.0.1:0") if path != "/raft" else body, sender)
-            wait_for(lambda: (page := peer_page(member, "/version"))["etcdcluster"][:3] == release[:3] == page["etcdserver"][:3], "the version")
-            wait_for(lambda: [peer.get("isLearner") for peer in peer_page(member, "/members")] == [None] * 4, "the promotion")
-            wait_for(lambda: peer_page(member, "/members/hashkv", b"{}")["header"]["revision"] == 32, "all 31 puts")
+@pytest.mark.parametrize("release", ["3.6.14", "3.7.1"])
+def test_it_takes_the_place_of_a_learner_in_a_recording_of_etcd(release):
+    """It joins, receives a snapshot and entries, and is promoted."""
+    recording, replies = Recording(f"{GOLDEN}/peer-{release}.pcap.xz"), {}
+    with set_up(["ours"], STEADY, starts=False) as cluster, pages(replies) as port:
+        member = cluster.members[0]
+        fields, body = recording.last_reply("/members")
+        peers = json.loads(body)
+        for peer in peers:
+            peer["peerURLs"] = [member.peer_url if peer.get("isLearner") else f"http://127.0.0.{peers.index(peer) + 1}:{port}"]
+        own = next(peer for peer in peers if peer.get("isLearner"))
+        replies["/members"] = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"]}, json.dumps(peers).encode()
+        replies["/version"] = {}, recording.last_reply("/version")[1]
+        urls = ",".join(f"{member.name if peer is own else peer['name']}={peer['peerURLs'][0]}" for peer in peers)
+        member.initial = [f"--initial-cluster={urls}", "--initial-cluster-state=existing"]
+        member.spawn()
+        wait_for(lambda: has_logged(member, "starting local member"), "the start")
+        sender = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"], "X-Server-Version": release, "X-Min-Cluster-Version": "3.0.0"}
+        wait_for(lambda: accepts_messages(member), "the peer port")
+        for path, body in recording.messages_for(own["id"]):
+            # The member must not connect to the ports of the recording.
+            post(member, path, body.replace(b"http://127.0.0.1:2", b"http://127.0.0.1:0") if path != "/raft" else body, sender)
+        wait_for(lambda: (page := peer_page(member, "/version"))["etcdcluster"][:3] == release[:3] == page["etcdserver"][:3], "the version")
+        wait_for(lambda: [peer.get("isLearner") for peer in peer_page(member, "/members")] == [None] * 4, "the promotion")
+        wait_for(lambda: peer_page(member, "/members/hashkv", b"{}")["header"]["revision"] == 32, "all 31 puts")
 
 
 def peer_page(member, path, body=None):
@@ -235,8 +230,3 @@ def peer_page(member, path, body=None):
 def accepts_messages(member):
     with contextlib.suppress(OSError):
         return peer_page(member, "/version")
-
-
-if __name__ == "__main__":
-    results.run_all([round_trip, new_cluster, late_founder, status, directories, refusals, learners, skipped_version, conversations], at_once=2)
-    results.finish()

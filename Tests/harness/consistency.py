@@ -40,8 +40,7 @@ def check_events(load, last):
         states = ", ".join(f"{watcher.server.name} has sent {watcher.seen} after {watcher.resumed} reconnections" for watcher in current)
         raise AssertionError(f"C2: {error}: {states}")
     for watcher in watchers.values():
-        watcher.stopping = True
-        watcher.call.cancel()
+        watcher.stop()
     expected = all_events(watchers.values(), last)
     for member, watcher in watchers.items():
         if watcher.error:

@@ -1,7 +1,7 @@
 """events.py: a watcher that survives crashes, and the rules for the events that it receives.
 
-The tests that stop servers under load (test_kill_under_load.py and test_cluster.py) record the reply of each write, and watch all
-keys. At the end, the events of all revisions must match the replies:
+The tests that stop servers under load (test_kill_under_load.py, and those that use load.py) record the reply of each write, and
+watch all keys. At the end, the events of all revisions must match the replies:
 
     K1  The watcher has received each revision once, in order and without gaps.
     K2  The events at each revision are exactly what was acknowledged at that revision. (No acknowledged write is lost.)
@@ -10,6 +10,7 @@ keys. At the end, the events of all revisions must match the replies:
 
 Each write has its own value, so that K3 can be checked.
 """
+import contextlib
 import threading
 import time
 
@@ -29,36 +30,46 @@ class Watcher(threading.Thread):
         self.seen = 0
         self.resumed = 0
         self.stopping = False
-        self.error = None
+        self.error = self.call = None
 
     def run(self):
         while not self.stopping:
-            channel = self.server.channel()
-            request = pb.WatchRequest(create_request=pb.WatchCreateRequest(
-                key=self.key, range_end=self.end, prev_kv=self.prev, start_revision=max(1, self.seen + 1 + (self.slip if self.seen else 0))))
-            call = channel.stream_stream(METHODS["Watch"].path)(self.requests(request), wait_for_ready=True)
-            self.call = call
-            try:
-                for raw in call:
-                    response = pb.WatchResponse.FromString(raw)
-                    if response.canceled:
-                        self.error = f"the watcher of {self.key} was cancelled: {response.cancel_reason} {response.compact_revision}"
-                        return
-                    for event in response.events:
-                        previous = event.prev_kv.value if event.HasField("prev_kv") else None
-                        self.events.append((event.kv.mod_revision, event.kv.key, None if event.type else event.kv.value, previous))
-                    if response.events:
-                        self.seen = response.events[-1].kv.mod_revision
-            except grpc.RpcError:
-                pass
+            ended = threading.Event()
+            with self.server.channel() as channel, contextlib.suppress(grpc.RpcError):
+                try:
+                    self.call = channel.stream_stream(METHODS["Watch"].path)(self.requests(ended), wait_for_ready=True)
+                    self.receive()
+                finally:
+                    ended.set()
+            if self.error:
+                return
             self.resumed += 1
-            channel.close()
             time.sleep(0.01)
 
-    def requests(self, request):
-        yield request.SerializeToString()
-        while not self.stopping:
-            time.sleep(0.05)
+    def requests(self, ended):
+        start = max(1, self.seen + 1 + (self.slip if self.seen else 0))
+        request = pb.WatchCreateRequest(key=self.key, range_end=self.end, prev_kv=self.prev, start_revision=start)
+        yield pb.WatchRequest(create_request=request).SerializeToString()
+        ended.wait()
+
+    def receive(self):
+        for raw in self.call:
+            response = pb.WatchResponse.FromString(raw)
+            if response.canceled:
+                self.error = f"the watcher of {self.key} was cancelled: {response.cancel_reason} {response.compact_revision}"
+                return
+            for event in response.events:
+                previous = event.prev_kv.value if event.HasField("prev_kv") else None
+                self.events.append((event.kv.mod_revision, event.kv.key, None if event.type else event.kv.value, previous))
+            if response.events:
+                self.seen = response.events[-1].kv.mod_revision
+
+    def stop(self):
+        self.stopping = True
+        while self.is_alive():
+            if self.call:
+                self.call.cancel()
+            self.join(0.05)
 
 
 def changes_by_revision(events, first, last):

@@ -4,7 +4,7 @@ import subprocess
 import pytest
 
 from harness.members import PATIENCE, STEADY, Cluster
-from harness.servers import Server, program, work_directory
+from harness.servers import IS_LONG, Server, program, work_directory
 
 
 @pytest.fixture
@@ -26,3 +26,8 @@ def run():
         return subprocess.run([program(name), *words], cwd=work_directory(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               timeout=PATIENCE, **options)
     return run
+
+
+@pytest.fixture(params=range(10) if IS_LONG else None)
+def repeated_at_night():
+    """Runs a test ten times with ETCD_TEST_LONG=1, because its faults hit other moments each time."""

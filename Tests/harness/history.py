@@ -105,7 +105,7 @@ class History:
             elif not response.created:
                 if response.header.revision < reached or upcoming and upcoming.kv.mod_revision <= response.header.revision:
                     raise AssertionError(f"W5: {show(request)} has all events up to revision {reached}, the next is {upcoming and show(upcoming)}, "
-                                f"and the bookmark is {response.header.revision}")
+                                         f"and the bookmark is {response.header.revision}")
                 reached = response.header.revision
 
 

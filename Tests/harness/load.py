@@ -2,7 +2,7 @@
 
     load = Load(cluster).start()
     ...                                  crash, partition and replace members
-    print(load.finish())                 stops the clients, checks everything (consistency.py), and returns a report
+    load.finish()                        stops the clients, checks everything (consistency.py), and prints a report
 
 Each client sends one request at a time: puts, deletes, linearizable reads, and transactions. After an error, it RETRIES
 the request at another member. A request FAILS only if no attempt succeeds in time. A watcher on each member receives
@@ -21,6 +21,7 @@ from harness.consistency import check_events, check_hashes, check_histories
 from harness.events import Watcher
 from harness.linearizable import NEVER, Operation
 from harness.members import PATIENCE, Cluster, wait_for
+from harness.servers import IS_LONG, at_end
 
 #: Replies between two faults, so that each state of the cluster is used.
 SOME = 60
@@ -32,7 +33,7 @@ TIMEOUT = 2.5
 #: Seconds after which a request has failed, if no attempt succeeded.
 TIME_LIMIT = PATIENCE / 2
 #: The longest pause of a client between two requests, in seconds.
-PAUSE = 0.02
+PAUSE = 0.02 if IS_LONG else 0.05
 #: These errors do not tell whether the request was executed.
 AMBIGUOUS = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.CANCELLED)
 #: Whether a request has written something, by its reply.
@@ -80,7 +81,7 @@ class Client(threading.Thread):
     def send_until_it_succeeds(self, create, key):
         """Each attempt writes a new value, because an earlier one may have been executed although its reply was lost."""
         deadline = time.monotonic() + TIME_LIMIT
-        while not self.error:
+        while not self.error and not self.load.is_abandoned:
             if not self.member or random.random() < 0.02:
                 self.change_member()
             has_succeeded = self.send(*create(key))
@@ -186,10 +187,11 @@ class Load:
     def __init__(self, cluster, stale=False, client=Client):
         self.cluster, self.stale = cluster, stale
         self.requests, self.markers = itertools.count(), itertools.count()
-        self.stopping = False
+        self.stopping = self.is_abandoned = False
         self.compactions = 0
         self.clients = [client(number, self) for number in range(CLIENTS)]
         self.watchers = {}
+        at_end(self.close)
 
     def start(self):
         #: The revision before the first write of the clients.
@@ -200,6 +202,15 @@ class Load:
         for client in self.clients:
             client.start()
         return self
+
+    def close(self):
+        """Ends all threads without any check, even if the cluster no longer replies."""
+        self.stopping = self.is_abandoned = True
+        for client in self.clients:
+            if client.is_alive():
+                client.join()
+        for watcher in self.watchers.values():
+            watcher.stop()
 
     def write_marker(self):
         """Writes a key that the clients do not use, and returns the revision."""
@@ -247,20 +258,19 @@ class Load:
     def run_until_checked(self):
         """Runs for a moment without failures."""
         self.wait_for_replies(100)
-        return self.finish()
+        self.finish()
 
     def finish(self):
-        """Stops the clients, and checks everything. Returns a report."""
+        """Stops the clients, and checks everything."""
         self.stopping = True
         for client in self.clients:
             client.join()
-            if client.error:
-                raise AssertionError(client.error)
+            assert not client.error, client.error
         last = self.write_marker()
         self.check(last)
         self.cluster.ask("Compact", pb.CompactionRequest(revision=last), already="etcdserver: mvcc: required revision has been compacted")
         check_hashes(self.cluster, self.write_marker())
-        return self.report()
+        print(self.report())
 
     def check(self, last):
         check_hashes(self.cluster, last)
@@ -285,8 +295,5 @@ class Load:
 @contextlib.contextmanager
 def cluster_under_load(kinds, stale=False, **options):
     """A running cluster and its clients."""
-    cluster = Cluster(kinds, **options)
-    try:
-        yield cluster.start(), Load(cluster, stale).start()
-    finally:
-        cluster.close()
+    with contextlib.closing(Cluster(kinds, **options)) as cluster, contextlib.closing(Load(cluster.start(), stale)) as load:
+        yield cluster, load.start()

@@ -22,6 +22,7 @@ import re
 import threading
 import time
 
+from harness.members import PATIENCE
 from harness.servers import free_ports
 
 SENDER = re.compile(rb"^X-PeerURLs: *https?://127\.0\.0\.1:(\d+)", re.IGNORECASE | re.MULTILINE)
@@ -48,15 +49,18 @@ class Network:
         self.connections = set()
         self.snapshots = collections.Counter()  # receiver: how many snapshots were sent to it
         self.loop = asyncio.new_event_loop()
-        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+        self.listeners = []
+        self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
+        self.thread.start()
 
     def run(self, work):
-        return asyncio.run_coroutine_threadsafe(work, self.loop).result(10)
+        return asyncio.run_coroutine_threadsafe(work, self.loop).result(PATIENCE)
 
     def proxy(self, member):
         """Starts a proxy for a member, and returns the port that the member must advertise."""
         port, = free_ports(1)
-        self.run(asyncio.start_server(lambda reader, writer: self.serve(reader, writer, port, member.peer_port), "127.0.0.1", port))
+        listener = asyncio.start_server(lambda reader, writer: self.serve(reader, writer, port, member.peer_port), "127.0.0.1", port)
+        self.listeners.append(self.run(listener))
         return port
 
     async def serve(self, reader, writer, port, peer_port):
@@ -118,4 +122,18 @@ class Network:
         self.delays, self.closed = {}, set()
 
     def close(self):
-        self.loop.call_soon_threadsafe(self.loop.stop)
+        async def end_connections():
+            for listener in self.listeners:
+                listener.close()
+            while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+                for task in tasks:
+                    task.cancel()
+                await asyncio.wait(tasks)
+
+        if self.thread.is_alive():
+            # Python 3.11 reports each cancelled connection as an error.
+            self.loop.set_exception_handler(lambda *_: None)
+            self.run(end_connections())
+            self.loop.call_soon_threadsafe(self.loop.stop)
+            self.thread.join()
+            self.loop.close()

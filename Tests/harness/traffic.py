@@ -2,7 +2,7 @@
 
     traffic = Traffic(cluster, KUBERNETES_HIGH).start()
     ...
-    print(traffic.finish())              the checks of consistency.py, and then those of history.py
+    traffic.finish()                     the checks of consistency.py, and then those of history.py
 
 Besides the requests of load.py, the clients list keys in pages, read old revisions, use leases, and write as Kubernetes
 does (kubernetes_workload.py). They use all members. RESUMING WATCHERS use only those that run this server, because
@@ -163,7 +163,8 @@ class ResumingWatcher(threading.Thread):
     def stop(self):
         self.stopping = True
         while self.is_alive():
-            self.call.cancel()
+            if self.call:
+                self.call.cancel()
             self.join(0.05)
 
     def follow(self, watch, member):
@@ -197,7 +198,7 @@ class Traffic(Load):
     """Clients with this mix of requests, and watchers."""
 
     def __init__(self, cluster, mix):
-        self.mix, self.leases = mix, {}
+        self.mix, self.leases, self.resuming = mix, {}, []
         super().__init__(cluster, client=TrafficClient)
 
     def start(self):
@@ -206,6 +207,11 @@ class Traffic(Load):
         for watcher in self.resuming:
             watcher.start()
         return self
+
+    def close(self):
+        for watcher in self.resuming:
+            watcher.stop()
+        super().close()
 
     def check(self, last):
         wait_for(lambda: all(watcher.reached >= last for watcher in self.resuming), f"bookmarks at revision {last}")

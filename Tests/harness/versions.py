@@ -23,13 +23,10 @@ def choose(member, program):
 
 @contextlib.contextmanager
 def set_up(programs, flags=(), starts=True):
-    cluster = Cluster([program.partition("@")[0] for program in programs], flags)
-    try:
+    with contextlib.closing(Cluster([program.partition("@")[0] for program in programs], flags)) as cluster:
         for member, program in zip(cluster.members, programs):
             choose(member, program)
         yield cluster.start() if starts else cluster
-    finally:
-        cluster.close()
 
 
 def replace(cluster, load, program, members=None):

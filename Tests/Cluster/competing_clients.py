@@ -1,0 +1,152 @@
+"""competing_clients.py: clients that renew a lease, or compete for a lock or in an election, while members fail."""
+import queue
+import random
+import threading
+import time
+
+import grpc
+
+from harness.api import pb
+from harness.members import retry, wait_for
+from harness.servers import at_end
+
+
+class Holder(threading.Thread):
+    """A client that renews a lease at any member until `stop`."""
+
+    def __init__(self, cluster, ttl, key):
+        super().__init__(daemon=True)
+        self.cluster, self.ttl, self.key = cluster, ttl, key
+        self.stopping = False
+        self.renewals = 0
+        self.error = None
+        begin = time.monotonic()
+        self.lease = retry(lambda: self.any().ask("LeaseGrant", pb.LeaseGrantRequest(TTL=ttl)), "a lease").ID
+        self.alive_until = begin + ttl
+        retry(lambda: self.any().ask("Put", pb.PutRequest(key=key, lease=self.lease)), "a key with a lease")
+        self.start()
+        at_end(self.stop)
+
+    def any(self):
+        return random.choice(self.cluster.running)
+
+    def run(self):
+        while not self.stopping and not self.error:
+            begin = time.monotonic()
+            try:
+                reply = self.any().ask("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=self.lease), timeout=2)
+                if reply.TTL:
+                    self.alive_until = begin + reply.TTL
+                    self.renewals += 1
+                elif begin < self.alive_until:
+                    self.error = f"lease {self.lease:x} ended {self.alive_until - begin:.1f} s too early"
+            except grpc.RpcError:
+                pass  # the member has failed, or has no leader
+            time.sleep(0.2)
+
+    def stop(self):
+        """Stops renewing. Returns when the client can no longer rely on the lease."""
+        self.stopping = True
+        self.join()
+        return self.alive_until
+
+    def exists(self):
+        reply = retry(lambda: self.any().ask("Range", pb.RangeRequest(key=self.key)), "a read")
+        return reply.count > 0
+
+
+class Worker(threading.Thread):
+    """A client that needs a lock to change a counter, which is read and written in two steps."""
+
+    def __init__(self, cluster, turns):
+        super().__init__(daemon=True)
+        self.cluster, self.turns = cluster, turns
+        self.holder = Holder(cluster, 10, b"worker/%d" % id(self))
+        self.done = 0
+        self.stopping = False
+        self.error = None
+        self.start()
+        at_end(self.stop)
+
+    def ask(self, name, request, timeout=20):
+        return retry(lambda: self.holder.any().ask(name, request, timeout=timeout), name)
+
+    def run(self):
+        try:
+            while not self.stopping:
+                self.turn()
+        except AssertionError as error:
+            self.error = str(error)
+
+    def stop(self):
+        self.stopping = True
+        self.join()
+        self.holder.stop()
+
+    def turn(self):
+        key = self.ask("Lock", pb.LockRequest(name=b"counter", lease=self.holder.lease)).key
+        begin = time.monotonic()
+        pairs = self.ask("Range", pb.RangeRequest(key=b"count")).kvs
+        count = int(pairs[0].value) if pairs else 0
+        self.ask("Put", pb.PutRequest(key=b"count", value=b"%d" % (count + 1)))
+        self.turns.put((begin, time.monotonic()))
+        self.done += 1
+        self.ask("Unlock", pb.UnlockRequest(key=key))
+
+
+class Candidate(Worker):
+    """A client that wants to lead an election. Its turn begins and ends with the revisions at which it has proclaimed a value."""
+
+    def turn(self):
+        leader = self.ask("Campaign", pb.CampaignRequest(name=b"app", lease=self.holder.lease)).leader
+        begin, end = (self.proclaim(leader, value) for value in (b"first", b"last"))
+        if begin and end:
+            self.turns.put((begin, end))
+            self.done += 1
+        self.ask("Resign", pb.ResignRequest(leader=leader))
+
+    def proclaim(self, leader, value):
+        """Returns the revision, or None if this client does not lead. If an attempt to campaign fails, the server deletes the
+        client's key, perhaps only after the next attempt."""
+        def attempt():
+            try:
+                return self.holder.any().ask("Proclaim", pb.ProclaimRequest(leader=leader, value=value), timeout=20)
+            except grpc.RpcError as error:
+                if error.details() == "election: not leader":
+                    return pb.ProclaimResponse()
+                raise
+        return retry(attempt, "Proclaim").header.revision or None
+
+
+def wait_for_turns(clients, what):
+    """Waits until each client has had three more turns."""
+    least = {client: client.done + 3 for client in clients}
+
+    def all_had_it():
+        errors = [error for client in clients if (error := client.error or client.holder.error)]
+        assert not errors, "; ".join(errors)
+        return all(client.done >= least[client] for client in clients)
+    wait_for(all_had_it, what)
+
+
+def take_turns(cluster, kind, failures=2):
+    """Six clients compete while leaders of the cluster are killed. Each of them gets its turn, and two never have it at the same
+    time. Returns the begin and the end of each turn."""
+    turns = queue.Queue()
+    clients = [kind(cluster, turns) for _ in range(6)]
+    wait_for_turns(clients, "a turn of every client")
+    for _ in range(failures):
+        old = cluster.leader()
+        old.kill()
+        cluster.leader()
+        wait_for_turns(clients, "a turn of every client after a failure")
+        old.spawn().wait_until_ready()
+        wait_for_turns(clients, "a turn of every client after a recovery")
+    for client in clients:
+        client.stopping = True
+    for client in clients:
+        client.stop()
+    turns = sorted(turns.get() for _ in range(turns.qsize()))
+    for one, other in zip(turns, turns[1:]):
+        assert one[1] <= other[0], f"two clients had their turn at the same time: {one} and {other}"
+    return turns
