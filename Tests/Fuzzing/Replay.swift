@@ -15,7 +15,7 @@
 //
 // The current input is in a file that is mapped into memory, so it is still there after the process has stopped.
 //
-// READ NEXT  Tests/Fuzzing/replay.sh, which runs this program once for each decoder.
+// READ NEXT  Tests/Fuzzing/test_decoders.py, which runs this program once for each decoder.
 
 import Bytes
 import Glibc

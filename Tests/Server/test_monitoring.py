@@ -1,11 +1,5 @@
-"""test_monitoring.py: Prometheus reads the metrics of a cluster, and evaluates our alerts and our dashboard.
-
-    metrics      `promtool check metrics` finds nothing that it does not find in the metrics of etcd
-    names        etcd 3.5.16 has no metric that ours lacks, except for those in differences.py, and both count the same requests
-    transfer     a learner that receives the database and becomes a voter is counted, too
-    alerts       `promtool test rules` plays the situations in Tutorials/operations/alerts-test.yml
-    dashboard    every query returns data; no alert fires for a healthy cluster
-"""
+"""test_monitoring.py: Prometheus reads the metrics of a cluster, and evaluates our alerts and our dashboard."""
+import contextlib
 import json
 import os
 import subprocess
@@ -13,12 +7,13 @@ import time
 import urllib.parse
 import urllib.request
 
-from harness import results
+import pytest
+
 from harness.api import METHODS, pb
 from harness.comparison import Side
 from harness.differences import ABSENT_METRICS
 from harness.members import Cluster, wait_for
-from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, Server, free_ports, work_directory
+from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, Server, at_end, free_ports, work_directory
 
 FOLDER = os.path.join(CHECKOUT, "Tutorials", "operations")
 
@@ -34,13 +29,13 @@ def complaints(text):
     return set((done.stdout + done.stderr).splitlines())
 
 
-def check_metrics(cluster):
-    real = Server("real").start()
-    theirs = complaints(page(real.port))
-    real.kill()
+@pytest.mark.etcd
+@pytest.mark.programs
+def test_promtool_finds_nothing_that_it_does_not_find_in_the_metrics_of_etcd(cluster):
+    theirs = complaints(page(Server("real").start().port))
     ours = complaints(page(cluster.members[0].port))
     assert theirs, "promtool finds nothing in the metrics of etcd either, so this test may not work"
-    assert ours <= theirs, f"promtool finds: {sorted(ours - theirs)}"
+    assert ours <= theirs
 
 
 def values(text):
@@ -64,26 +59,36 @@ REQUESTS = [
 ]
 
 
-def check_names(_):
-    found = []
-    for kind in ("ours", "real"):
-        server = Server(kind).start()
-        assert values(page(server.port))["etcd_debugging_mvcc_db_compaction_last"] == 0
-        side = Side(server)
+def page_after_requests(kind):
+    server = Server(kind).start()
+    assert values(page(server.port))["etcd_debugging_mvcc_db_compaction_last"] == 0
+    with contextlib.closing(Side(server)) as side:
         for name, request in REQUESTS:
             side.ask(name, request)
         assert len(list(side.channel.unary_stream(METHODS["Snapshot"].path)(b""))) > 1
-        side.close()
-        for path in ("livez", "readyz", "readyz"):
-            urllib.request.urlopen(f"http://127.0.0.1:{server.port}/{path}", timeout=60).close()
-        found.append(page(server.port))
-        server.stop()
-    ours, theirs = ({line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")} for text in found)
+    for path in ("livez", "readyz", "readyz"):
+        urllib.request.urlopen(f"http://127.0.0.1:{server.port}/{path}", timeout=60).close()
+    return page(server.port)
+
+
+@pytest.fixture(scope="module")
+def pages():
+    theirs = page_after_requests("real")
+    return page_after_requests("ours"), theirs
+
+
+@pytest.mark.etcd
+def test_we_lack_only_the_metrics_of_etcd_that_are_listed_as_differences(pages):
+    ours, theirs = ({line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")} for text in pages)
     missing = {name for name in theirs - ours if not name.startswith(tuple(ABSENT_METRICS))}
     assert not missing, f"etcd also has {sorted(missing)}"
     unused = [start for start in ABSENT_METRICS if not any(name.startswith(start) for name in theirs - ours)]
     assert not unused, f"differences.py lists metrics that are not missing: {unused}"
-    ours, theirs = map(values, found)
+
+
+@pytest.mark.etcd
+def test_the_same_requests_are_counted_as_in_etcd(pages):
+    ours, theirs = map(values, pages)
     for start in COUNTED:
         # The check `non_learner` is new in 3.5.19.
         one, other = ({name: value for name, value in side.items() if name.startswith(start) and "non_learner" not in name}
@@ -95,8 +100,7 @@ def check_names(_):
         assert 0 < ours[name] < 1000, f"{name} is {ours[name]}"
 
 
-def check_transfer(_):
-    """A learner receives the database of its leader, and becomes a voter."""
+def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted():
     cluster = Cluster(["ours"], flags=["--snapshot-count=20", "--experimental-snapshot-catchup-entries=5"]).start()
     leader = cluster.members[0]
     for number in range(100):
@@ -104,7 +108,6 @@ def check_transfer(_):
     learner = cluster.add("ours", learner=True)
     cluster.promote(learner)
     sent, received = values(page(leader.port)), values(page(learner.port))
-    cluster.close()
     assert sent["etcd_server_learner_promote_successes"] == 1
     for side, name in ((sent, "etcd_disk_backend_snapshot_duration_seconds"), (received, "etcd_snap_db_save_total_duration_seconds"),
                        (sent, "etcd_snap_fsync_duration_seconds")):
@@ -112,13 +115,15 @@ def check_transfer(_):
         assert count >= 1 and 0 < total < 60, f"{name}: {count} times, {total} s"
 
 
-def check_alerts(_):
+@pytest.mark.programs
+def test_the_alerts_fire_in_the_situations_of_alerts_test_yml():
     for command in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts-test.yml"]):
         done = subprocess.run(["promtool", *command], cwd=FOLDER, capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
 
 
-def check_dashboard(cluster):
+@pytest.mark.programs
+def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_cluster(cluster):
     port, = free_ports(1)
     settings = os.path.join(work_directory(), "prometheus.yml")
     targets = [f"127.0.0.1:{member.port}" for member in cluster.members]
@@ -129,6 +134,8 @@ def check_dashboard(cluster):
         prometheus = subprocess.Popen(
             KILLED_WITH_SCRIPT + ["prometheus", f"--config.file={settings}", f"--web.listen-address=127.0.0.1:{port}",
                                   f"--storage.tsdb.path={work_directory()}/prometheus"], stdout=log, stderr=log)
+    at_end(prometheus.wait)
+    at_end(prometheus.kill)
 
     def ask(path, **words):
         try:
@@ -140,33 +147,18 @@ def check_dashboard(cluster):
     def query(expression):
         return (ask("query", query=expression) or {}).get("result", [])
 
-    try:
-        wait_for(lambda: len(query("up == 1")) == 3, "three members in Prometheus")
-        with open(f"{FOLDER}/dashboard.json") as file:
-            panels = json.load(file)["panels"]
-        wanted = {target["expr"] for panel in panels for target in panel["targets"]}
-        for expression in wanted:
-            expression = expression.replace("$cluster", "etcd").replace("$__rate_interval", "30s")
-            wait_for(lambda: query(expression), f"data for {expression}")
+    wait_for(lambda: len(query("up == 1")) == 3, "three members in Prometheus")
+    with open(f"{FOLDER}/dashboard.json") as file:
+        panels = json.load(file)["panels"]
+    wanted = {target["expr"] for panel in panels for target in panel["targets"]}
+    assert wanted
+    for expression in wanted:
+        expression = expression.replace("$cluster", "etcd").replace("$__rate_interval", "30s")
+        wait_for(lambda: query(expression), f"data for {expression}")
 
-        def evaluated():
-            groups = (ask("rules") or {}).get("groups", [])
-            return all(rule["health"] != "unknown" for group in groups for rule in group["rules"]) and groups
-        groups = wait_for(evaluated, "the first evaluation of every rule")
-        problems = [rule for group in groups for rule in group["rules"] if rule["health"] != "ok" or rule["state"] == "firing"]
-        assert groups and not problems, problems
-        return len(wanted)
-    finally:
-        prometheus.kill()
-        prometheus.wait()
-
-
-def main():
-    cluster = Cluster(["ours"] * 3).start()
-    results.run_all([check_alerts, check_metrics, check_names, check_transfer, check_dashboard], cluster)
-    cluster.close()
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+    def evaluated():
+        groups = (ask("rules") or {}).get("groups", [])
+        return all(rule["health"] != "unknown" for group in groups for rule in group["rules"]) and groups
+    groups = wait_for(evaluated, "the first evaluation of every rule")
+    problems = [rule for group in groups for rule in group["rules"] if rule["health"] != "ok" or rule["state"] == "firing"]
+    assert not problems

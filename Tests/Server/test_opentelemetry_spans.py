@@ -1,15 +1,11 @@
 """test_opentelemetry_spans.py: an OpenTelemetry collector sees where the time of a request went, and clients can follow a member's trace.
 
-    python3 test_opentelemetry_spans.py    all scenarios below
-    ETCD_OURS=PROGRAM                 the server to test
-
-The collector is a gRPC server in this script. It decodes the spans with the official definition of the format. One
+The collector is a gRPC server in this file. It decodes the spans with the official definition of the format. One
 follower has a slow disk, so we know how long its span must be at least. The same rules must reject spans in which one
 mistake is planted (PLANTS).
 """
 import dataclasses
 import json
-import os
 import re
 import subprocess
 import threading
@@ -17,16 +13,17 @@ import time
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import grpc
-from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as otlp
-from opentelemetry.proto.trace.v1 import trace_pb2
+import pytest
 
-from harness import results
 from harness.api import METHODS, pb
+from harness.faults import begin, heal
 from harness.members import STEADY, Cluster, wait_for
-from harness.servers import PROGRAMS, Server, free_ports
-from fault_injection import begin, heal
+from harness.servers import Server, at_end, free_ports
+
+pytestmark = pytest.mark.programs
 
 TRACE, CLIENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 #: How much longer each sync of the slow disk takes, in seconds.
@@ -64,33 +61,36 @@ class Collector:
     """Receives spans. It replies only while `replies` is set."""
 
     def __init__(self):
+        from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as otlp
+
         self.spans, self.replies = [], threading.Event()
         self.replies.set()
         self.server = grpc.server(ThreadPoolExecutor(4))
-        method = grpc.unary_unary_rpc_method_handler(
-            self.export, otlp.ExportTraceServiceRequest.FromString, otlp.ExportTraceServiceResponse.SerializeToString)
+        method = grpc.unary_unary_rpc_method_handler(self.export, otlp.ExportTraceServiceRequest.FromString)
         self.server.add_generic_rpc_handlers([
             grpc.method_handlers_generic_handler("opentelemetry.proto.collector.trace.v1.TraceService", {"Export": method})])
         self.port = self.server.add_insecure_port("127.0.0.1:0")
         self.server.start()
+        at_end(self.server.stop, 0)
+        at_end(self.replies.set)
 
     def export(self, request, _):
         self.replies.wait()
         for process in request.resource_spans:
             for scope in process.scope_spans:
                 for span in scope.spans:
-                    assert len(span.trace_id) == 16 and len(span.span_id) == 8, "an ID has the wrong length"
-                    failed = span.status.code == trace_pb2.Status.STATUS_CODE_ERROR
+                    failed = span.status.code == span.status.STATUS_CODE_ERROR
                     self.spans.append(Span(
                         span.trace_id.hex(), span.span_id.hex(), span.parent_span_id.hex(), span.name, span.kind,
                         span.start_time_unix_nano / 1e9, span.end_time_unix_nano / 1e9, span.status.message if failed else "",
                         values(span.attributes), values(process.resource.attributes)))
-        return otlp.ExportTraceServiceResponse()
+        return b""  # an empty ExportTraceServiceResponse
 
     def take(self, name, count=1):
         """Waits for this number of spans with this name, and returns all spans. The collector forgets them."""
         wait_for(lambda: sum(span.name == name for span in self.spans) >= count, f"{count} spans {name}")
         spans, self.spans = self.spans, []
+        assert all(len(span.trace) == 32 and len(span.id) == 16 for span in spans), "an ID has the wrong length"
         return spans
 
 
@@ -114,7 +114,14 @@ def sampled(trace=TRACE):
     return f"00-{trace}-{CLIENT}-01"
 
 
-# ---- A put through three members --------------------------------------------------------------------------
+# ---- Three members ----------------------------------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def traced():
+    """A cluster, and the collector of its spans."""
+    collector = Collector()
+    return Cluster(["ours"] * 3, flags=["--enable-fault-injection", *STEADY, *flags(collector)]).start(), collector
+
 
 def judge(spans, leader, followers, slow, start, end):
     """The rules for the spans of a put that `leader` has received between two times. The disk of `slow` is slow."""
@@ -152,32 +159,41 @@ PLANTS = {
 }
 
 
-def three_members(cluster, collector):
+@pytest.fixture(scope="module")
+def traced_put(traced):
+    """The arguments of `judge` for a put at the leader."""
+    cluster, collector = traced
     leader, (fast, slow) = cluster.leader(), cluster.followers()
     begin(slow, "slow-disk", milliseconds=int(1000 * SLOW))
     times = ask(leader, "Put", pb.PutRequest(key=b"color", value=b"blue"), sampled())
     spans = collector.take(PUT)
     heal(slow)
-    arguments = (leader.name, [fast.name, slow.name], slow.name, *times)
-    judge(spans, *arguments)
-    for name, plant in PLANTS.items():
-        try:
-            judge(plant(spans), *arguments)
-        except AssertionError:
-            continue
-        raise AssertionError(f"the rules accept {name}")
-    for member in cluster.members:
-        for folder, _, files in os.walk(member.directory):
-            for file in files:
-                with open(os.path.join(folder, file), "rb") as data:
-                    text = data.read(1 << 20)
-                assert b"color" in text or not file.endswith("0.wal"), f"{file} does not contain the put"
-                assert bytes.fromhex(TRACE) not in text and TRACE.encode() not in text, f"{file} contains the ID of the trace"
-    return f"{len(spans)} spans; {len(PLANTS)} planted mistakes were noticed"
+    return spans, leader.name, [fast.name, slow.name], slow.name, *times
 
 
-def on_a_follower(cluster, collector):
-    """A follower reports the time until the leader has sent its request back as an entry."""
+def test_the_spans_of_a_put_show_each_member_and_the_slow_disk(traced_put):
+    judge(*traced_put)
+
+
+@pytest.mark.parametrize("mistake", PLANTS)
+def test_the_rules_reject_a_planted_mistake(traced_put, mistake):
+    spans, *facts = traced_put
+    planted = PLANTS[mistake](spans)
+    with pytest.raises(AssertionError):
+        judge(planted, *facts)
+
+
+def test_no_file_contains_the_id_of_the_trace(traced, traced_put):
+    cluster, _ = traced
+    for path in (path for member in cluster.members for path in Path(member.directory).rglob("*") if path.is_file()):
+        with open(path, "rb") as file:
+            text = file.read(1 << 20)
+        assert b"color" in text or not path.name.endswith("0.wal"), f"{path} does not contain the put"
+        assert bytes.fromhex(TRACE) not in text and TRACE.encode() not in text, path
+
+
+def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(traced):
+    cluster, collector = traced
     follower = cluster.followers()[0]
     ask(follower, "Put", pb.PutRequest(key=b"color", value=b"red"), sampled())
     spans = collector.take(PUT)
@@ -187,18 +203,22 @@ def on_a_follower(cluster, collector):
     assert one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, "wrong order"
 
 
-def reads_and_errors(cluster, collector):
-    leader = cluster.leader()
-    ask(leader, "Range", pb.RangeRequest(key=b"color"), sampled())
+def test_a_read_has_a_span_for_its_read_index(traced):
+    cluster, collector = traced
+    ask(cluster.leader(), "Range", pb.RangeRequest(key=b"color"), sampled())
     read = {span.name: span for span in collector.take("etcdserverpb.KV/Range")}
     assert read["raft.read_index"].parent == read["etcdserverpb.KV/Range"].id, f"the spans are {set(read)}"
-    ask(leader, "Put", pb.PutRequest(), sampled())
+
+
+def test_an_invalid_request_is_not_an_error_of_the_server(traced):
+    cluster, collector = traced
+    ask(cluster.leader(), "Put", pb.PutRequest(), sampled())
     failed, = collector.take(PUT)
-    assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3), f"{failed}"
+    assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3)
 
 
-def who_decides(cluster, collector):
-    """Only valid fields of a sampled trace have an effect."""
+def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
+    cluster, collector = traced
     leader, last = cluster.leader(), "f" * 32
     for field in ["", "00", f"00-{TRACE}-{CLIENT}-00", f"00-{'0' * 32}-{CLIENT}-01", f"00-{TRACE}-{'0' * 16}-01", f"ff-{TRACE}-{CLIENT}-01",
                   f"00-{TRACE.upper()}-{CLIENT}-01", f"00-{TRACE}-{CLIENT}-01-1", f"00-{TRACE}-{CLIENT}-0", f"01-{TRACE}-{CLIENT}-011", "0" * 9000]:
@@ -210,8 +230,14 @@ def who_decides(cluster, collector):
 
 # ---- One server -------------------------------------------------------------------------------------------
 
-def same_as_etcd(collector):
-    """The span of a whole request is the same as that of etcd, which has more attributes."""
+@pytest.fixture
+def collector():
+    return Collector()
+
+
+@pytest.mark.etcd
+def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
+    """etcd has more attributes."""
     found = []
     for kind in ("real", "ours"):
         server = Server(kind, flags=flags(collector, "--experimental-distributed-tracing-service-name=db",
@@ -226,11 +252,11 @@ def same_as_etcd(collector):
                        {key: value for key, value in span.attributes.items() if key.startswith("rpc.")})
                       for span in spans if span.name == PUT])
     assert [span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], f"the errors of etcd are {found[0]}"
-    assert found[0] == found[1], f"etcd reports {found[0]}, ours {found[1]}"
+    assert found[0] == found[1]
 
 
-def sampling(collector):
-    """The server decides for clients that do not. Half of a million means every second request."""
+def test_the_server_samples_for_clients_that_do_not_decide(collector):
+    """Half of a million means every second request."""
     server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=500000")).start()
     with server.channel() as channel:
         for _ in range(200):
@@ -241,10 +267,11 @@ def sampling(collector):
     assert len({span.trace for span in spans}) == len(spans) and not any(span.parent for span in spans), "each request is a trace of its own"
 
 
-def slow_collector(collector):
-    """A collector that does not reply delays no request, and the server does not collect spans forever."""
+def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
     server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=1000000")).start()
-    memory = lambda: int(subprocess.check_output(["ps", "-o", "rss=", "-p", str(server.pid)])) / 1024
+
+    def memory():
+        return int(subprocess.check_output(["ps", "-o", "rss=", "-p", str(server.pid)])) / 1024
 
     def load(batches):
         """Sends batches of 100 puts, and returns the duration of the slowest one."""
@@ -270,10 +297,9 @@ def slow_collector(collector):
     lost = wait_for(lambda: re.search(r'exporting spans again.*"lost":(\d+)', server.tail(1000)), "the number of lost spans")[1]
     assert int(lost) > 1000, f"only {lost} spans were lost"
     server.stop()
-    return f"{growth:.1f} MB, {lost} lost spans"
 
 
-def missing_collector(_):
+def test_a_missing_collector_is_logged_and_does_not_delay_the_shutdown():
     port, = free_ports(1)
     server = Server("ours", flags=["--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{port}"]).start()
     ask(server, "Put", pb.PutRequest(key=b"a"), sampled())
@@ -285,8 +311,7 @@ def missing_collector(_):
 
 # ---- /debug/trace -----------------------------------------------------------------------------------------
 
-def trace_page(_):
-    """A client receives events while they happen. Without the flag there is no such page, and other machines cannot read it."""
+def test_each_reader_of_the_trace_page_receives_events_while_they_happen():
     server = Server("ours", flags=["--enable-trace-page"]).start()
     url = f"http://{server.address}/debug/trace"
     with urllib.request.urlopen(url, timeout=10) as one, urllib.request.urlopen(url, timeout=10) as two:
@@ -299,45 +324,29 @@ def trace_page(_):
             assert names[0] == "gap" and events[0]["first"] == 1, "the events before the request are not reported as missing"
             numbers = [event["seq"] for event in events]
             assert numbers == list(range(numbers[0], numbers[0] + len(numbers))), f"the events {numbers} have gaps"
-    try:
-        urllib.request.urlopen(urllib.request.Request(url, headers={"Origin": "http://a.example"}), timeout=10)
-        raise AssertionError("a web site can read the trace")
-    except urllib.error.HTTPError as error:
-        assert error.code == 403, f"{error}"
-    # A client that reads nothing, while the server stops.
-    with urllib.request.urlopen(url, timeout=10):
+
+
+def test_a_reader_that_reads_nothing_does_not_delay_the_shutdown():
+    server = Server("ours", flags=["--enable-trace-page"]).start()
+    with urllib.request.urlopen(f"http://{server.address}/debug/trace", timeout=10):
         start = time.monotonic()
         server.stop()
-        assert time.monotonic() - start < 4, "the server waits for a reader of the trace"
-    plain = Server("ours").start()
-    try:
-        urllib.request.urlopen(f"http://{plain.address}/debug/trace", timeout=10)
-        raise AssertionError("the page exists without the flag")
-    except urllib.error.HTTPError as error:
-        assert error.code == 404, f"{error}"
-    plain.stop()
-    for listening in ("--listen-client-urls=http://0.0.0.0:2379", "--listen-client-http-urls=http://0.0.0.0:2381"):
-        for flag in ("--enable-trace-page", "--enable-fault-injection"):
-            done = subprocess.run([PROGRAMS["ours"], flag, listening, "--advertise-client-urls=http://127.0.0.1:2379"],
-                                  capture_output=True, text=True, timeout=60, cwd=os.path.dirname(server.log))
-            assert done.returncode == 1 and "other machines can connect" in done.stderr, f"{flag} {listening}: {done.stderr}"
+        assert time.monotonic() - start < 4
 
 
-# ---- The run ----------------------------------------------------------------------------------------------
-
-def main():
-    together = [three_members, on_a_follower, reads_and_errors, who_decides]
-    alone = [same_as_etcd, sampling, slow_collector, missing_collector, trace_page]
-    collector = Collector()
-    cluster = Cluster(["ours"] * 3, flags=["--enable-fault-injection", *STEADY, *flags(collector)]).start()
-    for scenario in together:
-        results.run(scenario, cluster, collector)
-    cluster.close()
-    for scenario in alone:
-        results.run(scenario, collector)
-    collector.server.stop(0)
-    results.finish()
+def test_a_web_site_cannot_read_the_trace_page():
+    server = Server("ours", flags=["--enable-trace-page"]).start()
+    with pytest.raises(urllib.error.HTTPError, match="Error 403"):
+        urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/debug/trace", headers={"Origin": "http://a.example"}), timeout=10)
 
 
-if __name__ == "__main__":
-    main()
+def test_there_is_no_trace_page_without_the_flag(server):
+    with pytest.raises(urllib.error.HTTPError, match="Error 404"):
+        urllib.request.urlopen(f"http://{server.address}/debug/trace", timeout=10)
+
+
+@pytest.mark.parametrize("listening", ["--listen-client-urls=http://0.0.0.0:2379", "--listen-client-http-urls=http://0.0.0.0:2381"])
+@pytest.mark.parametrize("flag", ["--enable-trace-page", "--enable-fault-injection"])
+def test_a_debug_page_is_refused_if_other_machines_can_connect(run, flag, listening):
+    done = run("etcd", flag, listening, "--advertise-client-urls=http://127.0.0.1:2379")
+    assert done.returncode == 1 and "other machines can connect" in done.stdout

@@ -1,8 +1,5 @@
 """test_data_directories.py: etcd and our server use each other's data directories.
 
-    python3 test_data_directories.py                       etcd and our server alternate on the same directory
-    python3 test_data_directories.py --guests real real    or any other two servers
-
 Two members start with the same identity and receive the same calls. The host is always etcd with its own directory.
 The guest's directory is used by a different program in each round: the current one is stopped or killed, and the other one
 starts with it:
@@ -13,29 +10,23 @@ starts with it:
 This shows that each program can read what the other wrote, and continues exactly as the other would have. In the end, a
 snapshot of the guest is restored with etcdutl, and both programs start with the result.
 """
-import argparse
 import json
 import os
-import subprocess
 import tempfile
 
-from harness import results
+import pytest
+
 from harness.api import pb
-from harness.comparison import Coverage, Difference, Run, Side
-from harness.servers import ETCDCTL, ETCDUTL, IDENTITY, Server, wanted_seeds, work_directory
+from harness.comparison import Coverage, Run, Side
+from harness.directories import tool
+from harness.servers import ETCDCTL, ETCDUTL, IDENTITY, IS_LONG, Server, at_end, wanted_seeds, work_directory
 from harness.workload import Call
+
+pytestmark = pytest.mark.etcd
 
 #: A small number, so that each round starts a new log file and writes a snapshot.
 FLAGS = ["--snapshot-count=150"]
-
-
-def tool(*command):
-    """Runs one of etcd's tools and returns its output."""
-    environment = {**{key: value for key, value in os.environ.items() if not key.startswith("ETCD")}, "ETCDCTL_API": "3"}
-    done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=60)
-    if done.returncode != 0:
-        raise Difference(f"{' '.join(command)} ended with {done.returncode}: {done.stderr[-500:]}")
-    return done.stdout
+ROUNDS, CALLS_PER_ROUND = 5, 300 if IS_LONG else 200
 
 
 class Turns(Run):
@@ -62,8 +53,7 @@ class Turns(Run):
                                          flags=FLAGS + (["--unsafe-no-fsync"] if next_kind == "real" else []))
         self.sides = [Side(server.start()) for server in self.servers]
         hash_after = self.sides[1].ask("Hash", pb.HashRequest()).hash
-        if ours_before and hash_before != hash_after:
-            raise Difference(f"the hash over all buckets was {hash_before}, but {kind} computes {hash_after}")
+        assert hash_before == hash_after or not ours_before, f"{kind} computes another hash over all buckets"
 
     def state(self):
         """Compares all data of the two members."""
@@ -72,69 +62,56 @@ class Turns(Run):
         self.both(Call("MemberList", pb.MemberListRequest()))
 
 
-def files(directory):
-    """The number of files of each kind in a data directory."""
-    names = [name for _, _, found in os.walk(directory) for name in found]
-    return ", ".join(f"{sum(name.endswith(end) for name in names)} {end[1:]}" for end in (".wal", ".snap")) + (
-        " and db" if "db" in names else "")
+@pytest.mark.parametrize("guests", [("ours", "real"), ("real", "ours")], ids=" then ".join)
+def test_each_program_continues_with_the_directory_and_the_snapshots_of_the_other(guests):
+    count, first = wanted_seeds(2, 20)
+    # Each program creates the directory for every second seed.
+    for seed in range(first, first + max(count, 2)):
+        if seed % 2 == (guests[0] == "ours"):
+            print(f"seed {seed}")
+            take_turns(guests, seed)
 
 
-def turns(guests, rounds, steps, seed):
-    """Runs all rounds and returns a report."""
+def take_turns(guests, seed):
     run = Turns(["real", guests[0]], seed, Coverage(), flags=FLAGS)
-    run.differs_in_file = "ours" in guests
+    at_end(run.close)
+    run.differs_in_file = True
     wanted = ("put", "delete", "range", "txn", "compact", "hash_kv")
     run.work.kinds = [(weight, kind) for weight, kind in run.work.kinds if kind.__name__ in wanted]
-    try:
-        for turn in range(rounds):
-            for run.step in range(turn * steps, turn * steps + steps):
-                run.take(run.work.next())
-            run.state()
-            kill = turn % 3 == 1
-            kind = guests[(turn + 1) % 2]
-            print(f"      turn {turn}: {run.servers[1].label:4} {'killed ' if kill else 'stopped'} at revision {run.work.revision}; "
-                  f"its directory has {files(run.servers[1].directory)}; next: {kind}")
-            run.switch(kind, kill)
-            run.state()
-        snapshot(run, guests)
-        return f"{rounds} turns of {steps} calls, {run.coverage.identical} replies equal to the byte"
-    finally:
-        run.close()
-
-
-def snapshot(run, guests):
-    """Checks a snapshot of the guest with etcd's tools, and starts servers from it."""
-    folder = tempfile.mkdtemp(dir=work_directory())
+    for turn in range(ROUNDS):
+        for run.step in range(turn * CALLS_PER_ROUND, (turn + 1) * CALLS_PER_ROUND):
+            run.take(run.work.next())
+        run.state()
+        run.switch(guests[(turn + 1) % 2], kill=turn % 3 == 1)
+        run.state()
     for kind in guests:
-        run.switch(kind, False)
-        saved = os.path.join(folder, f"{kind}.db")
-        tool(ETCDCTL, f"--endpoints={run.servers[1].address}", "snapshot", "save", saved)
-        status = json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))
-        if status["revision"] != run.work.revision:
-            raise Difference(f"the snapshot of {kind} is at revision {status['revision']}, but the store at {run.work.revision}")
-        hash_before = run.sides[1].ask("HashKV", pb.HashKVRequest())
-        for starts in guests:
-            restored = os.path.join(tempfile.mkdtemp(dir=folder), "data")
-            flags = [flag for flag in IDENTITY if flag.split("=")[0] in ("--name", "--initial-cluster", "--initial-advertise-peer-urls")]
-            tool(ETCDUTL, "snapshot", "restore", saved, "--data-dir", restored, *flags)
-            server = Server(starts, directory=restored)
-            server.start()
-            side = Side(server)
-            after = side.ask("HashKV", pb.HashKVRequest())
-            put = side.ask("Put", pb.PutRequest(key=b"after", value=b"restore"))
-            side.close()
-            server.stop()
-            if (after.hash, after.compact_revision, after.header.revision) != (hash_before.hash, hash_before.compact_revision, run.work.revision):
-                raise Difference(f"{starts} with a restored snapshot of {kind}: the hash is {after}instead of {hash_before}")
-            if put.header.revision != run.work.revision + 1:
-                raise Difference(f"{starts} with a restored snapshot of {kind} continues at revision {put.header.revision}")
-            print(f"      a snapshot of {kind} ({status['totalKey']} entries), restored by etcdutl: {starts} starts on it with the same hash")
+        run.switch(kind, kill=False)
+        check_snapshot(run)
+    run.close()
 
 
-# ---- Alarms -----------------------------------------------------------------------------------------------
+def check_snapshot(run):
+    """Checks a snapshot of the guest with etcd's tools, and starts both programs from it."""
+    folder = tempfile.mkdtemp(dir=work_directory())
+    saved, guest = os.path.join(folder, "snapshot.db"), run.servers[1]
+    tool(ETCDCTL, f"--endpoints={guest.address}", "snapshot", "save", saved)
+    assert json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))["revision"] == run.work.revision, guest.kind
+    before = run.sides[1].ask("HashKV", pb.HashKVRequest())
+    flags = [flag for flag in IDENTITY if flag.split("=")[0] in ("--name", "--initial-cluster", "--initial-advertise-peer-urls")]
+    for kind in ("ours", "real"):
+        restored = os.path.join(folder, kind)
+        tool(ETCDUTL, "snapshot", "restore", saved, "--data-dir", restored, *flags)
+        side = Side(Server(kind, directory=restored).start())
+        after = side.ask("HashKV", pb.HashKVRequest())
+        put = side.ask("Put", pb.PutRequest(key=b"after", value=b"restore"))
+        side.close()
+        side.server.stop()
+        which = f"{kind} with a restored snapshot of {guest.kind}"
+        assert (after.hash, after.compact_revision, after.header.revision) == (before.hash, before.compact_revision, run.work.revision), which
+        assert put.header.revision == run.work.revision + 1, which
 
-def alarms():
-    """Raises an alarm with one server after the other in the same directory. Each must know those of the others."""
+
+def test_each_program_knows_the_alarms_that_the_other_has_raised():
     directory = None
     for number, kind in enumerate(["real", "ours", "real", "ours"], 1):
         server = Server(kind, directory=directory, name=f"alarm-{kind}").start()
@@ -144,25 +121,5 @@ def alarms():
         found = sorted(alarm.memberID for alarm in side.ask("Alarm", pb.AlarmRequest()).alarms)
         side.close()
         server.stop()
-        if found != list(range(1, number + 1)) or (number > 1) != ("space exceeded" in str(put)):
-            raise Difference(f"{kind} as server {number} has the alarms of {found}, and replies to a put: {put}")
-    return "each server knows the alarms that the others have raised"
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--guests", nargs=2, default=["ours", "real"])
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--steps", type=int, default=300)
-    options = parser.parse_args()
-    results.run(alarms)
-    seeds, first = wanted_seeds(2, 20)
-    for seed in range(first, first + seeds):
-        # Each program creates the directory in every second run.
-        guests = options.guests if seed % 2 else options.guests[::-1]
-        results.run(turns, guests, options.rounds, options.steps, seed, name=f"seed {seed}, {' and '.join(guests)}")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+        assert found == list(range(1, number + 1)), kind
+        assert ("space exceeded" in str(put)) == (number > 1), kind

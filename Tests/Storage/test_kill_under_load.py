@@ -1,10 +1,5 @@
 """test_kill_under_load.py: kills a busy server again and again, and checks that nothing is lost.
 
-    python3 test_kill_under_load.py                  kills our server with SIGKILL while it is under load
-    python3 test_kill_under_load.py --server real    the same with etcd
-    python3 test_kill_under_load.py --plants         checks that planted errors are detected, with etcd
-    ETCD_TEST_SECONDS=600 ...            run at least this long;   ETCD_TEST_LONG=1: 200 rounds
-
 Writers put, delete and execute transactions, each on its own keys. They record which writes were acknowledged, and at
 which revision. Watchers receive all events. After each kill, they reconnect and continue after the last revision that
 they received. A compactor compacts the revisions that all watchers have received, and defragments the database all the
@@ -16,8 +11,9 @@ time. Many of the kills happen during a defragmentation. When the writers have s
     K4  The other watchers have received exactly their part of these events, with the correct previous values.
     K5  The store contains exactly the result of these events.
     K6  The hash is the same after a clean restart, and after etcd was started with the same directory.
+
+ETCD_TEST_SECONDS=600 continues for at least that long.
 """
-import argparse
 import os
 import random
 import shutil
@@ -26,11 +22,13 @@ import threading
 import time
 
 import grpc
+import pytest
 
-from harness import results
 from harness.api import METHODS, pb
 from harness.events import Watcher, changes_by_revision, check_acknowledged, check_single_writes, compare
-from harness.servers import Server
+from harness.servers import IS_LONG, Server, at_end, wanted_seeds
+
+pytestmark = pytest.mark.etcd
 
 WRITERS = 8
 KEYS = 12
@@ -46,7 +44,6 @@ class Writer(threading.Thread):
         self.random = random.Random(seed)
         self.sequence = 0
         self.acknowledged = []  # (revision, {key: value or None})
-        self.unknown = []  # values that may have been written or not
         self.stopping = False
         self.error = None
 
@@ -65,8 +62,7 @@ class Writer(threading.Thread):
             except grpc.RpcError as error:
                 if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNKNOWN, grpc.StatusCode.DEADLINE_EXCEEDED):
                     self.error = f"{name}: {error.code().name} {error.details()}"
-                    return
-                self.unknown.append(value)
+                    break
                 continue
             reply = METHODS[name].response.FromString(raw)
             if name == "DeleteRange" and reply.deleted == 0:
@@ -94,7 +90,6 @@ class Compactor(threading.Thread):
     def __init__(self, server, watchers):
         super().__init__(daemon=True)
         self.server, self.watchers, self.stopping, self.done = server, watchers, False, 0
-        self.defragmented = 0
         #: Set while the server defragments the database.
         self.defragmenting = threading.Event()
 
@@ -113,7 +108,6 @@ class Compactor(threading.Thread):
                 self.done = revision
                 self.defragmenting.set()
                 defragment(b"", timeout=5)
-                self.defragmented += 1
             except grpc.RpcError:
                 pass
             self.defragmenting.clear()
@@ -123,16 +117,18 @@ class Compactor(threading.Thread):
 class Trial:
     """A complete test, from an empty directory to the final checks."""
 
-    def __init__(self, kind, seed, plant=None):
-        self.random = random.Random(seed)
+    def __init__(self, kind, plant=None):
+        self.random = random.Random(wanted_seeds(1, most=1)[1])
         self.plant = plant
         # On a real disk, so that the server is killed during real syncs.
         self.directory = tempfile.mkdtemp(prefix="etcd-kills-")
+        if not os.environ.get("ETCD_TEST_KEEP"):
+            at_end(shutil.rmtree, self.directory)
         self.server = Server(kind, directory=os.path.join(self.directory, "data"), flags=FLAGS)
         self.kills = self.killed_while_starting = self.killed_while_defragmenting = self.stops = 0
 
-    def go(self, rounds, seconds):
-        slip = {"repeat": -1, "gap": 1}.get(self.plant, 0)
+    def go(self, rounds, seconds=0):
+        slip = {"repeated events": -1, "skipped events": 1}.get(self.plant, 0)
         self.server.start()
         self.writers = [Writer(number, self.server, self.random.random()) for number in range(WRITERS)]
         # The third watcher has only the keys of writer 3. This is enough for the compactor to make progress.
@@ -141,6 +137,8 @@ class Trial:
         self.compactor = Compactor(self.server, self.watchers)
         for thread in self.writers + self.watchers + [self.compactor]:
             thread.start()
+        at_end(self.stop_watchers)
+        at_end(self.stop_writers)
         deadline = time.monotonic() + seconds
         turn = 0
         while turn < rounds or time.monotonic() < deadline:
@@ -159,7 +157,7 @@ class Trial:
             if self.random.random() < 0.5 and self.compactor.defragmenting.wait(1):
                 time.sleep(self.random.random() * 0.02)
         copy = os.path.join(self.directory, "copy")
-        if self.plant == "back":
+        if self.plant == "lost writes":
             # Simulates a disk that loses synced data: restores a copy of the directory from a moment ago.
             self.server.wait_until_ready()
             self.server.kill()
@@ -168,59 +166,53 @@ class Trial:
             self.server.wait_until_ready()
             time.sleep(0.3)
         if self.random.random() < 0.1 and self.server.process.poll() is None:
-            try:
-                self.server.stop()
-            except RuntimeError as error:
-                raise AssertionError(f"a clean stop: {error}")
+            self.server.stop()
             self.stops += 1
         else:
             self.killed_while_defragmenting += self.compactor.defragmenting.is_set()
             self.server.kill()
             self.kills += 1
-        if self.plant == "back":
+        if self.plant == "lost writes":
             shutil.rmtree(self.server.directory)
             os.rename(copy, self.server.directory)
         self.server.spawn()
 
-    def finish(self):
-        try:
-            self.server.wait_until_ready()
-        except RuntimeError as error:
-            raise AssertionError(str(error))
-        time.sleep(0.3)
+    def stop_writers(self):
         for thread in self.writers + [self.compactor]:
             thread.stopping = True
         for thread in self.writers + [self.compactor]:
             thread.join(15)
-        self.channel = self.server.channel()
+
+    def stop_watchers(self):
+        for watcher in self.watchers:
+            watcher.stop()
+
+    def finish(self):
+        self.server.wait_until_ready()
+        time.sleep(0.3)
+        self.stop_writers()
         # The last revision. When the watchers have received it, they have received all earlier ones.
         last = self.ask("Put", pb.PutRequest(key=b"w/3/last", value=b"last")).header.revision
         deadline = time.monotonic() + 10
-        while any(watcher.seen < last for watcher in self.watchers) and time.monotonic() < deadline:
-            for watcher in self.watchers:
-                if watcher.error:
-                    raise AssertionError("K4: " + watcher.error)
+        while any(watcher.seen < last and not watcher.error for watcher in self.watchers) and time.monotonic() < deadline:
             time.sleep(0.02)
-        for watcher in self.watchers:
-            watcher.stopping = True
-            watcher.call.cancel()
-            watcher.join(5)
+        self.stop_watchers()
         self.check(last)
 
     def ask(self, name, request):
-        raw = self.channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=10, wait_for_ready=True)
+        with self.server.channel() as channel:
+            raw = channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=10, wait_for_ready=True)
         return METHODS[name].response.FromString(raw)
 
     def check(self, last):
-        for thread in self.writers + self.watchers:
-            if thread.error:
-                raise AssertionError(thread.error)
+        for watcher in self.watchers:
+            assert not watcher.error, f"K4: {watcher.error}"
         whole = self.watchers[0]
         at = changes_by_revision(whole.events, 2, last)
         check_acknowledged(at, [one for writer in self.writers for one in writer.acknowledged])
         for writer in self.writers:
-            if [one[0] for one in writer.acknowledged] != sorted(one[0] for one in writer.acknowledged):
-                raise AssertionError(f"K2: writer {writer.number} received a lower revision after a higher one")
+            revisions = [revision for revision, _ in writer.acknowledged]
+            assert revisions == sorted(revisions), f"K2: writer {writer.number} received a lower revision after a higher one"
         check_single_writes(at)
 
         state = {}
@@ -235,72 +227,30 @@ class Trial:
         compare("the watcher with previous values", expected, self.watchers[1].events, previous=True)
         compare("the watcher of one writer's keys", [one for one in expected if one[1].startswith(b"w/3/")], self.watchers[2].events)
         held = {kv.key: kv.value for kv in self.ask("Range", pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
-        if held != state:
-            wrong = [key for key in set(held) | set(state) if held.get(key) != state.get(key)]
-            raise AssertionError(f"K5: the store does not match its events for the keys {wrong[:5]}")
-        self.same_hash()
-        acknowledged, unknown = (sum(len(getattr(writer, field)) for writer in self.writers) for field in ("acknowledged", "unknown"))
-        self.report = (f"{self.kills} kills, {self.killed_while_starting} of them during startup and "
-                       f"{self.killed_while_defragmenting} during a defragmentation, {self.stops} clean stops; "
-                       f"{acknowledged} acknowledged writes, {unknown} unknown; {last} revisions, "
-                       f"compacted up to {self.compactor.done}, {self.compactor.defragmented} defragmentations; watchers reconnected {sum(watcher.resumed for watcher in self.watchers)} times")
+        assert held == state, "K5: the store does not match its events"
+        assert not [writer.error for writer in self.writers if writer.error]
+        self.check_hash()
+        print(f"{self.kills} kills, {self.killed_while_starting} of them during startup and {self.killed_while_defragmenting} during a "
+              f"defragmentation, {self.stops} clean stops; {sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes")
 
-    def same_hash(self):
-        before = self.ask("HashKV", pb.HashKVRequest())
-        directories = [self.server]
-        self.channel.close()
-        self.server.stop()
+    def hash(self):
+        reply = self.ask("HashKV", pb.HashKVRequest())
+        return reply.hash, reply.compact_revision, reply.header.revision
+
+    def check_hash(self):
+        before = self.hash()
         for kind in (self.server.kind, "real"):
-            server = Server(kind, directory=self.server.directory, flags=FLAGS)
-            server.start()
-            self.channel = server.channel()
-            after = self.ask("HashKV", pb.HashKVRequest())
-            self.channel.close()
-            server.stop()
-            if (before.hash, before.compact_revision, before.header.revision) != (after.hash, after.compact_revision, after.header.revision):
-                raise AssertionError(f"K6: {kind} computes {after}instead of {before}")
-
-    def close(self):
-        for thread in getattr(self, "writers", []) + getattr(self, "watchers", []):
-            thread.stopping = True
-        self.server.kill()
-        shutil.rmtree(self.directory, ignore_errors=True)
+            self.server.stop()
+            self.server = Server(kind, directory=self.server.directory, flags=FLAGS).start()
+            assert self.hash() == before, f"K6: {kind} computes another hash"
 
 
-def trial(kind, seed, rounds, seconds, plant=None):
-    """Runs one test. Returns the error that it found (or None) and a report."""
-    run = Trial(kind, seed, plant)
-    try:
-        run.go(rounds, seconds)
-        return None, run.report
-    except (Wrong, RuntimeError) as error:
-        if os.environ.get("ETCD_INTEROP_KEEP"):
-            kept = run.directory + ".kept"
-            shutil.copytree(run.directory, kept)
-            print(f"the directory is kept: {kept}; the log: {run.server.log}")
-        return str(error), ""
-    finally:
-        run.close()
+@pytest.mark.essential
+def test_kill_9_loses_no_acknowledged_write_and_watchers_neither_skip_nor_repeat():
+    Trial("ours").go(200 if IS_LONG else 15, float(os.environ.get("ETCD_TEST_SECONDS", "0")))
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", default="ours")
-    parser.add_argument("--rounds", type=int, default=200 if os.environ.get("ETCD_TEST_LONG") else 15)
-    parser.add_argument("--plants", action="store_true")
-    options = parser.parse_args()
-    seed = int(os.environ.get("ETCD_TEST_FIRST_SEED", "1"))
-    if options.plants:
-        for plant, what in (("back", "a disk that loses synced data"), ("repeat", "a watcher that continues one revision too early"),
-                            ("gap", "a watcher that continues one revision too late")):
-            error, _ = trial("real", seed, 4, 0, plant)
-            results.check(error, f"{what}: {error or 'not found'}")
-    else:
-        since = time.monotonic()
-        error, report = trial(options.server, seed, options.rounds, float(os.environ.get("ETCD_TEST_SECONDS", "0")))
-        results.check(not error, error or f"{report}; {time.monotonic() - since:.1f} s")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.parametrize("plant", ["lost writes", "repeated events", "skipped events"])
+def test_the_rules_detect_a_mistake_that_is_planted_in_a_run_with_etcd(plant):
+    with pytest.raises(AssertionError, match=r"K[1-6]: "):
+        Trial("real", plant).go(rounds=4)

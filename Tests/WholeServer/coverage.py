@@ -21,7 +21,7 @@ import sys
 import seeds
 
 FOLDER = os.path.join(seeds.CHECKOUT, ".build/coverage")
-LAYERS = ["Consensus", "Member", "StateMachine", "Storage", "Server", "Net", "Tools/GRPCProxy"]
+LAYERS = ["Consensus", "Member", "StateMachine", "Storage", "Server", "Net", "Compatibility/GRPCProxy"]
 
 
 def llvm(name, *arguments):
@@ -60,9 +60,9 @@ def report(regions):
                 listing.writelines(f"{path}:{line}: {lines[line - 1].strip()}\n" for line in missed)
                 total[layer] += len(regions[path])
                 reached[layer] += sum(was_reached for _, _, was_reached in regions[path])
-    print(f"{'':16}{'regions':>8}{'unreached':>11}{'reached':>9}")
+    print(f"{'':24}{'regions':>8}{'unreached':>11}{'reached':>9}")
     for layer in filter(total.get, LAYERS):
-        print(f"{layer:16}{total[layer]:8}{total[layer] - reached[layer]:11}{100 * reached[layer] / total[layer]:7.1f} %")
+        print(f"{layer:24}{total[layer]:8}{total[layer] - reached[layer]:11}{100 * reached[layer] / total[layer]:7.1f} %")
     print(f"The unreached code is listed in {os.path.relpath(listing.name)}.")
 
 

@@ -11,7 +11,7 @@ all mistakes at once, each with a switch, so one build serves them all:
     guard isLeader else { return }      becomes      guard (isLeader) != (plantedMistake == 7) else { return }
     waiting.take(id)                    becomes      if plantedMistake != 8 { waiting.take(id) }
 
-The simulators try each mistake first, and then the test groups. A mistake that remains is either a gap in the tests,
+The simulators try each mistake first, and then other tests. A mistake that remains is either a gap in the tests,
 or harmless, for example because the statement only saves time. A person has to decide that.
 """
 import argparse
@@ -27,9 +27,13 @@ from dataclasses import dataclass
 import seeds
 
 COPY = os.path.join(seeds.CHECKOUT, ".build/planted")
+#: Swift test targets, and files for pytest.
+TESTS = ["MembershipTests", "StateMachineTests", "AuthTests", "MVCCTests", "WatchTests", "MemberTests", "Tests/API/test_differential.py",
+         "EtcdServerTests"]
+#: The name of the variable does not begin with ETCD, because tests remove those from the environment of their servers.
 SWITCH = """import Glibc
 
-let plantedMistake = unsafe getenv("ETCD_MISTAKE").flatMap { Int(unsafe String(cString: $0)) } ?? 0
+let plantedMistake = unsafe getenv("PLANTED_MISTAKE").flatMap { Int(unsafe String(cString: $0)) } ?? 0
 """
 CONDITION = re.compile(r"(\s*(?:\} else if|if|guard) )([^{}]+?)( else \{.*| \{.*)")
 STATEMENT = re.compile(r"(\s{8,})((?:try )?[a-z][\w.?\[\]]*(?:\(.*\)| [-+]?= .*[\w)\]]))")
@@ -117,11 +121,16 @@ def build(candidates, count, folders):
                 candidates.pop(nearest[0][1], None)
 
 
-def failing_group(groups, number):
-    for group in groups:
-        environment = os.environ | {"ETCD_MISTAKE": str(number)}
-        if subprocess.run(["bash", "Tests/run.sh", group], cwd=COPY, env=environment, capture_output=True, check=False).returncode:
-            return f"the group {group}"
+def failing_test(tests, number):
+    environment = {"ETCD_DEBIAN": os.path.join(seeds.CHECKOUT, ".debian"), **os.environ, "PLANTED_MISTAKE": str(number)}
+    for test in tests:
+        if test.endswith(".py"):
+            command = [os.path.join(seeds.CHECKOUT, ".venv/bin/pytest"), "-x", test]
+        else:
+            command = ["swift", "test", "-c", "release", "--skip-build", "--filter", f"^{test}[./]"]
+        # A mistake can cause an endless loop.
+        if subprocess.run(["timeout", "1200", *command], cwd=COPY, env=environment, capture_output=True, check=False).returncode:
+            return test
     return None
 
 
@@ -131,8 +140,7 @@ def main():
     parser.add_argument("--count", type=int, default=30, help="how many mistakes")
     parser.add_argument("--sample", type=int, default=1, help="another number chooses other mistakes")
     parser.add_argument("--seeds", type=int, default=200, help="how many runs of each simulator try a mistake")
-    parser.add_argument("--groups", nargs="*", default=["membership", "mvcc", "member", "differential", "server"],
-                        help="the test groups that try it afterwards")
+    parser.add_argument("--tests", nargs="*", default=TESTS, help="the Swift test targets and files for pytest that try it afterwards")
     options = parser.parse_args()
     folders = [folder for name in options.modules for folder in glob.glob(f"Sources/*/{name}", root_dir=seeds.CHECKOUT)]
     if len(folders) < len(options.modules):
@@ -144,7 +152,7 @@ def main():
     program, mistakes = build(dict(enumerate(candidates, 1)), options.count, folders)
 
     def simulated(number):
-        return next(seeds.failures(program, range(1, options.seeds + 1), ETCD_MISTAKE=str(number)), None)
+        return next(seeds.failures(program, range(1, options.seeds + 1), PLANTED_MISTAKE=str(number)), None)
 
     if failure := simulated(0):
         sys.exit(f"Without any mistake, {failure}")
@@ -154,10 +162,12 @@ def main():
         print(f"{number:3}  {mistake.path}:{mistake.line + 1}: {mistake.description}\n     {failure or 'no simulator notices it'}", flush=True)
         left += [] if failure else [number]
     print(f"\nThe simulators have noticed {len(mistakes) - len(left)} of {len(mistakes)}.")
-    if left and (failure := failing_group(options.groups, 0)):
-        sys.exit(f"Without any mistake, {failure} fails.")
+    if left and options.tests:
+        subprocess.run(["swift", "build", "-c", "release", "--build-tests"], cwd=COPY, check=True)
+        if failure := failing_test(options.tests, 0):
+            sys.exit(f"Without any mistake, {failure} fails.")
     for number in left:
-        mistake, failure = mistakes[number], failing_group(options.groups, number)
+        mistake, failure = mistakes[number], failing_test(options.tests, number)
         print(f"{f'noticed by {failure}' if failure else 'NOT NOTICED'}: {mistake.path}:{mistake.line + 1}: {mistake.description}", flush=True)
 
 

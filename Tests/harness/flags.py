@@ -1,7 +1,9 @@
-"""flags.py: HTTP requests that show how a server is set up: its pages, its metrics, and which clients it accepts."""
+"""flags.py: requests that show how a server is set up: its pages, its metrics, and which clients it accepts."""
+import base64
 import json
 import re
 import ssl
+import time
 import urllib.error
 import urllib.request
 
@@ -16,6 +18,11 @@ def request(port, path, body=None, context=None, **headers):
             return reply.status, reply.read().decode(), reply.headers
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode(), error.headers
+
+
+def put(server, value="v", key="k"):
+    words = {"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(value.encode()).decode()}
+    return request(server.port, "/v3/kv/put", words)
 
 
 def metric(server, name):
@@ -33,3 +40,22 @@ def is_accepted(port, *certificate, version=None, path="/version"):
         return request(port, path, context=context)[0] == 200
     except OSError:
         return False
+
+
+def read_frames(connection, patience):
+    """The kind, flags and payload of each HTTP/2 frame that arrives within `patience` seconds, and None if the server closes the connection."""
+    found, rest, end = [], b"", time.monotonic() + patience
+    while (left := end - time.monotonic()) > 0:
+        connection.settimeout(left)
+        try:
+            rest += (part := connection.recv(65536))
+        except TimeoutError:
+            break
+        except OSError:
+            part = b""
+        if not part:
+            return found + [None]
+        while len(rest) >= 9 and len(rest) >= 9 + (length := int.from_bytes(rest[:3], "big")):
+            found.append((rest[3], rest[4], rest[9:9 + length]))
+            rest = rest[9 + length:]
+    return found

@@ -1,0 +1,52 @@
+"""test_decoders.py: no golden byte string, intact or damaged, makes a decoder crash, hang or read beyond its input.
+
+This is a short version of fuzz.sh that uses the ordinary build. Replay.swift explains how it damages inputs and detects errors.
+"""
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness.servers import CHECKOUT, IS_LONG, program, work_directory
+
+pytestmark = pytest.mark.slow
+
+DECODERS = [line.split()[0] for line in Path(__file__).with_name("floors.txt").read_text().splitlines() if line and not line.startswith("#")]
+PLANTED = ["planted-trap", "planted-overread", "planted-memory"]
+#: Damaged copies of each byte string.
+COPIES = 20 if IS_LONG else 10
+
+
+def fuzz(*words):
+    return subprocess.run(["nice", program("fuzz"), *map(str, words)], cwd=work_directory(), env=os.environ | {"SWIFT_BACKTRACE": "enable=no"},
+                          capture_output=True, text=True, errors="replace")
+
+
+@pytest.fixture(scope="module")
+def seeds():
+    """A folder with a file for each golden byte string."""
+    folder = Path(work_directory(), "seeds")
+    fuzz("seeds", folder, *sorted(Path(CHECKOUT, "Tests").rglob("Golden"))).check_returncode()
+    return folder
+
+
+def test_no_decoder_is_left_out():
+    assert sorted(fuzz("list").stdout.split()) == sorted(DECODERS)
+    assert fuzz("list", "planted").stdout.split() == PLANTED
+
+
+@pytest.mark.parametrize("decoder", PLANTED)
+def test_a_planted_bug_stops_the_process(seeds, decoder):
+    assert fuzz("replay", decoder, seeds, COPIES, "input").returncode < 0
+    assert Path(work_directory(), "input").read_bytes()[8:].startswith(b"etcd"), "another input has stopped it"
+
+
+@pytest.mark.parametrize("decoder", DECODERS)
+def test_a_decoder_survives_golden_bytes_and_damaged_copies(seeds, decoder):
+    finding = Path(CHECKOUT, ".build/findings", decoder)
+    finding.parent.mkdir(parents=True, exist_ok=True)
+    done = fuzz("replay", decoder, seeds, COPIES, finding)
+    assert done.returncode == 0, f"The input is in {finding}, after 8 bytes with its length.\n{done.stderr[-1000:]}"
+    assert int(done.stdout) > 1000
+    finding.unlink()
