@@ -1,8 +1,5 @@
 """test_on_kubernetes.py: `playground --kubernetes`, and the files that run our server in containers.
 
-    python3 test_on_kubernetes.py              all cases
-    python3 test_on_kubernetes.py compose      only this one
-
 No containers run here. The real API server and the real Compose turn the files into pods and services, and their commands are started
 as processes. An address on the loopback interface stands in for the network of each one, and a folder for its volume.
 """
@@ -18,52 +15,55 @@ import threading
 import urllib.request
 from pathlib import Path
 
-from harness import control_plane, results
-from harness.servers import CHECKOUT, DEBIAN, KILLED_WITH_SCRIPT, PROGRAMS, free_ports, work_directory
-from playground import Desk, Terminal, wait_for
+import pytest
+
+from harness import control_plane
+from harness.members import wait_for
+from harness.playground import Desk, Terminal
+from harness.servers import BUILT, CHECKOUT, DEBIAN, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
+
+pytestmark = pytest.mark.slow
 
 OPERATIONS = Path(CHECKOUT, "Tutorials/operations")
-OURS = os.path.dirname(PROGRAMS["ours"])
 PATIENCE = 300
 
 
 # ---- The playground
 
-def playground():
+@pytest.mark.kubernetes
+def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster():
     """A Deployment scales while the leader dies. Without a majority only the cache answers, and afterwards all recovers."""
     desk = Desk("kubernetes")
     desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
     terminal = Terminal(desk, "--kubernetes --tls")
-    try:
-        wait_for(lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None, "Kubernetes", PATIENCE)
-        assert "get nodes" in terminal.output, terminal.output
-        kubectl = functools.partial(control_plane.kubectl, re.search(r"--kubeconfig=(\S+)", terminal.output)[1])
-        terminal.expect("playground> ")
-        for command, text in [("kubectl create deployment web --image=nginx", "web created"), ("kubectl get pod none", "ended with code 1"),
-                              ("kubectl scale deployment web --replicas=20", "web scaled"), ("kill leader", "")]:
-            terminal.type(command + "\r")
-            terminal.expect(text)
-        wait_for(lambda: terminal.read() or len(desk.processes()) == 2, "the end of the leader")
-        wait_for(lambda: "20/20" in kubectl("get", "deployment", "web", check=False), "20 pods", PATIENCE)
-        terminal.type("draw kubernetes\r")
-        terminal.expect("scales Deployment web from 1 to 20")
-        cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
-        desk.run("kill follower")
-        assert "Active" in kubectl(*cached), "the cache should answer without a majority"
-        for command in ["get", "pods"], ["create", "namespace", "late"]:
-            printed = kubectl(*command, "--request-timeout=1s", check=False)
-            assert "web-" not in printed and "created" not in printed, f"without a majority, `kubectl {command[0]}` prints {printed}"
-        terminal.type("start\r")
-        terminal.expect("clients after")
-        wait_for(lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE)
-        wait_for(lambda: "21/21" in kubectl("get", "deployment", "web", check=False), "21 pods", PATIENCE)
-        statefulset(kubectl)
-        terminal.type("exit\r")
-        wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
-        left = subprocess.run(["pgrep", "-af", desk.directory], capture_output=True, text=True).stdout
-        assert desk.is_clean() and not left, f"the prompt has left something behind: {left}"
-    finally:
-        terminal.process.kill()
+    wait_for(lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None, "Kubernetes", PATIENCE)
+    assert "get nodes" in terminal.output, terminal.output
+    kubectl = functools.partial(control_plane.kubectl, re.search(r"--kubeconfig=(\S+)", terminal.output)[1])
+    terminal.expect("playground> ")
+    for command, text in [("kubectl create deployment web --image=nginx", "web created"), ("kubectl get pod none", "ended with code 1"),
+                          ("kubectl scale deployment web --replicas=20", "web scaled"), ("kill leader", "")]:
+        terminal.type(command + "\r")
+        terminal.expect(text)
+    wait_for(lambda: terminal.read() or len(desk.processes()) == 2, "the end of the leader")
+    wait_for(lambda: "20/20" in kubectl("get", "deployment", "web", check=False), "20 pods", PATIENCE)
+    terminal.type("draw kubernetes\r")
+    terminal.expect("scales Deployment web from 1 to 20")
+    cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
+    desk.run("kill follower")
+    assert "Active" in kubectl(*cached), "the cache should answer without a majority"
+    for command in ["get", "pods"], ["create", "namespace", "late"]:
+        printed = kubectl(*command, "--request-timeout=1s", check=False)
+        assert "web-" not in printed and "created" not in printed, f"without a majority, `kubectl {command[0]}` prints {printed}"
+    terminal.type("start\r")
+    terminal.expect("clients after")
+    wait_for(lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE)
+    wait_for(lambda: "21/21" in kubectl("get", "deployment", "web", check=False), "21 pods", PATIENCE)
+    # This shares the control plane, which takes long to start.
+    check_statefulset(kubectl)
+    terminal.type("exit\r")
+    wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
+    left = subprocess.run(["pgrep", "-af", desk.directory], capture_output=True, text=True).stdout
+    assert desk.is_clean() and not left, f"the prompt has left something behind: {left}"
 
 
 # ---- Containers
@@ -82,7 +82,7 @@ class Container:
             return re.sub(r":(2379|2380)\b", lambda match: f":{ports[int(match[1])]}", text)
 
         self.command = [translated(word) for word in command]
-        self.variables = {"PATH": f"{OURS}:{os.environ['PATH']}"} | {name: translated(value) for name, value in variables.items()}
+        self.variables = {"PATH": f"{BUILT}:{os.environ['PATH']}"} | {name: translated(value) for name, value in variables.items()}
         self.log = Path(folder + ".log")
         self.start()
 
@@ -91,6 +91,7 @@ class Container:
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command, env=self.variables, stdout=log, stderr=log,
                                             cwd=tempfile.mkdtemp(dir=work_directory()))
+        at_end(self.kill)
 
     def kill(self):
         self.process.kill()
@@ -111,26 +112,22 @@ class Container:
 
 
 def survive_restarts(containers, is_healthy):
-    try:
-        for number, container in enumerate(containers):
-            wait_for(lambda: container.run("etcdctl", "put", f"key{number}", "value"), "a write")
-            container.kill()
-            wait_for(lambda: containers[number - 1].run("etcdctl", "put", f"key{number}-meanwhile", "value"), "a write without one member")
-            container.start()
-            wait_for(lambda: is_healthy(container), "the health check of a member that has restarted")
-        for container in containers:
-            container.kill()
-        for container in containers:
-            container.start()
-        for container in containers:
-            keys = wait_for(lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all")
-            assert len(keys.split()) == 6, f"a member has only the keys {keys.split()}"
-    finally:
-        for container in containers:
-            container.kill()
+    for number, container in enumerate(containers):
+        wait_for(lambda: container.run("etcdctl", "put", f"key{number}", "value"), "a write")
+        container.kill()
+        wait_for(lambda: containers[number - 1].run("etcdctl", "put", f"key{number}-meanwhile", "value"), "a write without one member")
+        container.start()
+        wait_for(lambda: is_healthy(container), "the health check of a member that has restarted")
+    for container in containers:
+        container.kill()
+    for container in containers:
+        container.start()
+    for container in containers:
+        keys = wait_for(lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all")
+        assert len(keys.split()) == 6, f"a member has only the keys {keys.split()}"
 
 
-def statefulset(kubectl):
+def check_statefulset(kubectl):
     kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", str(OPERATIONS / "statefulset.yaml"))
 
     def three_pods():
@@ -151,8 +148,8 @@ def statefulset(kubectl):
     survive_restarts(containers, lambda member: all(map(member.responds, probes)))
 
 
-def compose():
-    """The services of the Compose file form a cluster that survives the restart of each."""
+@pytest.mark.programs
+def test_the_services_of_the_compose_file_form_a_cluster_that_survives_restarts():
     program = next(Path(DEBIAN, "forky/usr/libexec").rglob("docker-compose"))
     printed = subprocess.check_output([program, "--file", OPERATIONS / "compose.yaml", "config", "--format", "json"])
     services = json.loads(printed)["services"]
@@ -164,8 +161,7 @@ def compose():
 
 # ---- The download
 
-def download():
-    """Nothing is downloaded without a yes, and nothing is kept that has a wrong checksum."""
+def test_a_download_needs_a_yes_and_the_right_checksum():
     requests, content, checksums = [], b"#!/bin/sh\n", ["0" * 64]
 
     class Site(http.server.BaseHTTPRequestHandler):
@@ -180,6 +176,8 @@ def download():
 
     site = http.server.HTTPServer(("127.0.0.1", 0), Site)
     threading.Thread(target=site.serve_forever, daemon=True).start()
+    at_end(site.server_close)
+    at_end(site.shutdown)
     desk, tools = Desk("download"), Path(tempfile.mkdtemp(dir=work_directory()))
     path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
     desk.environment |= {"ETCD_TOOLS": str(tools), "ETCD_KUBERNETES_DOWNLOADS": f"http://127.0.0.1:{site.server_port}",
@@ -201,8 +199,3 @@ def download():
     # These programs do nothing, so the next step fails.
     answer("y", "Kubernetes did not start")
     assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), "five programs should be installed, and no member running"
-
-
-if __name__ == "__main__":
-    results.run_all([playground, compose, download], at_once=3)
-    results.finish()

@@ -1,13 +1,7 @@
 """test_playground_page.py: `playground --page` and `playground replay`, in Chromium and with requests that a browser would never send.
 
-    python3 test_playground_page.py            needs .build/release/playground
-    python3 test_playground_page.py buttons    only this check
-
-All checks share one cluster. How soon an event appears is printed, and judged only with ETCD_BENCH=1. Set ETCD_PICTURES
-to a folder to keep screenshots.
+Set ETCD_PICTURES to a folder to keep screenshots.
 """
-import atexit
-import functools
 import http.client
 import json
 import os
@@ -16,18 +10,20 @@ import socket
 import subprocess
 import time
 
-from harness import results
+import pytest
+
 from harness.browser import Browser
-from playground import PROGRAM, Desk, wait_for
+from harness.members import wait_for
+from harness.playground import PLAYGROUND, Desk
+from harness.servers import JUDGES_TIMES
 
 
 class Playground:
     """A prompt with a page. It reads its commands from a pipe."""
 
     def __init__(self):
-        self.desk = Desk("live")
-        self.process = subprocess.Popen([PROGRAM, "--page"], env=self.desk.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        atexit.register(self.close)
+        self.desk = Desk()
+        self.process = self.desk.spawn([PLAYGROUND, "--page"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.address = self.read_until("/?token=").split()[-1]
         self.port, self.token = re.fullmatch(r"http://127\.0\.0\.1:(\d+)/\?token=([0-9a-f]{32})", self.address).groups()
 
@@ -47,29 +43,33 @@ class Playground:
         with connection.getresponse() as response:
             return response.status, response.read().decode()
 
+    def faults(self):
+        return re.findall(r"^n\d: .*", self.desk.run("status"), re.M)
+
     def close(self):
         self.process.stdin.close()
         return self.process.wait()
 
 
-playground = functools.cache(Playground)
+@pytest.fixture
+def live():
+    return Playground()
 
 
-@functools.cache
-def browser():
-    opened = Browser()
-    atexit.register(opened.close)
-    return opened
+@pytest.fixture(scope="module")
+def chromium():
+    with Browser() as browser:
+        yield browser
 
 
-def screenshot(name):
-    if folder := os.environ.get("ETCD_PICTURES"):
-        browser().screenshot(os.path.join(folder, name + ".png"))
+@pytest.fixture
+def browser(chromium):
+    yield chromium
+    chromium.reset()
 
 
-def strangers():
+def test_the_page_refuses_strangers_and_other_commands(live):
     """Without the token, from another site, or with another command, nothing happens. Other addresses of the machine do not connect."""
-    live = playground()
     assert live.request("/data?token=TOKEN")[0] == live.request("/?token=TOKEN", Host=f"localhost:{live.port}")[0] == 200, "the right address"
     for path, body in (("/", None), ("/data", None), ("/command", "kill n1")):
         for query in ("", "?token=", "?token=" + "0" * 32, "?token=" + live.token[:-1], "?token=TOKEN0"):
@@ -91,93 +91,81 @@ def strangers():
     assert "takes no command" in live.desk.run("status --page", status=1), "--page needs a prompt"
 
 
-def press(button, member, reply):
-    browser().choose("#target", member)
-    browser().click(f"#{button}")
-    browser().wait_for("!document.getElementById('reply').textContent.endsWith('…')")
-    assert reply in browser().text("#reply"), f"the button `{button}` replies: {browser().text('#reply')}"
+def press(browser, button, member, reply):
+    browser.choose("#target", member)
+    browser.click(f"#{button}")
+    browser.wait_for("!document.getElementById('reply').textContent.endsWith('…')")
+    assert reply in browser.text("#reply"), f"the button `{button}` replies: {browser.text('#reply')}"
 
 
-def buttons():
-    """A button kills the process of a member, and another one starts it. `status` lists the faults that the other buttons begin."""
-    live = playground()
-    browser().open(live.address)
-    press("kill", "n2", "n2 was killed.")
+@pytest.mark.browser
+def test_each_button_has_the_effect_of_its_command(live, browser):
+    browser.open(live.address)
+    press(browser, "kill", "n2", "n2 was killed.")
     assert not live.desk.processes("n2") and len(live.desk.processes()) == 2, "only the process of n2 should have ended"
-    browser().wait_for("document.querySelector('.stage').textContent.includes('down')")
-    screenshot("killed")
+    browser.wait_for("document.querySelector('.stage').textContent.includes('down')")
+    browser.keep_picture("killed")
     # Without a majority, `start` must not keep the next button waiting.
     for button, member, reply in (("kill", "n1", "killed"), ("kill", "n3", "killed"), *(("start", f"n{n}", "Started") for n in (1, 2, 3))):
-        press(button, member, reply)
+        press(browser, button, member, reply)
     wait_for(lambda: "leader " in live.desk.run("status") and "down" not in live.desk.run("status"), "the members to serve again")
-    browser().choose("#peer", "n3")
+    browser.choose("#peer", "n3")
     for button, command in (("pause", "pause n1"), ("slow-disk", "slow-disk n1 200"), ("isolate", "isolate n1"), ("cut", "cut n1 n3")):
-        reply, wanted = live.desk.run(command).strip(), faults()
-        press("heal", "n1", "All faults have ended.")
-        assert wanted and not faults(), f"`heal` should end {wanted}"
-        press(button, "n1", reply)
-        assert faults() == wanted, f"the button `{button}` causes {faults()}, and the command {wanted}"
+        reply, wanted = live.desk.run(command).strip(), live.faults()
+        press(browser, "heal", "n1", "All faults have ended.")
+        assert wanted and not live.faults(), f"`heal` should end {wanted}"
+        press(browser, button, "n1", reply)
+        assert live.faults() == wanted, f"the button `{button}` causes {live.faults()}, and the command {wanted}"
         live.desk.run("heal")
 
 
-def ring():
-    """The page opens with the ring, which shows the members and their leader."""
-    browser().load(playground().address, "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.is-leader'))")
-    screenshot("ring")
+@pytest.mark.browser
+def test_the_page_opens_with_the_members_and_their_leader(live, browser):
+    browser.load(live.address, "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.is-leader'))")
+    browser.keep_picture("ring")
 
 
-def faults():
-    return re.findall(r"^n\d: .*", playground().desk.run("status"), re.M)
-
-
-def delay(key):
+def delay(live, browser, key):
     """Writes a key at the prompt, and returns the seconds until the page shows it."""
-    playground().type(f"put {key} blue", "ok")
+    live.type(f"put {key} blue", "ok")
     begin = time.monotonic()
-    browser().wait_for(f"document.querySelector('.keys').textContent.includes({json.dumps(key)})")
+    browser.wait_for(f"document.querySelector('.keys').textContent.includes({json.dumps(key)})")
     return time.monotonic() - begin
 
 
-def speed():
-    """A write appears without a reload, also under load. Earlier keys and the leader stay when their events are no longer the newest."""
-    live = playground()
-    browser().open(live.address)
-    idle = max(delay(f"idle{number}") for number in range(3))
+@pytest.mark.browser
+@pytest.mark.benchmark
+def test_a_write_appears_without_a_reload_also_under_load(live, browser):
+    """Earlier keys and the leader stay when their events are no longer the newest."""
+    browser.open(live.address)
+    idle = max(delay(live, browser, f"idle{number}") for number in range(3))
     live.type("load", "per second")
     traces = next(os.path.join(folder, "trace") for folder, names, _ in os.walk(live.desk.directory) if "trace" in names)
     wait_for(lambda: sum(entry.stat().st_size for entry in os.scandir(traces)) > 8_000_000, "long traces")
-    busy = max(delay(f"busy{number}") for number in range(5))
-    screenshot("load")
-    text, count = browser().text(".stage"), json.loads(live.request("/data?token=TOKEN")[1])[0]["futures"][0]["count"]
+    busy = max(delay(live, browser, f"busy{number}") for number in range(5))
+    browser.keep_picture("load")
+    text, count = browser.text(".stage"), json.loads(live.request("/data?token=TOKEN")[1])[0]["futures"][0]["count"]
     assert "idle0" in text and "leader" in text and count < 4000, f"the page has {count} events, and shows: {text[:600]}"
     live.type("load stop", "longest time")
-    assert max(idle, busy) < 1 or not os.environ.get("ETCD_BENCH"), f"a write appears after {idle:.2f} s, under load after {busy:.2f} s"
-    return f"a write appears after at most {idle:.2f} s, under load {busy:.2f} s"
+    assert max(idle, busy) < 1 or not JUDGES_TIMES, f"a write appears after {idle:.2f} s, under load after {busy:.2f} s"
+    print(f"a write appears after at most {idle:.2f} s, under load {busy:.2f} s")
 
 
-def file():
-    """`replay` writes a page that opens from the disk and ends with the last write."""
-    live = playground()
+@pytest.mark.browser
+def test_a_replay_opens_from_the_disk_and_ends_with_the_last_write(live, browser):
     path = os.path.join(live.desk.directory, ".run.html")
     live.type("put aLastKey blue", "ok")
     wait_for(lambda: "aLastKey" in live.request("/data?token=TOKEN")[1], "the write in the traces")
     assert "must end in .html" in live.desk.run("replay n1", status=1), "the name of the file should be checked"
     live.desk.run(f"replay {path}")
-    browser().open("file://" + path)
-    browser().click("#last")
-    browser().wait_for("document.querySelector('.keys').textContent.includes('aLastKey')")
-    assert browser().evaluate("document.getElementById('live').hidden"), "a file should have no buttons for faults"
+    browser.open("file://" + path)
+    browser.click("#last")
+    browser.wait_for("document.querySelector('.keys').textContent.includes('aLastKey')")
+    assert browser.evaluate("document.getElementById('live').hidden"), "a file should have no buttons for faults"
 
 
-def end():
-    """The end of the prompt also ends the page and the members that a button has started."""
-    live = playground()
+def test_the_end_of_the_prompt_ends_the_members_that_a_button_has_started(live):
     for command in ("kill n1", "start n1"):
         assert live.request("/command?token=TOKEN", command)[0] == 200, f"`{command}` should work"
     assert live.close() == 0, "the prompt should end normally"
     wait_for(live.desk.is_clean, "the end of all members")
-
-
-if __name__ == "__main__":
-    results.run_all([strangers, ring, buttons, speed, file, end])
-    results.finish()

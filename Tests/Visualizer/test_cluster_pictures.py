@@ -1,48 +1,35 @@
 """test_cluster_pictures.py: the pictures of real clusters, drawn from the traces of their members.
 
-    python3 test_cluster_pictures.py          needs .build/release/etcd and .build/release/visualizer (or ETCD_OURS, ETCD_VISUALIZER)
-    python3 test_cluster_pictures.py mixed    only this cluster
-
-1. OURS. Three of our members elect a leader and serve requests. The leader is paused until another member is elected. Every picture
-   must show all members, without a remark about missing events. The public TLA+ specification must have a line for everything
-   except pre-votes.
-2. MIXED. Two of our members and an etcd, which records nothing. It wins an election. The pictures must show it as the leader, and
-   say that its side is inferred from the messages that our members sent and received. One of ours is removed, and the timeline
-   must say so. The export for the specification adds what etcd did, or says that the messages do not explain it.
-
 Set ETCD_PICTURES to a folder to keep the traces and the pictures.
 """
 import os
 import subprocess
+import tempfile
 
-from harness import results
+import pytest
+
 from harness.api import pb
 from harness.members import Cluster, retry, wait_for
-from harness.servers import work_directory
-from harness.visualizer import VISUALIZER
+from harness.visualizer import VISUALIZER, pictures_folder, printed, visualizer
 
-FOLDER = os.environ.get("ETCD_PICTURES") or work_directory()
+pytestmark = pytest.mark.essential
+
 PICTURES = ["election", "replication", "timeline", "write", "read", "mvcc"]
 
 
-def visualizer(*words):
-    return subprocess.run([VISUALIZER, *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+def export_for_specification(trace):
+    return subprocess.run([VISUALIZER, "export", "--from", trace, "--format", "tla"], capture_output=True, text=True)
 
 
 def draw(name, trace):
     """Draws every picture, and returns their texts."""
-    texts = {}
     for picture in PICTURES:
-        result = visualizer(picture, "--from", trace, "--width", "160")
-        assert result.returncode == 0, f"{name}: there is no picture `{picture}`: {result.stderr}"
-        texts[picture] = result.stdout
-        drawn = visualizer(picture, "--from", trace, "--format", "svg", "-o", os.path.join(FOLDER, f"{name}-{picture}.svg"))
-        assert drawn.returncode == 0, f"{name}: `{picture}` cannot be rendered: {drawn.stderr}"
-    return texts
+        visualizer(picture, "--from", trace, "--format", "svg", "-o", os.path.join(pictures_folder(), f"{name}-{picture}.svg"))
+    return {picture: printed(picture, "--from", trace, "--width", "160") for picture in PICTURES}
 
 
 def start(name, kinds):
-    trace = os.path.join(FOLDER, name)
+    trace = tempfile.mkdtemp(prefix=f"{name}-", dir=pictures_folder())
     cluster = Cluster(kinds)
     for member in cluster.members:
         if member.kind == "ours":
@@ -64,7 +51,8 @@ def stop(cluster):
     cluster.close()
 
 
-def ours():
+def test_every_picture_of_a_real_cluster_is_complete():
+    """The leader is paused until another member is elected. The TLA+ specification must have a line for everything except pre-votes."""
     cluster, trace = start("ours", ["ours"] * 3)
     first = cluster.leader()
     use(cluster, first)
@@ -83,17 +71,18 @@ def ours():
             assert member.name in texts[picture], f"`{picture}` does not show {member.name}"
     assert f"{second.name} becomes leader" in texts["timeline"], f"the timeline does not show the election of {second.name}"
     limited = "trap '' XFSZ; ulimit -f 1; exec \"$0\" timeline --from \"$1\" >\"$2\""
-    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(FOLDER, "cut-off.txt")])
+    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(pictures_folder(), "cut-off.txt")])
     assert full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}"
-    result = visualizer("export", "--from", trace, "--format", "tla")
+    result = export_for_specification(trace)
     # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
     remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
     assert result.returncode == 0 or "pre-vote" in result.stderr and not remarks, \
         f"the specification has no line for a part of this history: {result.stderr}"
-    return f"{len(texts)} pictures, {result.stdout.count(chr(10))} lines for the specification"
 
 
-def mixed():
+@pytest.mark.etcd
+def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
+    """etcd records nothing, and wins an election. The export for the specification adds what it did, or says why it cannot."""
     cluster, trace = start("mixed", ["ours", "ours", "real"])
     real = cluster.members[-1]
     if cluster.leader() is real:
@@ -112,13 +101,7 @@ def mixed():
     reason = f"{removed.name} stops: removed from the cluster"
     assert reason in texts["timeline"], f"the timeline does not say: {reason}"
     assert f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd"
-    result = visualizer("export", "--from", trace, "--format", "tla")
+    result = export_for_specification(trace)
     # As above, a member that starts late can learn the term from a rejected pre-vote.
     is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr
     assert result.returncode == 0 or is_explained, f"the export failed: {result.stderr}"
-    return f"{len(texts)} pictures with {real.name} as the leader"
-
-
-if __name__ == "__main__":
-    results.run_all([ours, mixed])
-    results.finish()

@@ -1,47 +1,54 @@
 """test_disasters.py: each rule has a small disaster without it and none with it, and the page about the rules shows them.
 
-    python3 Tests/Interop/disasters.py             needs .build/release/visualizer (or ETCD_VISUALIZER)
-    python3 Tests/Interop/disasters.py --record    writes the generated parts of the page, and its pictures
+    ETCD_REWRITE_GOLDENS=1 pytest Tests/Visualizer/test_disasters.py    writes the generated parts of the page, and its pictures
 
 In Tutorials/raft/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is generated. The text
 around it names steps, so read it again when a picture changes. Tutorials/scripts/run checks the page's lines of code and its links.
 """
 import functools
+import html
 import json
 import os
 import pathlib
 import re
 import resource
 import subprocess
-import sys
 
-from harness import results
-from harness.servers import CHECKOUT
+import pytest
+
+from harness.servers import CHECKOUT, IS_LONG, JUDGES_TIMES
 from harness.visualizer import VISUALIZER, visualizer
 
-PAGE = pathlib.Path(CHECKOUT, "Tutorials", "why-each-rule-exists.md")
+pytestmark = pytest.mark.slow
+
+PAGE = pathlib.Path(CHECKOUT, "Tutorials/raft/why-each-rule-exists.md")
 PICTURES = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
 GENERATED = re.compile(r"(?ms)^(<!-- rule ([\w-]+), seed (\d+) -->\n).*?^(<!-- end -->)")
 SECONDS, STEPS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1)), 40
-RECORDS = "--record" in sys.argv
-os.environ["FONTCONFIG_FILE"] = os.path.join(CHECKOUT, "Tutorials/scripts/fonts.conf")
+REWRITES = bool(os.environ.get("ETCD_REWRITE_GOLDENS"))
+#: The seed of each rule on the page.
+SEEDS = {found[2]: found[3] for found in GENERATED.finditer(PAGE.read_text())}
 
 
+@functools.cache
 def rules():
     """The sentence of each rule, by its name."""
     return dict(line.split(None, 1) for line in visualizer("demo", "--list-rules").stdout.splitlines())
 
 
 def command(rule):
-    seed = next(found[3] for found in GENERATED.finditer(PAGE.read_text()) if found[2] == rule)
-    return ["demo", "--without-rule", rule] + ([] if seed == "1" else ["--seed", seed])
+    return ["demo", "--without-rule", rule] + ([] if SEEDS[rule] == "1" else ["--seed", SEEDS[rule]])
+
+
+def search(rule, *options):
+    return subprocess.check_output(["nice", VISUALIZER, *command(rule), *options], text=True)
 
 
 @functools.cache
 def story(rule):
     """The text of a disaster, and the seconds of CPU time that it took."""
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    text = visualizer(*command(rule), "--width", "500").stdout
+    text = search(rule, "--width", "500")
     return text, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
 
 
@@ -72,8 +79,7 @@ def deceptions(steps):
     return found
 
 
-def listed():
-    """The page has a section with code and a question for each rule, in the order of --list-rules."""
+def test_the_page_has_a_section_with_code_and_a_question_for_each_rule():
     text = PAGE.read_text()
     names = [found[2] for found in GENERATED.finditer(text)]
     assert names == list(rules()), f"the page has {names}"
@@ -83,46 +89,58 @@ def listed():
     visualizer("demo", "election", "--without-rule", "majority", status=2)
 
 
-def disasters():
-    """Without its rule, each run deceives the client. With the rule, the same steps do not."""
-    for rule in rules():
-        text, seconds = story(rule)
-        flawed, correct = futures(text)
-        assert seconds <= SECONDS or not os.environ.get("ETCD_BENCH"), f"the search without {rule} took {seconds:.1f} s"
-        assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
-        assert deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}"
-        assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
-        points = re.findall(r"(?m)^==> (.*)", text)
-        assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}"
-        is_told = lambda steps: sum("gets OK" in reply for _, replies in steps for reply in replies)
-        assert points[1] != "NEVER TOLD OK" or is_told(correct) < is_told(flawed), f"with {rule}, the client is told OK:\n{text}"
-        fork = int(re.search(r"from step (\d+)", text)[1]) - 1
-        assert flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}"
-    longest = max(len(futures(story(rule)[0])[0]) for rule in rules())
-    return f"{len(rules())} rules, at most {longest} steps and {max(story(rule)[1] for rule in rules()):.1f} s"
+def confirmations(steps):
+    return sum("gets OK" in reply for _, replies in steps for reply in replies)
+
+
+@pytest.mark.benchmark
+@pytest.mark.parametrize("rule", SEEDS)
+def test_the_same_steps_deceive_the_client_only_without_the_rule(rule):
+    text, seconds = story(rule)
+    flawed, correct = futures(text)
+    assert seconds <= SECONDS or not JUDGES_TIMES, f"the search without {rule} took {seconds:.1f} s"
+    assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
+    assert deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}"
+    assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
+    points = re.findall(r"(?m)^==> (.*)", text)
+    assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}"
+    assert points[1] != "NEVER TOLD OK" or confirmations(correct) < confirmations(flawed), f"with {rule}, the client is told OK:\n{text}"
+    fork = int(re.search(r"from step (\d+)", text)[1]) - 1
+    assert flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}"
 
 
 def generated(found):
     rule, words = found[2], " ".join(command(found[2]))
     belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule)[0])
-    return (f"{found[1]}**{rules()[rule]}**\n\n![{belief} {truth}](../Visualizer/Pictures/Disasters/{rule}.svg)\n\n"
+    return (f"{found[1]}**{rules()[rule]}**\n\n![{belief} {truth}](../../Visualizer/Pictures/Disasters/{rule}.svg)\n\n"
             f"```sh\nvisualizer {words} --format html -o replay.html\n```\n{found[4]}")
 
 
-def page():
-    """The page and its pictures are what the search finds today."""
-    wanted = {PAGE: GENERATED.sub(generated, PAGE.read_text()).encode()}
-    for rule in rules():
-        wanted[PICTURES / f"{rule}.svg"] = subprocess.check_output([VISUALIZER, *command(rule), "--format", "svg"])
-    for path, content in wanted.items():
-        if RECORDS:
-            path.write_bytes(content)
-        assert path.exists() and path.read_bytes() == content, f"{path.name} is out of date; --record writes it again"
-    assert set(PICTURES.iterdir()) <= set(wanted), f"{PICTURES} has a picture without a rule"
+def compare(path, wanted):
+    if REWRITES:
+        path.write_text(wanted)
+    is_current = path.read_text() == wanted
+    assert is_current, f"{path.name} is out of date; ETCD_REWRITE_GOLDENS=1 writes it again"
 
 
-def replay():
-    """A replay has both futures, and the members' own trace confirms the story."""
+def test_the_page_tells_what_the_search_finds_today():
+    compare(PAGE, GENERATED.sub(generated, PAGE.read_text()))
+    assert {path.name for path in PICTURES.iterdir()} <= {f"{rule}.svg" for rule in rules()}, "a picture has no rule"
+
+
+@pytest.mark.parametrize("rule", SEEDS)
+def test_the_picture_shows_what_the_search_finds_today(rule):
+    """Drawing repeats the search, so only the night draws all pictures again. Each one must have the steps of today's story."""
+    path = PICTURES / f"{rule}.svg"
+    if IS_LONG or REWRITES or rule in list(SEEDS)[:2]:
+        compare(path, search(rule, "--format", "svg"))
+    words = html.unescape(" ".join(re.findall(r">([^<]*)</text>", path.read_text())))
+    flawed, correct = futures(story(rule)[0])
+    missing = [line for sentence, replies in flawed + correct for line in (sentence, *replies) if line not in words]
+    assert flawed and not missing, f"{path.name} is out of date; ETCD_REWRITE_GOLDENS=1 writes it again"
+
+
+def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     text = visualizer(*command("compare-logs"), "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":'):])[0]
     titles = [future["title"] for future in contents["futures"]]
@@ -133,11 +151,3 @@ def replay():
     losers = [f"n{event['member']}" for event in events if event["event"] == "entries-truncated"]
     assert losers and losers == re.findall(r"(n\d) loses x", story("compare-logs")[0].split("\nWITH THE")[0]), f"{losers} delete entries"
     assert not trace.stderr, f"the trace has problems: {trace.stderr}"
-
-
-if __name__ == "__main__":
-    if RECORDS:
-        sys.argv.remove("--record")
-        PICTURES.mkdir(exist_ok=True)
-    results.run_all([listed, disasters, page, replay])
-    results.finish()

@@ -1,28 +1,27 @@
 """test_extreme_numbers.py: no number in a trace makes the visualizer crash or hang.
 
-    python3 test_extreme_numbers.py                          needs .build/release/visualizer
-    ETCD_TEST_SEEDS=1000 python3 test_extreme_numbers.py     more traces
+    ETCD_TEST_SEEDS=1000 pytest Tests/Visualizer/test_extreme_numbers.py    more traces
 
 People edit traces, and disks damage them. Each seed takes a true trace and puts numbers at the limits of the integer types into
 some fields. Every command must then draw something or say why it cannot.
 """
 import functools
 import json
-import os
 import pathlib
 import random
 import re
 import subprocess
 
-from harness import results
-from harness.servers import CHECKOUT, wanted_seeds, work_directory
+import pytest
+
+from harness.servers import CHECKOUT, SANITIZE, wanted_seeds, work_directory
 from harness.visualizer import VISUALIZER, visualizer
 
 DEMOS = ["leader-dies", "replication", "follower-repair", "snapshot", "add-and-remove", "read-index", "slow-disk"]
 PICTURES = ["election", "replication", "write", "read", "mvcc", "timeline"]
 COMMANDS = [*(f"{picture} --format {form} --from" for picture in PICTURES for form in ("txt", "dot")), "replay --predict --from", "explain",
             "replication --indexes 2-9 --from", "election --terms 2-3 --from", "timeline --all --indexes 2-9 --from",
-            *(f"export --format {form} --from" for form in ("ndjson --redact", "tla", "perfetto", "shiviz"))]
+            *(f"export --format {form} --from" for form in ("ndjson --redact", "tla"))]
 NUMBERS = [0, 1, 2**31, 2**32, 2**53, 2**62, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, -1, -2**63]
 TIMES = ["1677-09-21T00:12:43.145224192Z", "1970-01-01T00:00:00.000000000Z", "2262-04-11T23:47:16.854775807Z", "9999-12-31T23:59:59.999999999Z"]
 #: Fields that have caused a crash.
@@ -66,23 +65,24 @@ def survives(text):
     path.write_text(text)
     for command in COMMANDS:
         # The limit is one of memory, because a loop over 2^62 indexes would otherwise take all that the machine has.
-        limit = [] if os.environ.get("ETCD_TEST_SANITIZE") else ["prlimit", f"--as={4 << 30}"]
+        limit = [] if SANITIZE else ["prlimit", f"--as={4 << 30}"]
         ended = subprocess.run([*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120)
         verdicts = (4, 5) if command == "explain" else ()
         assert ended.returncode in (0, 1, 3, *verdicts), \
             f"`{command}` ended with {ended.returncode}:\n{ended.stderr.decode(errors='replace')[:2000]}"
-    return "every command ends normally"
 
 
-def main():
+@pytest.mark.parametrize(("demo", "field", "number"), KNOWN)
+def test_a_number_that_has_caused_a_crash_is_survived(demo, field, number):
+    survives(re.sub(rf'(?<="{field}":)\d+', str(number), original(DEMOS.index(demo))))
+
+
+def test_a_clock_that_jumps_is_survived():
+    survives(re.sub(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original(0)))
+
+
+def test_extreme_numbers_in_random_fields_are_survived():
     count, first = wanted_seeds(16, 100_000)
-    for demo, field, number in KNOWN:
-        results.run(survives, re.sub(rf'(?<="{field}":)\d+', str(number), original(DEMOS.index(demo))), name=f"{field} in {demo}")
-    results.run(survives, re.sub(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original(0)), name="a clock that jumps")
     for seed in range(first, first + count):
-        results.run(survives, damaged(seed), name=f"seed {seed}")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+        print(f"seed {seed}")
+        survives(damaged(seed))

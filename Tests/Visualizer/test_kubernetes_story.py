@@ -11,17 +11,26 @@ import re
 import subprocess
 import time
 
-from harness import results
+import pytest
+
 from harness.browser import Browser
 from harness.control_plane import ControlPlane
-from harness.servers import CHECKOUT, ETCDCTL, ETCDUTL, PROGRAMS, Server, work_directory
+from harness.playground import Desk
+from harness.servers import CHECKOUT, ETCDCTL, ETCDUTL, Server, work_directory
 from harness.visualizer import visualizer
 
-FILES, WORK = pathlib.Path(CHECKOUT, "Tutorials/lessons/inside-kubernetes"), pathlib.Path(work_directory())
-RECORDING, TRACE = str(WORK / "recording.db"), str(FILES / "conflict.ndjson")
+FILES = pathlib.Path(CHECKOUT, "Tutorials/lessons/inside-kubernetes")
+TRACE = str(FILES / "conflict.ndjson")
 #: A lane, and the end of the name of the user with which that program calls the API server.
 USERS = {"scheduler": "kube-scheduler", "garbage collector": "generic-garbage-collector", "kubelet": "admin", "kubectl": "admin",
          **{f"{kind} controller": f":{kind.lower()}-controller" for kind in ("Deployment", "ReplicaSet", "StatefulSet", "Job")}}
+
+
+@pytest.fixture
+def recording():
+    path = pathlib.Path(work_directory(), "recording.db")
+    path.write_bytes(gzip.decompress((FILES / "recording.db.gz").read_bytes()))
+    return str(path)
 
 
 def tell(*words, **options):
@@ -37,60 +46,57 @@ def etcdctl(server, *words):
     return subprocess.run([ETCDCTL, f"--endpoints={server.address}", *words], check=True, capture_output=True, text=True).stdout
 
 
-def nothing_is_lost():
-    """Each revision is shown or counted, and text, picture and replay have the same steps."""
-    text, everything = tell(RECORDING), steps(RECORDING)
+def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording):
+    text, everything = tell(recording), steps(recording)
     shown = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
     counted = sum(map(int, re.findall(r"\d+", re.search(r"Left out: (.*)", text)[1])))
-    newest = steps(RECORDING, "--all")[-1]["revision"]
+    newest = steps(recording, "--all")[-1]["revision"]
     assert len(shown) + counted == newest - 1, f"{len(shown)} are shown and {counted} counted, of {newest - 1}"
     assert everything[0]["sentence"].startswith("kubectl creates Deployment"), "the startup is not folded"
     assert shown == [step["revision"] for step in everything], "the replay has other revisions than the text"
     assert all(step["sentence"] in text for step in everything), "the replay has other sentences than the text"
-    drawn = re.findall(r">(\d+)</text>", tell(RECORDING, "--format=svg"))
+    drawn = re.findall(r">(\d+)</text>", tell(recording, "--format=svg"))
     assert list(map(int, drawn)) == shown, "the picture has other revisions than the text"
     assert all(f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]), \
         "a resourceVersion is not the revision"
-    return f"{len(shown)} revisions are shown, and {counted} counted"
 
 
-def conflicts():
-    """A conflict is shown only if a trace has recorded it, or as a supposition."""
-    refused = [step for step in steps(RECORDING, "--traces", TRACE) if step["revision"] is None]
+def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recording):
+    refused = [step for step in steps(recording, "--traces", TRACE) if step["revision"] is None]
     assert len(refused) == 1 and refused[0]["certainty"] == "inferred", f"the trace has one conflict: {refused}"
-    assert "×" not in tell(RECORDING), "a snapshot cannot show a conflict"
-    first, _, last = [str(step["revision"]) for step in steps(RECORDING, "--name=settings")]
-    assert "Supposed, not recorded" in tell(RECORDING, "--stale", first), "--stale must say that it only supposes"
-    assert "no conflict" in visualizer("kubernetes", RECORDING, "--stale", last, status=1).stderr, "the newest version is not stale"
+    assert "×" not in tell(recording), "a snapshot cannot show a conflict"
+    first, _, last = [str(step["revision"]) for step in steps(recording, "--name=settings")]
+    assert "Supposed, not recorded" in tell(recording, "--stale", first), "--stale must say that it only supposes"
+    assert "no conflict" in visualizer("kubernetes", recording, "--stale", last, status=1).stderr, "the newest version is not stale"
 
 
-def other_sources():
-    """Debian's etcd and our server tell the same as the file, and say what a compaction has removed."""
-    commands = [step["revision"] for step in steps(RECORDING) if step["sentence"].startswith("kubectl")]
+@pytest.mark.etcd
+@pytest.mark.parametrize("kind", ["real", "ours"])
+def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recording, kind):
+    commands = [step["revision"] for step in steps(recording) if step["sentence"].startswith("kubectl")]
     later = f"--revisions={commands[1]}-"
-    for kind in ("real", "ours"):
-        directory = str(WORK / kind)
-        subprocess.run([ETCDUTL, "snapshot", "restore", RECORDING, f"--data-dir={directory}"], check=True, capture_output=True)
-        # The recording is of version 3.7, which Debian's etcd does not notice.
-        server = Server(kind, directory)
-        server.version = None
-        url = f"http://{server.start().address}"
-        assert steps(url, later) == steps(RECORDING, later), f"{kind} tells another story than the file"
-        etcdctl(server, "compact", "--physical", str(commands[1] - 1))
-        etcdctl(server, "put", "/registry/pods/default/\x1b[31m</script>", "k8s")
-        text = tell(url)
-        assert f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, f"{kind}:\n{text}"
-        assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
-        assert "\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped"
-        remote = steps(url, "--keys=/registry/deployments,/registry/pods")
-        server.stop()
-        assert steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, f"the directory of {kind} tells another story"
+    directory = os.path.join(work_directory(), kind)
+    subprocess.run([ETCDUTL, "snapshot", "restore", recording, f"--data-dir={directory}"], check=True, capture_output=True)
+    # The recording is of version 3.7, which Debian's etcd does not notice.
+    server = Server(kind, directory)
+    server.version = None
+    url = f"http://{server.start().address}"
+    assert steps(url, later) == steps(recording, later), f"{kind} tells another story than the file"
+    etcdctl(server, "compact", "--physical", str(commands[1] - 1))
+    etcdctl(server, "put", "/registry/pods/default/\x1b[31m</script>", "k8s")
+    text = tell(url)
+    assert f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, f"{kind}:\n{text}"
+    assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
+    assert "\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped"
+    remote = steps(url, "--keys=/registry/deployments,/registry/pods")
+    server.stop()
+    assert steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, f"the directory of {kind} tells another story"
 
 
-def in_browser():
-    """Keys and clicks move through the revisions."""
-    page, expected = WORK / "story.html", steps(RECORDING)
-    tell(RECORDING, "--format=html", "-o", str(page))
+@pytest.mark.browser
+def test_keys_and_clicks_move_through_the_revisions(recording):
+    page, expected = pathlib.Path(work_directory(), "story.html"), steps(recording)
+    tell(recording, "--format=html", "-o", str(page))
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.querySelector('.what'))")
         browser.press("ArrowRight")
@@ -100,9 +106,9 @@ def in_browser():
         assert browser.text(".what") == expected[0]["sentence"], "the link does not lead to the trigger"
 
 
-def in_playground():
-    """`draw kubernetes` begins at the last command, and a replay has the story as a view."""
-    playground, page = pathlib.Path(PROGRAMS["ours"]).with_name("playground"), WORK / "run.html"
+@pytest.mark.browser
+def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
+    page = pathlib.Path(work_directory(), "run.html")
 
     def put(name, manager):
         fields = [{"manager": manager, "fieldsV1": {"f:spec": {}}}]
@@ -110,9 +116,8 @@ def in_playground():
         return f"put /registry/example.com/pizzas/{name} '{json.dumps(pizza)}'"
 
     script = [put("one", "kubectl-create"), put("two", "kubectl-edit"), "draw kubernetes", f"replay {page}"]
-    done = subprocess.run([playground], input="\n".join(script), capture_output=True, text=True,
-                          env={**os.environ, "PLAYGROUND_DIR": str(WORK / "playground")})
-    assert "3: kubectl creates Pizza two" in done.stdout and "creates Pizza one" not in done.stdout, done.stdout + done.stderr
+    output = Desk().run("", script="\n".join(script))
+    assert "3: kubectl creates Pizza two" in output and "creates Pizza one" not in output, output
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")
         browser.click("#kubernetes")
@@ -142,8 +147,9 @@ def use(plane):
         time.sleep(0.5)
 
 
-def live():
-    policy, log = WORK / "policy.json", WORK / "audit.log"
+@pytest.mark.kubernetes
+def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
+    policy, log = pathlib.Path(work_directory(), "policy.json"), pathlib.Path(work_directory(), "audit.log")
     rules = [{"level": "Metadata", "verbs": ["create", "update", "patch", "delete"], "namespaces": ["default"]}]
     policy.write_text(json.dumps({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules}))
     server = Server("ours").start()
@@ -169,9 +175,3 @@ def live():
         assert sentence in text, f"`{sentence}` is missing:\n{text}"
     assert not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret"
     assert judged >= 30, f"only {judged} writers were judged"
-    return f"the audit log agrees with {judged} writers in {len(shown)} steps"
-
-
-pathlib.Path(RECORDING).write_bytes(gzip.decompress((FILES / "recording.db.gz").read_bytes()))
-results.run_all([nothing_is_lost, conflicts, other_sources, in_browser, in_playground, live])
-results.finish()

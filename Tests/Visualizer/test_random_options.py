@@ -1,7 +1,6 @@
 """test_random_options.py: no combination of options makes the visualizer crash or hang.
 
-    python3 test_random_options.py                        needs .build/release/visualizer
-    ETCD_TEST_SEEDS=100 python3 test_random_options.py    more command lines, 25 for each seed
+    ETCD_TEST_SEEDS=100 pytest Tests/Visualizer/test_random_options.py    more command lines, 25 for each seed
 
 Filters that are harmless alone can leave a picture without events, members or entries together. Every command must then
 draw something or say why it cannot.
@@ -11,9 +10,8 @@ import os
 import random
 import subprocess
 
-from harness import results
 from harness.servers import CHECKOUT, wanted_seeds
-from harness.visualizer import VISUALIZER, visualizer
+from harness.visualizer import VISUALIZER, demos, visualizer
 
 #: The pictures that every trace has.
 OF_CLUSTER = ["election", "replication", "timeline"]
@@ -22,11 +20,6 @@ REAL_TRACE = os.path.join(CHECKOUT, "Tests/Visualizer/DiagramsTests/Golden/real-
 LARGE = [2**31, 2**63 - 1, 2**63, 2**64 - 1]
 #: Command lines that have caused a crash.
 KNOWN = ["demo leader-dies --picture timeline --members n1 --window 250-260"]
-
-
-@functools.cache
-def demos():
-    return [line.split()[0] for line in visualizer("demo", "--list").stdout.splitlines()]
 
 
 @functools.cache
@@ -46,8 +39,8 @@ def span(chance, limit):
     return f"{first}-{last}"
 
 
-def command(chance):
-    demo, picture = chance.choice(demos()), chance.choice(PICTURES + OF_CLUSTER)
+def command(chance, names):
+    demo, picture = chance.choice(names), chance.choice(PICTURES + OF_CLUSTER)
     is_demo = chance.random() < 0.9
     words = ["demo", demo, "--picture", picture] if is_demo else [picture, "--from", REAL_TRACE]
     members = chance.sample(["n1", "n2", "n3"], chance.choice([1, 1, 2])) + chance.choice([[]] * 9 + [["n4"]])
@@ -75,25 +68,13 @@ def survives(commands):
     return drawn
 
 
-def known():
+def test_command_lines_that_have_crashed_end_normally():
     survives(line.split() for line in KNOWN)
-    return "the commands that have crashed end normally"
 
 
-def session(seed):
-    chance = random.Random(seed)
-    drawn = survives(command(chance) for _ in range(25))
-    assert drawn > 0, "no command has drawn a picture"
-    return f"{drawn} of 25 commands draw a picture, and the others say why not"
-
-
-def main():
+def test_random_command_lines_draw_a_picture_or_say_why_not():
     count, first = wanted_seeds(12, 100_000)
-    results.run(known)
+    names = demos()
     for seed in range(first, first + count):
-        results.run(session, seed, name=f"seed {seed}")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+        chance = random.Random(seed)
+        assert survives(command(chance, names) for _ in range(25)) > 0, f"no command of seed {seed} has drawn a picture"

@@ -1,13 +1,11 @@
 """test_skipped_events.py: `visualizer demo --skip-event` changes one event of a simulated run, and nothing but its consequences.
 
-    python3 test_skipped_events.py          needs .build/release/visualizer (or ETCD_VISUALIZER)
-    python3 test_skipped_events.py crash    only this check
+With ETCD_EVERY_EVENT=1, each event of each demo is skipped once.
 """
 import json
 import os
 
-from harness import results
-from harness.visualizer import visualizer
+from harness.visualizer import demos, visualizer
 
 
 def events_of(demo):
@@ -24,8 +22,7 @@ def of_kind(events, kind):
     return [event for event in events if event["event"] == kind]
 
 
-def message():
-    """Exactly the named message is lost, and the others win the election without it."""
+def test_exactly_the_named_message_is_lost():
     def votes(events):
         return [event["member"] for event in of_kind(events, "raft-message-received") if event["message"]["type"] == "vote"]
     changed = trace("election", "--skip-event", "n1-n2-vote-1")
@@ -37,8 +34,7 @@ def message():
         assert "--list-events" in visualizer("demo", "election", "--skip-event", wrong, status=2).stderr, "the error should name the list"
 
 
-def crash():
-    """Without the crash, the leader stays. The commands that fail for this reason are reported."""
+def test_without_its_crash_the_leader_stays_and_false_expectations_are_reported():
     changed = trace("leader-dies", "--skip-event", "n1-crash-1")
     leaders = [event["member"] for event in of_kind(changed, "role-changed") if event["role"] == "leader"]
     assert leaders == ["1"] and not of_kind(changed, "fault-injected"), f"the leaders are {leaders}"
@@ -60,10 +56,10 @@ def choices(events):
     return found
 
 
-def consequences():
+def test_a_skipped_event_changes_nothing_but_its_consequences():
     """In every scenario, both runs are equal until the event, and members that start later make the same random choices."""
-    runs = late_boots = 0
-    for demo in [line.split()[0] for line in visualizer("demo", "--list").stdout.splitlines()]:
+    late_boots = 0
+    for demo in demos():
         original, names = trace(demo), events_of(demo)
         expected = choices(original)
         # The first event of n1 of each kind and link, or all events with ETCD_EVERY_EVENT=1.
@@ -79,19 +75,11 @@ def consequences():
                     f"{demo} without {name}: boot {boot} has the timeouts {found['timeouts']}, not {wanted['timeouts']}"
                 assert len(found["ticks"] | wanted["ticks"]) <= 1, f"{demo} without {name}: boot {boot} ticks at other times"
                 late_boots += found["start"] > time
-            runs += 1
     assert late_boots > 20, f"only {late_boots} members started after the skipped event"
-    return f"{runs} runs, in which {late_boots} members start after the event"
 
 
-def page():
-    """The replay contains both futures."""
+def test_the_replay_contains_both_futures():
     text = visualizer("demo", "leader-dies", "--skip-event", "n1-crash-1", "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":'):])[0]
     assert len(contents["futures"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}"
     assert "without n1-crash-1" in json.dumps(contents["futures"][1]), "the second future should be the changed one"
-
-
-if __name__ == "__main__":
-    results.run_all([message, crash, consequences, page])
-    results.finish()

@@ -1,13 +1,11 @@
 """test_true_pictures.py: the pictures of real playgrounds are true, and name their reasons.
 
-    python3 test_true_pictures.py                                     all checks, with one random run of each size
-    ETCD_RUNS=200 ETCD_SEED=1 python3 test_true_pictures.py random_runs
+    ETCD_TEST_SEEDS=100 pytest Tests/Visualizer/test_true_pictures.py -k random    more than one random run of each size
 
-A picture is compared with what the test has typed, what the client was told, and the logs of the members (lib/playground_truth.py). On a
+A picture is compared with what the test has typed, what the client was told, and the logs of the members (playground_truth.py). On a
 busy machine, elections happen that no command has caused, and commands fail. The checks therefore judge only what a
 picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to keep the pictures of the random runs.
 """
-import collections
 import contextlib
 import datetime
 import functools
@@ -22,14 +20,16 @@ import threading
 import time
 import urllib.request
 
-from harness import results
+import pytest
+
+from harness.members import PATIENCE, wait_for
+from harness.playground import PLAYGROUND, Desk
 from harness.playground_truth import CLOCK_ERROR, Truth
 from harness.replay_facts import Facts, poor_sentences
-from harness.results import expect
-from harness.visualizer import visualizer
-from playground import PATIENCE, PROGRAM, Desk, wait_for
+from harness.servers import ETCDCTL, IS_LONG, wanted_seeds, work_directory
+from harness.visualizer import demos, printed
 
-RUNS, SEED = int(os.environ.get("ETCD_RUNS", "2")), int(os.environ.get("ETCD_SEED", "1"))
+pytestmark = pytest.mark.slow
 
 
 class Prompt:
@@ -37,8 +37,8 @@ class Prompt:
 
     def __init__(self, name, members=3):
         self.desk, self.lines, self.typed = Desk(name), queue.Queue(), []
-        self.process = subprocess.Popen([PROGRAM, "--page", "--tag", "run", "--members", str(members)], env=self.desk.environment,
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.process = self.desk.spawn([PLAYGROUND, "--page", "--tag", "run", "--members", str(members)],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         threading.Thread(target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True).start()
         self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
         self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
@@ -50,7 +50,7 @@ class Prompt:
     def __exit__(self, *_):
         with contextlib.suppress(OSError):
             self.process.stdin.close()
-        self.process.wait()
+        self.process.wait(3 * PATIENCE)
         self.desk.run("clean --tag run")
 
     def type(self, command):
@@ -70,7 +70,8 @@ class Prompt:
         """Repeats a command until its output matches."""
         outputs = [""]
         try:
-            return wait_for(lambda: outputs.append(self.type(command)) or re.search(pattern, outputs[-1], re.S), f"`{pattern}` after `{command}`", 3 * PATIENCE)
+            return wait_for(lambda: outputs.append(self.type(command)) or re.search(pattern, outputs[-1], re.S), f"`{pattern}` after `{command}`",
+                            3 * PATIENCE)
         except AssertionError as error:
             raise AssertionError(f"{error}:\n{outputs[-1]}") from error
 
@@ -79,11 +80,10 @@ class Prompt:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address, timeout=10 * PATIENCE) as response:
             return Facts(response.read().decode())
 
-    def etcdctl(self, *words, **options):
-        """The command line for the first member."""
+    def transaction(self, text):
+        """Gives the text to `etcdctl txn`, for the first member."""
         endpoint = re.search(r"--endpoints=[^,\s]+", self.greeting)[0]
-        return subprocess.Popen(["etcdctl", endpoint, f"--command-timeout={PATIENCE}s", *words], env=self.desk.environment, text=True,
-                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
+        subprocess.run([ETCDCTL, endpoint, f"--command-timeout={PATIENCE}s", "txn"], input=text, text=True, stdout=subprocess.DEVNULL)
 
     def history(self):
         return "; ".join(command for command in self.typed if command and not command.startswith(("draw", "replay")))
@@ -103,8 +103,7 @@ def flat(text):
 
 # ---- One check for each mistake that people have found
 
-def fault_before_effect():
-    """A pause is drawn above the timeout that it causes, and is named as its cause."""
+def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
     with Prompt("pause") as prompt:
         prompt.type("load")
         # On a busy machine, the last election can have another reason than the pause. Such a round does not count.
@@ -117,13 +116,12 @@ def fault_before_effect():
             picture = prompt.until("draw election", r".*Votes for.*")[0]
             if re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture)):
                 assert 0 < picture.find("process paused") < picture.rfind("election timeout in"), f"the pause should come first:\n{picture}"
-                if (rounds := rounds + 1) == 3:
+                if (rounds := rounds + 1) == (3 if IS_LONG else 1):
                     return
-        assert False, f"the pause should be named as the cause:\n{picture}"
+        pytest.fail(f"the pause should be named as the cause:\n{picture}")
 
 
-def late_restart():
-    """A leader that is started again after the election is drawn as down during it."""
+def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
     with Prompt("restart") as prompt:
         prompt.type("load")
         old = prompt.until("status", r"\n(n\d) +leader")[1]
@@ -136,8 +134,7 @@ def late_restart():
             f"the restart should come last:\n{picture}"
 
 
-def old_entries():
-    """When the live page has forgotten old events, it does not claim that a log lacks their entries."""
+def test_the_live_page_does_not_claim_that_a_log_lacks_the_entries_of_forgotten_events():
     with Prompt("entries") as prompt:
         prompt.type("load")
         wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 100, "100 writes", 3 * PATIENCE)
@@ -149,8 +146,7 @@ def old_entries():
         judge_replay(prompt.live(), prompt)
 
 
-def write_after_heal():
-    """A write is found although some members have applied it much later, or never."""
+def test_a_write_is_found_although_some_members_apply_it_much_later():
     with Prompt("heal", members=5) as prompt:
         prompt.type("load")
         leader = prompt.until("status", r"\n(n\d) +leader")[1]
@@ -159,7 +155,9 @@ def write_after_heal():
             for other in set(prompt.names) - set(minority):
                 prompt.type(f"cut {name} {other}")
         prompt.until("put color green", "ok, revision")
-        written = lambda: sum(map(os.path.getsize, glob.glob(f"{prompt.directory}/trace/*.ndjson")))
+
+        def written():
+            return sum(map(os.path.getsize, glob.glob(f"{prompt.directory}/trace/*.ndjson")))
         size = written()
         wait_for(lambda: written() > size + 12e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")
@@ -169,8 +167,7 @@ def write_after_heal():
         assert "put color" in picture, f"the write should be drawn:\n{picture}"
 
 
-def hanging_disk():
-    """The table shows that a member lags, and the election names its hanging disk, although that disk was slow before."""
+def test_an_election_names_a_hanging_disk_that_was_slow_before():
     with Prompt("disk") as prompt:
         prompt.type("load")
         # On a busy machine, the leader can lose an election before it notices its disk.
@@ -183,11 +180,11 @@ def hanging_disk():
             if f"{old} gives up the leadership because the disk of {old} was made to hang" in flat(picture):
                 return
             prompt.type("heal")
-        assert False, f"the disk should be named:\n{picture}"
+        pytest.fail(f"the disk should be named:\n{picture}")
 
 
-def transactions():
-    """A transaction is found by each of its keys, and shows its comparison with the outcome."""
+@pytest.mark.etcd
+def test_a_transaction_is_found_by_each_key_and_shows_its_comparisons():
     with Prompt("txn", members=1) as prompt:
         revision = prompt.until("put /a 1", r"revision (\d+)")[1]
         for text, key, lines in [
@@ -196,20 +193,21 @@ def transactions():
              ['if value(/a) != "2": yes, it is "1"', "if create_revision(/c) = 0: yes, the key does not exist", "then: 1 operation"]),
             ('version("/a") > "0"\nversion("/e") > "0"\n\nput /f 1\n\n\n', "/e", ["if version(/e) > 0: no, the key does not exist", "else: nothing"]),
         ]:
-            prompt.etcdctl("txn").communicate(text)
+            prompt.transaction(text)
             prompt.until(f"draw write {key}", ".*".join(map(re.escape, lines)))
             for picture in ("write", "timeline"):
-                drawn = flat(visualizer(picture, "--keys", key, *prompt.traces).stdout)
+                drawn = flat(printed(picture, "--keys", key, *prompt.traces))
                 assert all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}"
 
 
-def watchers():
-    """With --keys, the pictures and the replay show the watchers of these keys and no others. Long keys stay distinct."""
+def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_distinct():
     prefixes = ["/registry/pods/", "/registry/services/", *(f"/other/{number}/" for number in range(9))]
     with Prompt("watchers", members=1) as prompt:
         for prefix in prefixes:
             prompt.type(f"watch {prefix}*")
-        drawn = lambda *words: visualizer(*words, "--width", "200", *prompt.traces).stdout
+
+        def drawn(*words):
+            return printed(*words, "--width", "200", *prompt.traces)
         wait_for(lambda: drawn("timeline", "--all").count("creates watcher") == len(prefixes), "all watchers")
         prompt.type("data kubernetes")
         wait_for(lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"), "the last watch event")
@@ -218,7 +216,7 @@ def watchers():
         assert keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, f"other watchers:\n{timeline}"
         table = drawn("mvcc", "--keys", "/registry/pods")
         assert len(re.findall(r"watch \S+ --prefix", table)) == 1 and "event PUT" in table, f"one watcher of the pods:\n{table}"
-        facts = Facts(visualizer("replay", "--keys", "/registry/pods", *prompt.traces).stdout)
+        facts = Facts(printed("replay", "--keys", "/registry/pods", *prompt.traces))
         shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
         assert len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}"
         events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
@@ -228,32 +226,29 @@ def watchers():
         table = drawn("mvcc")
         names = re.findall(r"(?m)^(\S+) .*\[1\]", table)
         stored = re.findall(r"(?m)^(\S+) = ", prompt.type("get /*"))
-        assert table.count("/registry/") == 1 + table.count("watch /registry/") and len(names) == len(stored), f"the prefix should be written once:\n{table}"
+        assert table.count("/registry/") == 1 + table.count("watch /registry/") and len(names) == len(stored), \
+            f"the prefix should be written once:\n{table}"
         for name in names:
             fitting = [key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)]
             assert len(fitting) == 1, f"`{name}` fits {fitting}"
 
 
-def running_member():
-    """A member whose last events are not written yet is not called killed."""
-    lines = visualizer("demo", "election", "--format", "ndjson").stdout.splitlines()
+def test_a_member_whose_last_events_are_not_written_yet_is_not_called_killed():
+    lines = printed("demo", "election", "--format", "ndjson").splitlines()
     late = [line for line in lines if '"member":"2"' in line][-12:]
-    path = pathlib.Path(Desk("late").directory + ".ndjson")
+    path = pathlib.Path(work_directory(), "late.ndjson")
     path.write_text("".join(f"{line}\n" for line in lines if line not in late))
-    picture = flat(visualizer("election", "--from", str(path)).stdout)
+    picture = flat(printed("election", "--from", str(path)))
     assert "The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:]
 
 
-def sentences():
-    """All sentences of all demos explain something."""
-    count = 0
-    for line in visualizer("demo", "--list").stdout.splitlines():
-        page = visualizer("demo", line.split()[0], "--format", "html").stdout
-        poor = poor_sentences(steps := Facts(page)["steps"])
-        assert not poor, f"{line.split()[0]} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10])
+def test_all_sentences_of_all_demos_explain_something():
+    assert (names := demos())
+    for demo in names:
+        page = printed("demo", demo, "--format", "html")
+        poor = poor_sentences(Facts(page)["steps"])
+        assert not poor, f"{demo} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10])
         assert "show%20no%20cause" not in page and "show no cause" not in page, "without a cause, the page should say nothing"
-        count += len(steps)
-    return f"{count} sentences"
 
 
 # ---- Random commands
@@ -262,26 +257,18 @@ def sentences():
 EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is cut off", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
 REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
            ("cut", r"(n\d)(?: n\d)* (?:was|were) cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]
-#: How many claims of each kind were compared with the truth.
-JUDGED = collections.Counter()
-
-
-def claim(kind, holds, what):
-    JUDGED[kind] += 1
-    assert holds, what
-
 
 def judge_faults(picture, truth):
     """A picture without times may name only faults that were done at some time."""
     marks = [("pause", r"(n\d) \(paused\)"), ("crash", r"(n\d) \(down\)"), *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]
     for kind, pattern in REASONS + marks:
         for member in set(re.findall(pattern, flat(picture))):
-            claim("faults", truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}")
+            assert truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}"
 
 
 def judge_leader(name, term, truth, leaders):
     # A leader that is killed or paused at once may not have logged its election.
-    claim("leaders", (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}")
+    assert (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}"
 
 
 def judge_election(picture, truth):
@@ -290,11 +277,11 @@ def judge_election(picture, truth):
         judge_leader(name, int(term), truth, truth.leaders())
     for candidate, term, replies in re.findall(r"Votes for (n\d) in term (\d+): ([^:]*)", flat(picture)):
         for voter in re.findall(r"(n\d) yes", replies):
-            claim("votes", (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}")
+            assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
     for clause, note in [("was paused", "process"), ("has crashed", "crash"), ("was cut off", "cut off")]:
         if re.search(rf"starts an election because [^:]*: n\d {clause}", flat(picture)):
             drawing = picture.split("starts an election")[0]
-            claim("orders", drawing.find(note) < drawing.rfind("timeout"), f"`{note}` should be above the timeout that it causes:\n{picture}")
+            assert drawing.find(note) < drawing.rfind("timeout"), f"`{note}` should be above the timeout that it causes:\n{picture}"
 
 
 def judge_write(key, prompt):
@@ -303,17 +290,17 @@ def judge_write(key, prompt):
     if "The picture is" not in reply:
         # The last events of a killed member are lost.
         is_told = key in [key for key, _ in truth.revisions.values()]
-        return expect(not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}")
+        assert not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}"
+        return
     picture = pathlib.Path(path).read_text()
     judge_faults(picture, truth)
     if found := re.search(r"Applying it gives revision (\d+)", picture):
-        claim("revisions", truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}")
+        assert truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}"
     if found := re.search(r"durable on (n\d(?: \+ n\d)*)", picture):
         holders = found[1].split(" + ")
         assert 2 * len(holders) > len(truth.names), f"{holders} are no majority"
         for name in holders:
-            claim("entries", any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}")
-    return None
+            assert any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}"
 
 
 def judge_times(steps, truth):
@@ -324,18 +311,18 @@ def judge_times(steps, truth):
         for kind, words in EVENTS.items():
             if step["words"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
-                claim("faults", truth.began(member, kind, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}")
+                assert truth.began(member, kind, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}"
         if step["reason"] and not step["opening"].startswith("It took long"):
             silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
             for kind, culprit in named_faults(step["reason"]):
                 since = when - (float(silence[2]) if silence and kind == "crash" else 0)
-                claim("reasons", truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}")
+                assert truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}"
                 assert not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members"
     last = {step["member"]: step["wall"] for step in steps}
     for fault in truth.faults:
         if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
             times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
-            claim("faults", any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}")
+            assert any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}"
 
 
 @functools.cache
@@ -354,17 +341,17 @@ def judge_replay(facts, prompt):
         if role == "leader":
             judge_leader(name, row["term"], truth, leaders)
         elif kind := {"down": "crash", "paused": "pause"}.get(role):
-            claim("faults", truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}")
+            assert truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}"
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
         assert not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}"
-        claim("logs", row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`")
+        assert row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`"
     for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
-        claim("entries", entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}")
+        assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}"
     for row in facts["revisions"]:
         key, value = truth.revisions.get(row["revision"], (row["key"], None))
-        claim("revisions", key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}")
+        assert key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}"
     assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
 
 
@@ -388,10 +375,10 @@ def random_fault(choose, names):
                           f"slow-disk {member} 200", f"hang-disk {member}"])
 
 
-def random_run(seed):
+def random_run(seed, members):
     """A few faults under load. The pictures are drawn while the faults last, or after they have ended."""
     choose = random.Random(seed)
-    with Prompt(f"random-{seed}", members=3 + seed % 2 * 2) as prompt:
+    with Prompt(f"random-{seed}", members) as prompt:
         try:
             prompt.type(f"put key1 {choose.randrange(1000)}")
             prompt.type("load")
@@ -410,17 +397,11 @@ def random_run(seed):
             judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
         except AssertionError as error:
             raise AssertionError(f"after {prompt.history()}:\n{error}") from error
-    return prompt.history()
 
 
-def random_runs():
-    """Random faults under load, with three and five members; then every picture, the live page and the replay."""
-    JUDGED.clear()
-    for seed in range(SEED, SEED + RUNS):
-        results.run(random_run, seed, name=f"seed {seed}")
-    return "compared " + ", ".join(f"{count} {kind}" for kind, count in sorted(JUDGED.items()))
-
-
-if __name__ == "__main__":
-    results.run_all([sentences, running_member, transactions, watchers, fault_before_effect, late_restart, old_entries, write_after_heal, hanging_disk, random_runs])
-    results.finish()
+@pytest.mark.parametrize("members", [pytest.param(3, marks=pytest.mark.essential), 5])
+def test_pictures_of_random_faults_claim_nothing_false(members):
+    count, first = wanted_seeds(1, 100)
+    for number in range(first, first + count):
+        # Each size has seeds of its own.
+        random_run(2 * number - (members == 5), members)

@@ -9,6 +9,7 @@ It speaks the DevTools protocol over two pipes: JSON messages that end with a ze
 code fails the next call.
 """
 import base64
+import contextlib
 import json
 import os
 import select
@@ -151,3 +152,15 @@ class Browser:
     def screenshot(self, path):
         with open(path, "wb") as file:
             file.write(base64.b64decode(self.call("Page.captureScreenshot")["data"]))
+
+    def keep_picture(self, name):
+        """Saves a screenshot if ETCD_PICTURES names a folder."""
+        if folder := os.environ.get("ETCD_PICTURES"):
+            self.screenshot(os.path.join(folder, f"{name}.png"))
+
+    def reset(self):
+        """Leaves the page, and forgets its errors and requests, so that the next test can use the same browser."""
+        with contextlib.suppress(PageError):
+            self.load("about:blank", "true")
+        self.errors, self.requests = [], []
+        self.call("Emulation.setEmulatedMedia", media="", features=[])

@@ -1,4 +1,4 @@
-"""recorded_clusters.py: real clusters that record an eventful run, for the tests of replays (test_replays.py).
+"""recorded_clusters.py: real clusters that record an eventful run, for test_replays_of_clusters.py.
 
 Under load, the leader is cut off, so that its last entries conflict. It returns when the others have compacted their logs,
 and needs a snapshot. Then a member is added, and another one is killed.
@@ -6,8 +6,8 @@ and needs a snapshot. Then a member is added, and another one is killed.
 import glob
 import json
 import queue
-import threading
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
@@ -35,11 +35,8 @@ def load(member, count):
             put(member, b"load/%d" % ((number + 4 * turn) % 8), b"%d" % turn)
             if turn % 10 == 0:
                 retry(lambda: member.ask("Range", pb.RangeRequest(key=b"load/0")), "a read")
-    clients = [threading.Thread(target=client, args=(number,)) for number in range(4)]
-    for thread in clients:
-        thread.start()
-    for thread in clients:
-        thread.join()
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(client, range(4)))
 
 
 def read(folder):
@@ -50,7 +47,8 @@ def watch_and_lease(member):
     """Lease abc has the key `color`, and a watcher receives both of its values."""
     requests = queue.Queue()
     requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"color")).SerializeToString())
-    responses = member.channel().stream_stream(METHODS["Watch"].path)(iter(requests.get, None), timeout=300)
+    channel = member.channel()
+    responses = channel.stream_stream(METHODS["Watch"].path)(iter(requests.get, None), timeout=300)
     next(responses)
     retry(lambda: member.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=0xABC)).TTL > 0
           or member.ask("LeaseGrant", pb.LeaseGrantRequest(ID=0xABC, TTL=3600)), "a lease")
@@ -58,7 +56,7 @@ def watch_and_lease(member):
         put(member, b"color", value, lease=0xABC)
         next(responses)
     requests.put(None)
-    responses.cancel()
+    channel.close()
 
 
 def partition(cluster, folder):
@@ -77,19 +75,18 @@ def partition(cluster, folder):
 def record(size, folder, events=0):
     """Leaves the traces of a cluster of `size` members in the folder. They have at least `events` events."""
     cluster = Cluster(["ours"] * size, flags=FLAGS + [f"--trace-dir={folder}"])
-    try:
-        leader = cluster.start().leader()
-        watch_and_lease(leader)
-        for key, value in HOSTILE.items():
-            put(leader, key, value)
-        load(leader, 20)
-        partition(cluster, folder)
-        cluster.promote(cluster.add("ours", learner=True))
-        while read(folder).count("\n") < events:
-            load(cluster.leader(), 400)
-        cluster.followers()[0].kill()
-        put(cluster.leader(), b"end", b"1")
-        wait_for(lambda: read(folder).count('"key":"end"') > 1, "the last write in the traces")
-    finally:
-        cluster.close()
+    leader = cluster.start().leader()
+    watch_and_lease(leader)
+    for key, value in HOSTILE.items():
+        put(leader, key, value)
+    load(leader, 20)
+    partition(cluster, folder)
+    cluster.promote(cluster.add("ours", learner=True))
+    while (missing := events - read(folder).count("\n")) > 0:
+        # A put causes fewer than 100 events.
+        load(cluster.leader(), max(100, missing // 100))
+    cluster.followers()[0].kill()
+    put(cluster.leader(), b"end", b"1")
+    wait_for(lambda: read(folder).count('"key":"end"') > 1, "the last write in the traces")
+    cluster.close()
     return folder

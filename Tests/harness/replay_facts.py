@@ -7,6 +7,8 @@ from harness.servers import CHECKOUT
 
 #: The names of the kinds of events, such as read-index-known.
 KINDS = re.findall(r"(?m)^#+ `?([a-z]+(?:-[a-z]+)+)", pathlib.Path(CHECKOUT, "Sources/Base/Trace/Generated/Events.md").read_text())
+#: The parts of a replay in its page.
+DATA = re.compile(r'(?m)^<script type="application/json">(.*)</script>$')
 NO_DIGITS = str.maketrans("", "", "0123456789")
 
 
@@ -14,14 +16,15 @@ class Facts:
     """The first chapter of a replay, from its page or from the JSON of a live page. A row has the name of its member."""
 
     def __init__(self, text):
-        parts = json.loads(text) if text.startswith("[") else map(json.loads, re.findall(r'(?m)^<script type="application/json">(.*)</script>$', text))
+        parts = json.loads(text) if text.startswith("[") else map(json.loads, DATA.findall(text))
         contents, self.chapter, *_ = parts
         self.members = contents["futures"][0]["members"]
 
     def __getitem__(self, name):
         table, texts = self.chapter["tables"][name], self.chapter["texts"]
         rows = [dict(zip(table["columns"], row)) for row in table["rows"]]
-        return [{**row, **{column: texts[row[column]] for column in table["textColumns"]}, "member": self.members[row.get("member", 0)]} for row in rows]
+        return [{**row, **{column: texts[row[column]] for column in table["textColumns"]}, "member": self.members[row.get("member", 0)]}
+                for row in rows]
 
 
 def poor_sentences(steps):

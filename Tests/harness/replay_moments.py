@@ -1,26 +1,43 @@
-"""replay_moments.py: compares the views of a replay with the text pictures of the same moment, for test_replays.py.
+"""replay_moments.py: opens replays, and compares their views with the text pictures of the same moment.
 
 The page says which events came before its moment. A trace with only these events ends at that moment, and the last frame
 of its text pictures must show what the page shows.
 """
 import json
+import os
 import re
-import subprocess
 
-from harness.visualizer import VISUALIZER
+from harness.browser import Browser
+from harness.visualizer import pictures_folder, printed
 
 IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
 SIGNS = {"[": "committed", "(": "open", "x": "conflicting"}
 
 
-def visualizer(*words):
-    result = subprocess.run([VISUALIZER, *map(str, words)], capture_output=True, text=True)
-    assert result.returncode == 0, f"visualizer {words}: {result.stderr}"
-    return result.stdout
+class Viewer(Browser):
+    """A browser that shows replays."""
 
+    def show(self, name, *words):
+        path = os.path.join(pictures_folder(), f"{name}.html")
+        printed(*words, "-o", path)
+        self.open(f"file://{path}")
 
-def same(shown, expected, what):
-    assert shown == expected, f"{what}: the page has {str(shown)[:400]}, but expected is {str(expected)[:400]}"
+    def demo(self, name, *words):
+        self.show(name + "".join(words), "demo", name, "--format", "html", *words)
+
+    def says(self, words):
+        assert plain(self.text(".leading .what")) == words, "the sentence"
+
+    def count(self, selector):
+        return len(self.texts(selector))
+
+    def search(self, kind, text):
+        self.choose("#search-by", kind)
+        self.evaluate("document.activeElement.blur()")
+        self.press("/")
+        self.type(text)
+        self.press("Enter")
+        self.press("Escape")
 
 
 def plain(words):
@@ -47,8 +64,8 @@ def sentences(browser, text):
     })()""")
     expected = timeline(text)
     for number, (one, other) in enumerate(zip(map(plain, shown), expected)):
-        same(one, other, f"sentence {number}")
-    same(len(shown), len(expected), "the number of sentences")
+        assert one == other, f"sentence {number}"
+    assert len(shown) == len(expected), "the number of sentences"
 
 
 class Trace:
@@ -69,7 +86,7 @@ class Trace:
         with open(self.path, "w") as file:
             file.writelines(self.lines[tuple(event)] + "\n" for event in events)
         # With a window, the picture shows the newest entries, and not the last repair.
-        frames = visualizer("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
+        frames = printed("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
         keys(browser, self.path, f"step {step}")
         return logs(browser, re.split(r"^[A-Z]  .*\n", frames, flags=re.M)[-1], f"step {step}")
 
@@ -80,7 +97,8 @@ def logs(browser, frame, where):
     shown = browser.evaluate("""[...document.querySelectorAll(".logs tr")].slice(1).map((row, place) => ({
         head: [...document.querySelectorAll(".head")[place].children].slice(1, 4).map((text) => text.textContent),
         indexes: [...document.querySelectorAll(".logs [scope=col]")].map((cell) => Number(cell.textContent)),
-        boxes: Object.fromEntries([...row.querySelectorAll(".box")].map((box) => [box.dataset.index, [box.firstChild.textContent, box.classList[1]]])),
+        boxes: Object.fromEntries([...row.querySelectorAll(".box")]
+            .map((box) => [box.dataset.index, [box.firstChild.textContent, box.classList[1]]])),
         numbers: [...row.querySelectorAll(".commit, .durable, .applied")].map((cell) => cell.textContent) }))""")
     compared = 0
     for member in shown:
@@ -89,14 +107,14 @@ def logs(browser, frame, where):
         # Of a member without events, the text picture infers a state from the messages that were sent to it.
         if not term or term == "term 0":
             continue
-        same(f"{role} t{term[5:]}", row[13:29].lstrip("* ").strip(), f"{where}: the role of {name}")
-        same(member["numbers"], row[head.index("commit"):].split()[:3], f"{where}: the indexes of {name}")
+        assert f"{role} t{term[5:]}" == row[13:29].lstrip("* ").strip(), f"{where}: the role of {name}"
+        assert member["numbers"] == row[head.index("commit"):].split()[:3], f"{where}: the indexes of {name}"
         for index in set(columns) & set(member["indexes"]):
             cell = re.match(r"([\[(x+])(\d+)", row[columns[index]:])
             box = member["boxes"].get(str(index))
             # The text does not say whether an entry that is new in its frame is committed.
             status = cell and SIGNS.get(cell[1], "committed" if index <= int(member["numbers"][0]) else "open")
-            same(box, cell and [cell[2], status], f"{where}: entry {index} of {name}")
+            assert box == (cell and [cell[2], status]), f"{where}: entry {index} of {name}"
             compared += 1
     return compared
 
@@ -107,10 +125,10 @@ def keys(browser, path, where):
     if not row:
         return
     member, revision = re.match(r"(\S+) at revision (\d+)", browser.text(".keys .heading .note")).groups()
-    text = visualizer("mvcc", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
-    same(row[2], re.findall(r"\[(\d+)\]", text)[-1], f"{where}: the version of {row[0]}")
+    text = printed("mvcc", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
+    assert row[2] == re.findall(r"\[(\d+)\]", text)[-1], f"{where}: the version of {row[0]}"
     newest = browser.texts(".keys .key:nth-child(2) .revisions button")[-1]
-    same(newest, re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}")
+    assert newest == re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}"
     assert int(revision) >= int(newest), f"{where}: the store is at revision {revision}, but has {newest}"
 
 
@@ -118,8 +136,8 @@ def request(browser, *source):
     """Compares the request that the page shows with the picture `write` or `read`. `source` is the command line up to the picture."""
     command, number, member = re.match(r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")).groups()
     picture = "read" if command.startswith("get") else "write"
-    text = visualizer(*source, picture, "--request", number, "--members", member, "--width", 200)
+    text = printed(*source, picture, "--request", number, "--members", member, "--width", 200)
     table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
     expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
     cells = browser.texts(".request .part td:not(.scale)")
-    same(list(zip(cells[::2], cells[1::2])), expected, f"the durations of request {number}")
+    assert list(zip(cells[::2], cells[1::2])) == expected, f"the durations of request {number}"

@@ -1,0 +1,121 @@
+"""playground.py: runs the program `playground` as users do: from a shell, or at its prompt in a pseudo-terminal.
+
+Its processes, and the members that it has started, are killed when the test ends.
+"""
+import contextlib
+import fcntl
+import os
+import pty
+import re
+import select
+import signal
+import struct
+import subprocess
+import termios
+
+from harness.members import PATIENCE, wait_for
+from harness.servers import ETCDCTL, at_end, program, work_directory
+
+PLAYGROUND = program("playground")
+
+
+class Desk:
+    """A directory of clusters, and commands for them."""
+
+    def __init__(self, name="clusters"):
+        self.directory = os.path.join(work_directory(), name)
+        self.environment = {**os.environ, "PLAYGROUND_DIR": self.directory, "TERM": "xterm"}
+        at_end(self.kill_members)
+
+    def kill_members(self):
+        for number in self.processes():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(number, signal.SIGKILL)
+
+    def spawn(self, command, **options):
+        """Starts any program in the background, with the environment of this desk."""
+        process = subprocess.Popen(command, env=self.environment, **options)
+        at_end(process.wait)
+        at_end(process.kill)
+        return process
+
+    def run(self, command, status=0, script=None):
+        """Runs `playground` with these arguments, and returns what it prints."""
+        result = subprocess.run([PLAYGROUND, *command.split()], env=self.environment, capture_output=True, text=True, timeout=3 * PATIENCE,
+                                input=script or "", check=False)
+        output = result.stdout + result.stderr
+        assert result.returncode == status, f"`playground {command}` ended with {result.returncode}:\n{output}"
+        return output
+
+    def svg(self, picture):
+        self.run(f"draw {picture} {self.directory}.svg")
+        with open(self.directory + ".svg", encoding="utf-8") as file:
+            return file.read()
+
+    def etcdctl(self, line, command, seconds=PATIENCE):
+        """Runs etcdctl with the options of the line that `playground` has printed."""
+        options = re.search(r"etcdctl (--endpoints=\S+(?: --cacert=\S+)?)", line).group(1).split()
+        result = subprocess.run([ETCDCTL, *options, f"--command-timeout={seconds}s", *command.split()], env=self.environment,
+                                capture_output=True, text=True, check=False)
+        return result.stdout + (result.stderr if result.returncode else "")
+
+    def processes(self, member=""):
+        """The process IDs of the members."""
+        found = []
+        for name in os.listdir("/proc"):
+            try:
+                with open(f"/proc/{name}/cmdline", encoding="utf-8") as file:
+                    command = file.read().split("\0")
+            except (OSError, UnicodeDecodeError):
+                continue
+            if "--data-dir" in command and command[command.index("--data-dir") + 1].startswith(self.directory):
+                if member in ("", command[command.index("--name") + 1]):
+                    found.append(int(name))
+        return found
+
+    def is_clean(self):
+        return not self.processes() and not [name for name in os.listdir(self.directory) if not name.startswith(".")]
+
+
+class Terminal:
+    """`playground` in a pseudo-terminal of 80 columns."""
+
+    def __init__(self, desk, arguments=""):
+        self.output = ""
+        self.descriptor, other = pty.openpty()
+        fcntl.ioctl(other, termios.TIOCSWINSZ, struct.pack("4H", 40, 80, 0, 0))
+        # `setsid -c` connects the program with the terminal, so that Ctrl-C reaches it.
+        self.process = desk.spawn(["setsid", "-c", PLAYGROUND, *arguments.split()], stdin=other, stdout=other, stderr=other)
+        at_end(os.close, self.descriptor)
+        os.close(other)
+
+    def read(self, seconds=0.05):
+        while select.select([self.descriptor], [], [], seconds)[0]:
+            try:
+                self.output += os.read(self.descriptor, 65536).decode("utf-8", "replace")
+            except OSError:
+                return
+
+    def expect(self, *texts):
+        """Waits until the program prints these texts, in any order, after what was expected before."""
+        def find():
+            self.read()
+            return all(text in self.output for text in texts)
+        try:
+            wait_for(find, " and ".join(f"`{text}`" for text in texts))
+        except AssertionError as error:
+            # The live table is drawn between saving and restoring the cursor, and would hide everything else.
+            printed = re.sub(r"(?s)\x1b7.*?\x1b8", "", self.output)
+            raise AssertionError(f"{error}; the last output is {printed[-600:]!r}") from error
+        self.output = self.output[max(self.output.index(text) + len(text) for text in texts):]
+
+    def type(self, text):
+        os.write(self.descriptor, text.encode())
+
+    def wait(self):
+        """The exit code, or the number of the signal with a minus sign."""
+        def ended():
+            self.read(0.01)
+            return self.process.poll() is not None
+        wait_for(ended, "the end of the program")
+        return self.process.returncode
