@@ -1,10 +1,7 @@
 """test_end_to_end.py: runs etcd's own end-to-end tests with our programs.
 
-    python3 test_end_to_end.py                     every test that no other test of ours covers
-    ETCD_TEST_LONG=1 python3 test_end_to_end.py    all tests, also slow ones
-    python3 test_end_to_end.py TestCtlV3Put ...    these tests, with their complete output
-    python3 test_end_to_end.py --times             also prints how long each test took
-    ETCD_OURS=FOLDER/etcd python3 ...         the same with other programs, for example those of etcd
+    ETCD_END_TO_END="TestCtlV3Put TestGateway" pytest Tests/API/test_end_to_end.py -s    only these, with their output
+    ETCD_PROGRAMS=FOLDER pytest Tests/API/test_end_to_end.py                             with other programs, such as those of etcd
 
 Debian has the sources of etcd 3.5.16 with almost 300 tests, which start `etcd`, `etcdctl` and `etcdutl` and compare
 their output. They are compiled once, and kept in $ETCD_DEBIAN. All of them use the same ports, and some leave processes
@@ -18,20 +15,23 @@ end_to_end.txt lists the tests that our programs fail, with the reasons. A test 
 
 The tests have time limits for an idle machine, such as one second for a new process. `CORRECTIONS` makes them longer.
 """
-import argparse
+import fnmatch
 import glob
 import hashlib
 import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
-import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import results
+import pytest
+
 from harness.go import RELEASE, go
-from harness.servers import KILLED_WITH_SCRIPT, PROGRAMS, work_directory
+from harness.servers import IS_LONG, KILLED_WITH_SCRIPT, PROGRAMS, program, work_directory
+
+pytestmark = [pytest.mark.compilers, pytest.mark.releases, pytest.mark.slow, pytest.mark.timeout(3600)]
 
 SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
 LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")
@@ -67,8 +67,9 @@ CORRECTIONS = [
 
 # ---- Compiling the tests -----------------------------------------------------------------------------------
 
-def compiled_tests():
-    """Returns the program with all tests. Compiles it if it does not exist yet, which needs minutes of CPU time."""
+@pytest.fixture(scope="module")
+def compiled():
+    """The program with all tests. Compiles it if it does not exist yet, which needs minutes of CPU time."""
     # Some tests compare the version of the server with their own one.
     build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
     changed = {}
@@ -82,10 +83,9 @@ def compiled_tests():
             changed[name] = corrected
     # The folder is replaced when its packages change, and the program with it.
     digest = hashlib.sha256(json.dumps([build, changed]).encode()).hexdigest()[:12]
-    program = f"{RELEASE}/endtoend-{digest}"
-    if os.path.exists(program):
-        return program
-    print(f"compiling etcd's end-to-end tests for version {ANNOUNCED}", flush=True)
+    result = f"{RELEASE}/endtoend-{digest}"
+    if os.path.exists(result):
+        return result
     replaced = {}
     for name, text in changed.items():
         replaced[f"{SOURCES}/{name}"] = path = os.path.join(work_directory(), os.path.basename(name))
@@ -94,9 +94,15 @@ def compiled_tests():
     overlay = os.path.join(work_directory(), "overlay.json")
     with open(overlay, "w") as file:
         json.dump({"Replace": replaced}, file)
-    go(*build, "-overlay", overlay, "-o", f"{program}.incomplete", ".", folder=f"{SOURCES}/tests/e2e")
-    os.rename(f"{program}.incomplete", program)
-    return program
+    go(*build, "-overlay", overlay, "-o", f"{result}.incomplete", ".", folder=f"{SOURCES}/tests/e2e")
+    os.rename(f"{result}.incomplete", result)
+    return result
+
+
+@pytest.fixture(scope="module")
+def names(compiled):
+    listed = subprocess.check_output([compiled, "-test.list=."], cwd=f"{SOURCES}/tests/e2e", text=True)
+    return [name for name in listed.split() if name.startswith("Test")]
 
 
 # ---- The list of exceptions ---------------------------------------------------------------------------------
@@ -111,6 +117,10 @@ class Exceptions:
                 if line.strip() and not line.startswith("#"):
                     kind, name, reason = line.split(None, 2)
                     self.reasons[kind][name] = reason.strip()
+
+    def leaves_out(self, name):
+        patterns = [*self.reasons["never"], *([] if IS_LONG else self.reasons["long"])]
+        return any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
 
     def unexpected(self, result):
         """What failed although it is not on the list."""
@@ -128,8 +138,8 @@ class Exceptions:
 class Result:
     """The output of one test, and the names of its smallest parts that failed. A skipped test counts as failed, too."""
 
-    def __init__(self, name, output, status, seconds):
-        self.name, self.output, self.seconds = name, output, seconds
+    def __init__(self, name, output, status):
+        self.name, self.output = name, output
         failed = re.findall(r"^ *--- FAIL: (\S+)", output, re.MULTILINE)
         self.failed = [part for part in failed if not any(other.startswith(part + "/") for other in failed)]
         if not failed and (status != 0 or f"--- SKIP: {name} " in output):
@@ -142,16 +152,18 @@ def make_programs():
     """The folder of programs to test. `etcd-last-release` is the release to upgrade from."""
     folder = os.path.join(work_directory(), "programs")
     os.mkdir(folder)
+    # Most of the time of a test with users would be spent on hashes of passwords.
+    variables = "ETCD_CLUSTER_VERSION=3.5" + ("" if IS_LONG else " ETCD_BCRYPT_COST=4")
     with open(f"{folder}/etcd", "w") as script:
-        script.write(f'#!/bin/sh\nETCD_CLUSTER_VERSION=3.5 exec {shlex.quote(os.path.abspath(PROGRAMS["ours"]))} "$@"\n')
+        script.write(f'#!/bin/sh\n{variables} exec {shlex.quote(os.path.abspath(program("etcd")))} "$@"\n')
     os.chmod(f"{folder}/etcd", 0o755)
     for name in ("etcdctl", "etcdutl"):
-        os.symlink(os.path.join(os.path.dirname(os.path.abspath(PROGRAMS["ours"])), name), f"{folder}/{name}")
+        os.symlink(os.path.abspath(program(name)), f"{folder}/{name}")
     os.symlink(PROGRAMS["old"], f"{folder}/etcd-last-release")
     return folder
 
 
-def run(program, name, programs, seconds):
+def run(compiled, name, programs, seconds):
     """Runs a test, which may take this long."""
     folder = os.path.join(work_directory(), name)
     for part in ("e2e", "tmp"):
@@ -160,51 +172,35 @@ def run(program, name, programs, seconds):
     environment = {key: os.environ[key] for key in ("PATH", "HOME") if key in os.environ}
     # When the first process of a PID namespace ends, the kernel kills all others.
     command = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", *([] if os.geteuid() == 0 else ["--map-root-user"]),
-               "sh", "-c", 'busybox ip link set lo up && exec "$0" "$@"',
-               program, "-test.v", f"-test.run=^{name}$", f"-test.timeout={seconds}s", f"-bin-dir={programs}"]
-    since = time.monotonic()
+               "sh", "-c", 'ip link set lo up && exec "$0" "$@"',
+               compiled, "-test.v", f"-test.run=^{name}$", f"-test.timeout={seconds}s", f"-bin-dir={programs}"]
     result = subprocess.run(KILLED_WITH_SCRIPT + command, cwd=f"{folder}/e2e", env={**environment, "TMPDIR": f"{folder}/tmp"},
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    subprocess.run(["rm", "-rf", folder], check=True)
-    return Result(name, result.stdout.decode(errors="replace"), result.returncode, time.monotonic() - since)
+    shutil.rmtree(folder, ignore_errors=True)
+    return Result(name, result.stdout.decode(errors="replace"), result.returncode)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--times", action="store_true")
-    parser.add_argument("--logs", help="a folder for the output of each test")
-    parser.add_argument("tests", nargs="*")
-    options = parser.parse_args()
-    program, programs, exceptions = compiled_tests(), make_programs(), Exceptions()
-    found = subprocess.run([program, "-test.list=."], cwd=f"{SOURCES}/tests/e2e", capture_output=True, text=True, check=True).stdout.split()
-    found = [name for name in found if name.startswith("Test")]
-    left_out = {**exceptions.reasons["never"], **({} if os.environ.get("ETCD_TEST_LONG") == "1" else exceptions.reasons["long"])}
-    chosen = options.tests or [name for name in found if name not in left_out]
+def test_the_list_names_only_tests_that_exist(names):
+    listed = [name for reasons in Exceptions().reasons.values() for name in reasons]
+    assert [name for name in listed if not fnmatch.filter(names, name.partition("/")[0])] == []
+
+
+def test_the_tests_of_etcd_pass_except_those_on_the_list(compiled, names):
+    programs, exceptions, named = make_programs(), Exceptions(), os.environ.get("ETCD_END_TO_END", "").split()
+    chosen = named or [name for name in names if not exceptions.leaves_out(name)]
+    assert chosen and set(chosen) <= set(names)
 
     def run_one(name):
-        return run(program, name, programs, PATIENCE_IF_FAILING if name in exceptions.reasons["fails"] else PATIENCE)
+        return run(compiled, name, programs, PATIENCE_IF_FAILING if name in exceptions.reasons["fails"] else PATIENCE)
 
     with ThreadPoolExecutor(AT_ONCE) as workers:
-        outcomes = list(workers.map(run_one, chosen))
-    excepted = 0
-    for result in outcomes:
-        wrong = exceptions.unexpected(result)
-        excepted += bool(result.failed) and not wrong
-        if options.times:
-            print(f"{result.seconds:6.1f} s {result.name}")
-        if options.logs:
-            with open(os.path.join(options.logs, result.name), "w") as file:
-                file.write(result.output)
-        if results.check(not wrong, " ".join(wrong), result.output[-8000:], quiet=True) and options.tests:
-            print(result.output[-8000:])
-    met = {exceptions.expected(part) for result in outcomes for part in result.failed + result.skipped}
-    for name in [name for reasons in exceptions.reasons.values() for name in reasons]:
-        test = name.partition("/")[0]
-        if test not in found or (name in exceptions.reasons["fails"] and test in chosen and name not in met):
-            results.check(False, f"{name} {'passes' if test in found else 'does not exist'}, so it does not belong in end_to_end.txt")
-    print(f"{len(chosen)} of {len(found)} tests ran, of which {excepted} failed as end_to_end.txt says")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+        # The tests of etcdctl are short, so they keep all workers busy until the end.
+        results = list(workers.map(run_one, sorted(chosen, key=lambda name: name.startswith("TestCtl"))))
+    for result in results:
+        if named or exceptions.unexpected(result):
+            print(f"---- {result.name}\n{result.output[-8000:]}")
+    failed = [part for result in results for part in exceptions.unexpected(result)]
+    assert not failed, f"these fail: {' '.join(failed)}"
+    met = {exceptions.expected(part) for result in results for part in result.failed + result.skipped}
+    passed = [name for name in exceptions.reasons["fails"] if name.partition("/")[0] in chosen and name not in met]
+    assert not passed, f"these pass, so they do not belong in end_to_end.txt: {' '.join(passed)}"

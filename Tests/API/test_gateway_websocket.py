@@ -1,25 +1,24 @@
 """test_gateway_websocket.py: the JSON gateway over a WebSocket, compared with that of etcd 3.5.16.
 
-    python3 test_gateway_websocket.py           all cases
-    python3 test_gateway_websocket.py --show    also prints what both servers send
-
-Both servers get the same frames in SAME, and must send the same ones. The other cases show where ours is deliberately
+Both servers get the same frames in SAME, and must send the same ones. The other tests show where ours is deliberately
 different, and that a client that does not read cannot fill the server's memory.
 """
 import base64
-import hashlib
+import contextlib
 import json
 import os
 import re
 import socket
 import ssl
-import sys
 import time
 import urllib.request
 
-from harness import results
+import pytest
+
+from harness.api import METHODS, pb
 from harness.idle import wait_idle
-from harness.servers import Server
+from harness.members import wait_for
+from harness.servers import JUDGES_TIMES, Server
 
 KEY = "dGhlIHNhbXBsZSBub25jZQ=="
 TEXT, BINARY, CLOSE, PING, PONG = 1, 2, 8, 9, 10
@@ -166,36 +165,39 @@ def transcript(server, path, fields, messages):
     return lines + sorted(frames)
 
 
-def same(servers):
-    for name, what in SAME.items():
-        ours, theirs = (transcript(server, *what) for server in servers)
-        if "--show" in sys.argv:
-            print(f"---- {name}", *ours, sep="\n")
-        assert ours == theirs, f"{name}\n---- ours\n" + "\n".join(ours) + "\n---- etcd\n" + "\n".join(theirs)
-    return f"{len(SAME)} conversations"
+@pytest.fixture(scope="module")
+def both():
+    """Our server and etcd, with one key. No conversation changes them."""
+    servers = [Server("ours").start(), Server("real").start()]
+    for server in servers:
+        call(server, "kv/put", key=b64("a"), value=b64("b"))
+    return servers
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("name", SAME)
+def test_a_conversation_is_the_same_as_with_etcd(both, name):
+    ours, theirs = (transcript(server, *SAME[name]) for server in both)
+    assert ours == theirs
 
 
 # ---- Only ours --------------------------------------------------------------------------------------------
 
-def malformed(servers):
-    """If the first message cannot be read, the client receives the reason. (etcd 3.5.16 waits for the rest.)"""
-    with WebSocket(servers[0]) as client:
+def test_a_client_learns_why_its_first_message_cannot_be_read(server):
+    """etcd 3.5.16 waits for the rest of the message."""
+    with WebSocket(server) as client:
         client.send('{"x":}')
         frames = client.until_silent(60)
     assert "invalid character '}'" in json.loads(frames[0][1])["message"] and frames[-1] is None, frames
-    with WebSocket(servers[0]) as client:
+    with WebSocket(server) as client:
         client.send("{}" * 600)
         assert b"too many values" in client.receive()[1]
-    with WebSocket(servers[0]) as client:
+    with WebSocket(server) as client:
         client.send(frame(b"x" * 70_000))
         assert client.until_silent(60) == [(CLOSE, b"\x03\xf1the message exceeds 65536 bytes"), None]
-    return "3 messages"
 
 
-def unread(servers):
-    """A client that requests much, and reads nothing, does not fill the memory. It receives every event when it reads again."""
-    server = servers[0]
-
+def test_a_client_that_does_not_read_fills_no_memory_and_misses_no_event(server):
     def memory():
         with open(f"/proc/{server.pid}/status") as status:
             return next(int(line.split()[1]) for line in status if line.startswith("RssAnon"))
@@ -205,20 +207,21 @@ def unread(servers):
             return next(int(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith("etcd_debugging_mvcc_pending"))
 
     def write(key):
-        value = b64("x" * 50_000)
-        for _ in range(1500):
-            call(server, "kv/put", key=b64(key), value=value)
+        request = pb.PutRequest(key=key, value=b"x" * 50_000).SerializeToString()
+        with server.channel() as channel:
+            for _ in range(1500):
+                channel.unary_unary(METHODS["Put"].path)(request, timeout=60)
 
     # The writes themselves need memory, too, because the newest entries of the log stay there.
     start = memory()
-    write("small")
+    write(b"small")
     before = memory()
     usual = before - start
     with WebSocket(server) as client, WebSocket(server) as eager:
         client.send(watch("big"))
         assert client.receive()
-        write("big")
-        assert 0 < pending() < 1500, f"{pending()} events are pending"
+        write(b"big")
+        assert 0 < pending() < 1500
         # A response for each of these requests would need 200 MB.
         request, sent = frame('{"progress_request":{}}') * 1000, 0
         eager.send(watch("nothing"))
@@ -237,83 +240,62 @@ def unread(servers):
             events = json.loads(client.receive()[1])["result"].get("events", [])
             versions += [int(event["kv"]["version"]) for event in events]
         assert versions == list(range(1, 1501)), "the watcher has missed events, or received some twice"
-        assert pending() == 0, f"{pending()} events are pending, but the client has read all of them"
-    return f"75 MB of events waited, and needed {grown} MB of memory; {sent} of 1500 thousand requests were read"
+        assert pending() == 0
 
 
-def fair(servers):
-    """Many requests in one packet do not stop other clients. Their delay is judged with ETCD_BENCH=1."""
-    server, slowest = servers[0], 0
+@pytest.mark.benchmark
+def test_many_requests_in_one_packet_do_not_stop_other_clients(server):
+    """Their delay is judged with ETCD_BENCH=1."""
+    slowest = 0
     with WebSocket(server) as client:
         client.socket.sendall(frame(watch("nothing")) * 20_000)
         for _ in range(50):
             start = time.monotonic()
             call(server, "kv/range", key=b64("a"))
             slowest = max(slowest, time.monotonic() - start)
-    assert slowest < 0.2 or not results.JUDGES_TIMES, f"a range took {slowest:.3f} s"
-    return f"with 20,000 requests in the queue, a range took at most {1000 * slowest:.0f} ms"
+    print(f"with 20,000 requests in the queue, a range took at most {1000 * slowest:.0f} ms")
+    assert slowest < 0.2 or not JUDGES_TIMES
 
 
-def origins(_):
+def test_only_allowed_origins_may_connect():
     """A browser does not apply the CORS rules to WebSockets, so the server does."""
     server = Server("ours", flags=["--cors=http://good.example"]).start()
-    found = [WebSocket(server, fields=fields).status for fields in ({"Origin": "http://evil.example"}, {"Origin": "http://good.example"}, {})]
-    server.stop()
-    assert found == ["403", "101", "101"], found
-    return "3 origins"
+    for origin, status in (("http://evil.example", "403"), ("http://good.example", "101"), (None, "101")):
+        with WebSocket(server, fields={"Origin": origin}) as client:
+            assert client.status == status, origin
 
 
-def encrypted(_):
-    """The same over TLS, with a login. etcd does not accept the token: it expects it without the word Bearer."""
-    server = Server("ours", flags=["--auto-tls"])
-    plain = Server("ours")
+def test_a_watch_works_over_tls():
+    server = Server("ours")
+    server.flags = ["--auto-tls", f"--listen-client-urls=https://{server.address}"]
+    server.spawn()
     tls = ssl.create_default_context()
     tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
     tls.set_alpn_protocols(["http/1.1"])
-    server.command = lambda command=server.command: [word.replace("--listen-client-urls=http:", "--listen-client-urls=https:") for word in command()]
-    server.spawn()
-    deadline = time.monotonic() + 60
-    while True:
-        try:
-            with WebSocket(server, tls=tls) as client:
-                client.send(watch())
-                assert b'"created":true' in client.receive()[1]
-                break
-        except (ConnectionError, IndexError):
-            assert time.monotonic() < deadline, server.tail()
-            time.sleep(0.1)
-    server.stop()
-    plain.start()
+
+    def first_response():
+        with contextlib.suppress(ConnectionError, IndexError), WebSocket(server, tls=tls) as client:
+            client.send(watch())
+            return client.receive()[1]
+    assert b'"created":true' in wait_for(first_response, "a response")
+
+
+def test_a_token_is_accepted_as_a_protocol_and_a_wrong_one_is_not(server):
+    """etcd does not accept the token: it expects it without the word Bearer."""
     for path, fields in (("user/add", {"name": "root", "password": "x"}), ("role/add", {"name": "root"}),
                          ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
-        call(plain, f"auth/{path}", **fields)
-    token = call(plain, "auth/authenticate", name="root", password="x")["token"]
-    reasons = []
-    for fields in ({"Sec-WebSocket-Protocol": f"Bearer, {token}"}, {"Sec-WebSocket-Protocol": "Bearer, wrong"}, {}):
-        with WebSocket(plain, fields=fields) as client:
+        call(server, f"auth/{path}", **fields)
+    token = call(server, "auth/authenticate", name="root", password="x")["token"]
+    for protocol, reason in ((f"Bearer, {token}", ""), ("Bearer, wrong", "invalid auth token"), (None, "user name is empty")):
+        with WebSocket(server, fields={"Sec-WebSocket-Protocol": protocol}) as client:
             client.send(watch())
-            reasons.append(json.loads(client.receive()[1])["result"].get("cancel_reason", "")[-18:])
-    # The server ends open streams, and does not wait for their clients.
-    with WebSocket(plain, fields={"Sec-WebSocket-Protocol": f"Bearer, {token}"}) as client:
+            assert json.loads(client.receive()[1])["result"].get("cancel_reason", "")[-18:] == reason
+
+
+def test_a_shutdown_closes_open_streams_and_does_not_wait_for_their_clients(server):
+    with WebSocket(server) as client:
         client.send(watch())
         client.receive()
-        plain.process.terminate()
-        assert wait_idle(4, plain.pid, until=lambda: plain.process.poll() is not None), "the server waits for the stream"
-        frames = client.until_silent(60)
-        assert frames[-2:] == [(CLOSE, b"\x03\xe8"), None], frames
-    assert reasons == ["", "invalid auth token", "user name is empty"], reasons
-    return "a token is accepted, a wrong one is not"
-
-
-def main():
-    assert base64.b64encode(hashlib.sha1(f"{KEY}258EAFA5-E914-47DA-95CA-C5AB0DC85B11".encode()).digest()) == b"s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
-    servers = [Server("ours").start(), Server("real").start()]
-    for server in servers:
-        call(server, "kv/put", key=b64("a"), value=b64("b"))
-    for case in (same, malformed, unread, fair, origins, encrypted):
-        results.run(case, servers)
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+        server.process.terminate()
+        assert wait_idle(4, server.pid, until=lambda: server.process.poll() is not None), "the server waits for the stream"
+        assert client.until_silent(60)[-2:] == [(CLOSE, b"\x03\xe8"), None]

@@ -1,19 +1,18 @@
 """test_http_pages.py: the HTTP pages of our server are the same as those of etcd.
 
-    python3 test_http_pages.py           compares the responses to all requests below
-    python3 test_http_pages.py --show    also prints them
-
 Both servers get the same requests from curl. The status, the header fields and the body must be equal. DIFFERENCES lists what may
 differ, with the reasons. test_etcdctl_output.py compares the gateway with more requests.
 """
 import re
 import subprocess
-import sys
 
-from harness import results
+import pytest
+
 from harness.differences import GATEWAY
 from harness.members import wait_for
 from harness.servers import Server, free_ports
+
+pytestmark = [pytest.mark.etcd, pytest.mark.releases]
 
 #: Port, arguments of curl. `client` also serves gRPC, `metrics` is that of --listen-metrics-urls. `gateway` is the same as `client`, but
 #: ours is compared with etcd 3.4: its package has the gateway of etcd itself, which writes these errors as text (see GATEWAY in
@@ -144,7 +143,8 @@ def ask(ports, port, path, arguments):
     return text
 
 
-def main():
+def test_pages_and_the_gateway_respond_to_curl_as_in_etcd():
+    """The order matters, because some requests write."""
     ports = []
     for kind in ("ours", "real"):
         monitoring, = free_ports(1)
@@ -152,15 +152,10 @@ def main():
         ports.append({"client": server.port, "peer": server.peer_port, "metrics": monitoring, "gateway": server.port})
     ports[1]["gateway"] = Server("old").start().port
     wait_for(lambda: "not_decided" not in ask(ports[1], "client", "/version", []), "the version of etcd's cluster")
-    requests = [line.split(maxsplit=2) for line in REQUESTS.strip().splitlines()]
-    for port, path, *rest in requests:
-        # Only the last argument can contain spaces, and none does.
-        ours, real = (ask(one, port, path, " ".join(rest).split()) for one in ports)
-        if "--show" in sys.argv:
-            print(f"---- {port} {path} {' '.join(rest)}\n{ours}")
-        results.check(ours == real, f"{port} {path} {' '.join(rest)}", f"---- ours\n{ours}\n---- etcd\n{real}", quiet=True)
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+    differences = []
+    for line in REQUESTS.strip().splitlines():
+        port, path, *arguments = line.split()
+        ours, real = (ask(one, port, path, arguments) for one in ports)
+        if ours != real:
+            differences.append(f"==== {line}\n---- ours\n{ours}\n---- etcd\n{real}")
+    assert not differences, "\n".join(differences)

@@ -1,7 +1,5 @@
 """test_similar_names.py: names that only look the same belong to different users, roles, members and hosts, as in etcd.
 
-    python3 test_similar_names.py [NAME ...]    all tests, or only these functions
-
 Swift's `String` takes the two names of each pair below for equal (ExactText.swift).
 """
 import contextlib
@@ -10,21 +8,21 @@ import json
 import os
 import ssl
 import subprocess
-import tempfile
 import urllib.parse
 import urllib.request
 
-from harness import results
+import pytest
+
 from harness.members import PATIENCE, wait_for
-from harness.servers import PROGRAMS, Server, free_ports, work_directory
-from v2_api import compare, pair, same, send, v3
+from harness.servers import Server, free_ports, work_directory
+from harness.v2 import compare, pair, send, v3
 
 KATE, KELVIN = "Kate", "\u212aate"
 COMPOSED, DECOMPOSED = "\u00e9", "e\u0301"
 
 
-def accounts():
-    """Users, roles and paths of the v2 API."""
+@pytest.mark.releases
+def test_similar_users_roles_and_paths_of_the_v2_api_differ_as_in_etcd():
     servers = pair()
 
     def put(kind, name, **fields):
@@ -40,22 +38,21 @@ def accounts():
         compare(servers, line, has_indexes=False)
 
 
-def certificates():
-    """The common name of a certificate, as a user of both APIs and for --peer-cert-allowed-cn."""
-    folder = tempfile.mkdtemp(dir=work_directory())
-
+def test_a_certificate_with_a_similar_common_name_is_rejected():
+    """As a user at the client port, and by --peer-cert-allowed-cn."""
     def create(name, *more):
-        path = os.path.join(folder, name.encode().hex())
+        path = os.path.join(work_directory(), name.encode().hex())
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-utf8", "-subj", f"/CN={name}",
                         "-keyout", path + ".key", "-out", path, *more], check=True, capture_output=True)
         return path
     ca = create("ca")
     files = {name: create(name, "-CA", ca, "-CAkey", ca + ".key", "-addext", "subjectAltName=IP:127.0.0.1") for name in (KATE, KELVIN)}
     server, (client_port, peer_port) = Server("ours", flags=["--enable-v2", "--bcrypt-cost=4"]), free_ports(2)
-    server.flags += [f"--listen-client-urls=http://{server.address},https://127.0.0.1:{client_port}", f"--listen-peer-urls=https://127.0.0.1:{peer_port}",
-                     "--peer-cert-allowed-cn=Kate"]
+    server.flags += [f"--listen-client-urls=http://{server.address},https://127.0.0.1:{client_port}",
+                     f"--listen-peer-urls=https://127.0.0.1:{peer_port}", "--peer-cert-allowed-cn=Kate"]
     for side in ("--", "--peer-"):
-        server.flags += [f"{side}cert-file={files[KATE]}", f"{side}key-file={files[KATE]}.key", f"{side}trusted-ca-file={ca}", f"{side}client-cert-auth"]
+        server.flags += [f"{side}cert-file={files[KATE]}", f"{side}key-file={files[KATE]}.key",
+                         f"{side}trusted-ca-file={ca}", f"{side}client-cert-auth"]
     server.start()
 
     def statuses(port, path):
@@ -72,26 +69,29 @@ def certificates():
     for user in ("root", KATE):
         send(server, "PUT", f"/v2/auth/users/{user}", json.dumps({"user": user, "password": "x", "roles": ["root"]})).read()
     send(server, "PUT", "/v2/auth/enable").read()
-    same([list(statuses(client_port, "/v2/auth/users")), list(statuses(peer_port, "/members"))], [[200, 401], [200, "rejected"]])
+    assert list(statuses(client_port, "/v2/auth/users")) == [200, 401]
+    assert list(statuses(peer_port, "/members")) == [200, "rejected"]
 
 
-def hosts():
-    """--host-whitelist and --cors."""
+def test_a_similar_host_or_origin_is_not_allowed():
     server = Server("ours", flags=["--host-whitelist=Kate", "--cors=http://Kate"]).start()
     for name, is_allowed in ((KATE, True), (KELVIN, False)):
-        same(send(server, "GET", "/version", fields={"Host": name.encode()}).status, 200 if is_allowed else 421)
+        assert send(server, "GET", "/version", fields={"Host": name.encode()}).status == (200 if is_allowed else 421)
         response = send(server, "GET", "/version", fields={"Host": KATE, "Origin": f"http://{name}".encode()})
-        same("Access-Control-Allow-Origin" in response.headers, is_allowed)
+        assert ("Access-Control-Allow-Origin" in response.headers) == is_allowed
 
 
-def members():
-    """A member publishes a new name that looks like its old one. The first members get the IDs that etcd gives them."""
+def test_a_member_publishes_a_new_name_that_looks_like_its_old_one():
     server = Server("ours")
     for name in (KATE, KELVIN):
         server.flags = [f"--name={name}", f"--initial-cluster={name}=http://127.0.0.1:2380"]
         server.start()
         wait_for(lambda: v3(server, "cluster/member/list")["members"][0].get("name") == name, "the name")
         server.stop()
+
+
+@pytest.mark.etcd
+def test_first_members_with_similar_names_get_the_ids_that_etcd_gives_them():
     found = []
     for kind in ("ours", "real"):
         server = Server(kind, flags=[f"--name={KELVIN}", f"--initial-cluster={KATE}=http://127.0.0.1:1,{KELVIN}=http://127.0.0.1:2380"]).spawn()
@@ -102,22 +102,13 @@ def members():
                 return len(all := json.load(response)) == 2 and [(one["id"], one["name"]) for one in all]
         found.append(wait_for(listed, "two members"))
         server.kill()
-    same(*found)
+    assert found[0] == found[1]
 
 
-def keys():
-    """etcdctl changes no key, and `tree` joins no directories."""
-    server = Server("ours").start()
-
+def test_etcdctl_changes_no_key_and_its_tree_joins_no_directories(server, run):
     def etcdctl(*words):
-        return subprocess.run([os.path.join(os.path.dirname(PROGRAMS["ours"]), "etcdctl"), f"--endpoints={server.address}",
-                               f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words], capture_output=True, env={}).stdout
+        return run("etcdctl", f"--endpoints={server.address}", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words, env={}).stdout
     for name in (f"{COMPOSED}/1", f"{DECOMPOSED}/1", "\U0010ffff"):
         etcdctl("put", name, "1")
-        same(v3(server, "kv/range", key=name.encode()).get("count"), "1", ascii(name))
-    same(etcdctl("tree").count(b"(1 key)"), 2)
-
-
-if __name__ == "__main__":
-    results.run_all([accounts, certificates, hosts, members, keys], at_once=3)
-    results.finish()
+        assert v3(server, "kv/range", key=name.encode()).get("count") == "1", ascii(name)
+    assert etcdctl("tree").count("(1 key)") == 2

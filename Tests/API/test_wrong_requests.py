@@ -1,34 +1,28 @@
 """test_wrong_requests.py: wrong requests for every call, with the answers of etcd and of our server next to each other.
 
-    python3 test_wrong_requests.py            prints the table
-    python3 test_wrong_requests.py --wrong    prints only the rows with different answers
+    pytest Tests/API/test_wrong_requests.py -k answers -s    prints the table
 
 Both servers receive the requests in the order of the table. Their codes and texts must be equal, except in the rows with
 another expected answer for our server, which also contain the reason. Some requests crash etcd. It is then
 started again. Ours must never stop: at the end, it must still be the same process and serve a request.
-
-Then three members of ours receive the same requests and damaged copies of them, before and after auth is enabled, and one of
-them a leader's snapshot without a complete database. None may stop, and all must have the same data.
 """
-import argparse
-import random
 import struct
 import subprocess
 import urllib.error
 import urllib.request
+from random import Random
 
 import grpc
+import pytest
 
-from harness import results
 from harness.api import METHODS, pb
 from harness.differences import UNMARSHALLING, mask_text
-from harness.members import PATIENCE, STEADY, Cluster, wait_for
-from harness.servers import Server
+from harness.members import PATIENCE, wait_for
+from harness.servers import Server, at_end
 
 KEY, LEASE, NOBODY = b"key", 7, 0xABCDEF
 #: Longer than any value that fits into a request.
 TOO_LONG = bytes(1_600_000)
-
 
 STRICTER = "INVALID_ARGUMENT: etcdserver: invalid sort option"
 UNKNOWN_ALARM = "INVALID_ARGUMENT: etcdserver: unknown alarm action or type"
@@ -177,6 +171,7 @@ def answer(channel, row, timeout):
 def prepare(server):
     """Creates what some requests need."""
     channel = server.start().channel()
+    at_end(channel.close)
     for name, request in (("LeaseGrant", pb.LeaseGrantRequest(ID=LEASE, TTL=1000)), ("RoleAdd", pb.AuthRoleAddRequest(name="web")),
                           ("UserAdd", pb.AuthUserAddRequest(name="alice", password="x"))):
         channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=PATIENCE)
@@ -192,7 +187,33 @@ def wait_for_crash(server):
         return "(did not crash)"
 
 
-def damage(message):
+@pytest.mark.etcd
+def test_wrong_requests_get_the_answers_of_etcd():
+    etcd, server = Server("real", flags=["--unsafe-no-fsync"]), Server("ours")
+    to_etcd, to_ours = prepare(etcd), prepare(server)
+    wrong = []
+    for row in ROWS:
+        # A server that does not reply by design is given only a moment.
+        is_silent = (row.call, row.what) in UNANSWERED
+        real = answer(to_etcd, row, 3 if is_silent else PATIENCE)
+        ours = answer(to_ours, row, 3 if is_silent and not row.ours else PATIENCE)
+        if row.crashes:
+            real = wait_for_crash(etcd)
+            to_etcd.close()
+            etcd = Server("real", flags=["--unsafe-no-fsync"])
+            to_etcd = prepare(etcd)
+        line = f"{row.call:21}{row.what:40}{real}"
+        if ours != real:
+            line += f"\n{'':55}ours: {ours}" + (f" ({row.why})" if row.why else "")
+        print(line)
+        if ours != (row.ours or real) or real == "(did not crash)":
+            wrong.append(line)
+    assert not wrong, "\n".join(wrong)
+    to_ours.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=KEY).SerializeToString(), timeout=PATIENCE)
+    assert server.process.poll() is None
+
+
+def damage(message, random):
     """Removes the end of the message, or changes some bytes."""
     if not message or random.random() < 0.3:
         return message[:random.randrange(len(message) + 1)]
@@ -202,12 +223,12 @@ def damage(message):
     return bytes(changed)
 
 
-def send_all(cluster, credentials):
+def send_all(cluster, credentials, random):
     """Sends each request and two damaged copies, each to another member, with or without credentials."""
     channels = [member.channel() for member in cluster.members]
     calls = [channel.stream_stream(METHODS[row.call].path)(iter([message]), timeout=2, metadata=random.choice([None, credentials]))
              for row in ROWS if len(row.bytes) < 100_000
-             for channel, message in zip(channels, random.sample([row.bytes, damage(row.bytes), damage(row.bytes)], 3))]
+             for channel, message in zip(channels, random.sample([row.bytes, damage(row.bytes, random), damage(row.bytes, random)], 3))]
     for call in calls:
         call.code()
     for channel in channels:
@@ -231,55 +252,21 @@ def send_snapshot(cluster, database):
         return error.code
 
 
-def attack_cluster():
-    """Returns whether all members continue to run with equal data."""
-    random.seed(1)
-    cluster = Cluster(["ours"] * 3, STEADY).start()
-    try:
-        statuses = [send_snapshot(cluster, database) for database in (b"", bytes(9000))]
-        send_all(cluster, None)
-        for name, request in (("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
-                              ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")), ("AuthEnable", pb.AuthEnableRequest())):
-            cluster.ask(name, request)
-        token = cluster.members[0].ask("Authenticate", pb.AuthenticateRequest(name="root", password="r"), timeout=PATIENCE).token
-        for member in cluster.members:
-            member.metadata = [("token", token)]
-        send_all(cluster, [("token", token)])
+def test_damaged_requests_and_snapshots_stop_no_member_of_a_cluster(cluster):
+    """The snapshots lack a complete database. The requests arrive before and after auth is enabled."""
+    random = Random(1)
+    assert [send_snapshot(cluster, database) for database in (b"", bytes(9000))] == [500, 500]
+    send_all(cluster, None, random)
+    for name, request in (("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
+                          ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")), ("AuthEnable", pb.AuthEnableRequest())):
+        cluster.ask(name, request)
+    token = cluster.members[0].ask("Authenticate", pb.AuthenticateRequest(name="root", password="r"), timeout=PATIENCE).token
+    for member in cluster.members:
+        member.metadata = [("token", token)]
+    send_all(cluster, [("token", token)], random)
 
-        def have_equal_data():
-            replies = [member.ask("HashKV") for member in cluster.members]
-            return len({(reply.hash, reply.header.revision, reply.compact_revision) for reply in replies}) == 1
-        wait_for(have_equal_data, "members with equal data")
-        return statuses == [500, 500] and all(member.is_running for member in cluster.members)
-    finally:
-        cluster.close()
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--wrong", action="store_true")
-    options = parser.parse_args()
-    servers = [Server("real", flags=["--unsafe-no-fsync"]), Server("ours")]
-    channels = [prepare(server) for server in servers]
-    process = servers[1].pid
-    for row in ROWS:
-        # A server that does not reply by design is given only a moment.
-        is_silent = (row.call, row.what) in UNANSWERED
-        real = answer(channels[0], row, 3 if is_silent else PATIENCE)
-        ours = answer(channels[1], row, 3 if is_silent and not row.ours else PATIENCE)
-        if row.crashes:
-            real = wait_for_crash(servers[0])
-            servers[0].kill()
-            servers[0] = Server("real", flags=["--unsafe-no-fsync"])
-            channels[0] = prepare(servers[0])
-        is_right = ours == (row.ours or real) and real != "(did not crash)"
-        difference = f"\n{'':67}ours: {ours}" + (f" ({row.why})" if row.why else "") if ours != real else ""
-        results.check(is_right, f"{row.call:21}{row.what:40}{real}{difference}", quiet=options.wrong)
-    channels[1].unary_unary(METHODS["Put"].path)(pb.PutRequest(key=KEY).SerializeToString(), timeout=PATIENCE)
-    results.check(servers[1].process.poll() is None and servers[1].pid == process, "our server has not stopped")
-    results.check(attack_cluster(), "damaged requests and snapshots stop no member of a cluster")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+    def have_equal_data():
+        replies = [member.ask("HashKV") for member in cluster.members]
+        return len({(reply.hash, reply.header.revision, reply.compact_revision) for reply in replies}) == 1
+    wait_for(have_equal_data, "members with equal data")
+    assert cluster.running == cluster.members

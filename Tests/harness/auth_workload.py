@@ -1,6 +1,6 @@
 """auth_workload.py: the random calls of workload.py with auth enabled, made by several users.
 
-The tokens are signed, and this script signs them itself, so both servers receive the same tokens, and no user needs a
+The tokens are signed, and the workload signs them itself, so both servers receive the same tokens, and no user needs a
 password, whose hash would contain random bytes. Users and roles change during the run.
 """
 import base64
@@ -17,17 +17,27 @@ from harness.workload import Call, Workload, operations, puts
 SECRET = b"only for tests"
 
 
-def token(user, revision):
+def token(name, revision):
     """The metadata with a token, as etcd signs it. It contains the auth revision at the login, and is outdated after a change."""
-    parts = [{"alg": "HS256", "typ": "JWT"}, {"username": user, "revision": revision, "exp": int(time.time()) + 3600}]
+    parts = [{"alg": "HS256", "typ": "JWT"}, {"username": name, "revision": revision, "exp": int(time.time()) + 3600}]
     text = b".".join(base64.urlsafe_b64encode(json.dumps(part).encode()).rstrip(b"=") for part in parts)
     signature = base64.urlsafe_b64encode(hmac.digest(SECRET, text, hashlib.sha256)).rstrip(b"=")
     return [("token", (text + b"." + signature).decode())]
 
 
+def user(name):
+    return Call("UserAdd", pb.AuthUserAddRequest(name=name, options=pb.UserAddOptions(no_password=True)))
+
+
+def grant(name, role):
+    return Call("UserGrantRole", pb.AuthUserGrantRoleRequest(user=name, role=role))
+
+
+def permit(kind, key, end=b""):
+    return Call("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(permType=kind, key=key, range_end=end)))
+
+
 class Secured(Workload):
-    #: A token of the future is valid for everything except reads.
-    stream_metadata = token("root", 1 << 40)
     #: Our server checks the permissions for a transaction also before it proposes it.
     logs_differ = True
 
@@ -37,11 +47,9 @@ class Secured(Workload):
         with open(secret, "wb") as file:
             file.write(SECRET)
         self.flags = [f"--auth-token=jwt,sign-method=HS256,priv-key={secret},pub-key={secret},ttl=10m"]
+        #: A token of the future is valid for everything except reads.
+        self.stream_metadata = token("root", 1 << 40)
         self.authorize(1)
-        user = lambda name: Call("UserAdd", pb.AuthUserAddRequest(name=name, options=pb.UserAddOptions(no_password=True)))
-        grant = lambda name, role: Call("UserGrantRole", pb.AuthUserGrantRoleRequest(user=name, role=role))
-        permit = lambda kind, key, end=b"": Call("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(
-            name="web", perm=pb.Permission(permType=kind, key=key, range_end=end)))
         self.plan = [user("root"), user("alice"), user("bob"), Call("RoleAdd", pb.AuthRoleAddRequest(name="web")), grant("root", "root"),
                      grant("alice", "web"), permit(2, b"a", b"b"), permit(0, b"b"), permit(1, b"c"), permit(2, b"n/", b"n0"),
                      Call("AuthEnable", pb.AuthEnableRequest()), self.ask_revision()]

@@ -24,7 +24,7 @@ import grpc
 from harness import boltfile, differences
 from harness.api import METHODS, pb, show
 from harness.idle import wait_idle
-from harness.servers import Server
+from harness.servers import Server, at_end
 from harness.workload import BARRIER, BARRIER_ID, Call, Check, Close, Open, Pause, Send, Settle, Workload
 
 PATIENCE = float(os.environ.get("ETCD_INTEROP_PATIENCE", "60"))
@@ -68,6 +68,7 @@ class WatchCall:
                     self.condition.notify_all()
         except grpc.RpcError as error:
             status = f"{error.code().name}: {error.details()}"
+        self.outgoing.put(None)  # This ends the thread in which gRPC sends the requests.
         with self.condition:
             self.ended = status
             self.condition.notify_all()
@@ -103,6 +104,7 @@ class Side:
         self.channel = server.channel()
         self.stubs = {}
         self.streams = []
+        at_end(self.close)
 
     def stub(self, path):
         if path not in self.stubs:
@@ -148,9 +150,9 @@ def count_events(responses):
 class Coverage:
     """Counts which requests, options and errors occurred."""
 
-    OPTIONS = [("RangeRequest", None), ("PutRequest", None), ("DeleteRangeRequest", None), ("TxnRequest", None), ("Compare", None),
-               ("RequestOp", None), ("CompactionRequest", None), ("LeaseGrantRequest", None), ("LeaseTimeToLiveRequest", None), ("WatchCreateRequest", None), ("WatchCancelRequest", None),
-               ("WatchRequest", None), ("HashKVRequest", None), ("MemberListRequest", None), ("AlarmRequest", None)]
+    REQUESTS = ["RangeRequest", "PutRequest", "DeleteRangeRequest", "TxnRequest", "Compare", "RequestOp", "CompactionRequest",
+                "LeaseGrantRequest", "LeaseTimeToLiveRequest", "WatchCreateRequest", "WatchCancelRequest", "WatchRequest", "HashKVRequest",
+                "MemberListRequest", "AlarmRequest"]
     CALLS = ["Range", "Put", "DeleteRange", "Txn", "Compact", "Watch", "Status", "HashKV", "MemberList", "Alarm", "Snapshot", "Hash",
              "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases",
              "Lock", "Unlock", "Campaign", "Proclaim", "Leader", "Resign", "Defragment",
@@ -181,8 +183,7 @@ class Coverage:
         self.compares = collections.Counter()
         self.errors = collections.Counter()
         self.events = collections.Counter()
-        self.cases = {}
-        self.identical = self.forgiven = self.ties = self.cuts = self.lists = 0
+        self.identical = self.cuts = self.lists = 0
 
     def request(self, message):
         name = message.DESCRIPTOR.name
@@ -209,34 +210,21 @@ class Coverage:
         if not response.events and not response.created and not response.canceled:
             self.events["progress"] += 1
 
-    def report(self, everything):
-        """Prints the coverage, and returns what is missing."""
-        options = [f"{name}.{field.name}" for name, _ in self.OPTIONS for field in getattr(pb, name).DESCRIPTOR.fields]
+    def missing(self):
+        """What a long run of `Workload` must cover, and these runs have not."""
+        options = [f"{name}.{field.name}" for name in self.REQUESTS for field in getattr(pb, name).DESCRIPTOR.fields]
         options += ["WatchCreateRequest.filters=0", "WatchCreateRequest.filters=1"]
         sorts = [(order, target) for order in range(3) for target in range(5) if order or target]
         compares = [(target, result) for target in range(5) for result in range(4)]
         events = ["PUT", "DELETE", "PUT with prev_kv", "DELETE with prev_kv", "progress"]
         missing = []
-        line = []
         for what, wanted, met in (("methods", self.CALLS, self.calls), ("options", options, self.options), ("sorts", sorts, self.sorts),
                                   ("compares", compares, self.compares), ("kinds of event", events, self.events)):
-            absent = [one for one in wanted if not met[one]]
-            missing += [f"{what}: {one}" for one in absent]
-            line.append(f"{len(wanted) - len(absent)} of {len(wanted)} {what}")
-        absent = [text for text in self.ERRORS if not any(seen.startswith(text) for seen in self.errors)]
-        missing += [f"errors: {text}" for text in absent]
-        line.append(f"{len(self.ERRORS) - len(absent)} of {len(self.ERRORS)} errors that a client can cause")
-        print("coverage: " + ", ".join(line))
-        print("  calls:  " + ", ".join(f"{name} {count}" for name, count in sorted(self.calls.items())))
-        print("  events: " + ", ".join(f"{name} {count}" for name, count in sorted(self.events.items())))
-        print("  errors: " + "; ".join(f"{text} ({count})" for text, count in sorted(self.errors.items())))
-        print(f"  equal to the byte: {self.identical}; after masking {sorted({f for _, f in differences.MASKED})}: {self.forgiven}; "
-              f"lists with ties in another order: {self.ties}; old events grouped differently: {self.cuts}")
+            missing += [f"{what}: {one}" for one in wanted if not met[one]]
+        missing += [f"errors: {text}" for text in self.ERRORS if not any(seen.startswith(text) for seen in self.errors)]
         if self.cuts > 3 + self.lists // differences.MOST_CUTS:
             missing.append(f"watch responses: old events are grouped differently in {self.cuts} lists, and in the same way in {self.lists}")
-        for name, differs in self.cases.items():
-            print(f"  known difference: {name}: {'each server gave its own expected reply' if differs else 'both gave the same reply'}")
-        return missing if everything else []
+        return missing
 
 
 class Run:
@@ -308,12 +296,9 @@ class Run:
             differences.mask(message)
             if self.work.logs_differ and call.name == "Status":
                 message.raftIndex = message.raftAppliedIndex = 0
-        ties = differences.forgive_ties(call.request, one, other)
+        differences.forgive_ties(call.request, one, other)
         if one != other:
-            return self.differ(call, a, b)
-        self.coverage.ties += ties
-        if not ties:
-            self.coverage.forgiven += 1
+            self.differ(call, a, b)
 
     def differ(self, call, a, b):
         def text(reply):
@@ -389,7 +374,7 @@ class Run:
         for watch_id in sorted(set(pair[0].by_watcher) | set(pair[1].by_watcher)):
             deadline = time.monotonic() + PATIENCE
             while True:
-                # If this script reads slowly, a watcher with large events can be slower than the watcher of the barrier.
+                # If this test reads slowly, a watcher with large events can be slower than the watcher of the barrier.
                 a, b = (stream.due(watch_id, newest) for stream in pair)
                 if a == b or count_events(a) == count_events(b) or time.monotonic() > deadline:
                     break
@@ -502,17 +487,14 @@ class Run:
     def known_differences(self):
         """Checks known differences: each server must give exactly its own expected reply."""
         for case in differences.CASES:
-            replies = []
             for side, server in zip(self.sides, self.servers):
                 right = case.ours if server.kind == "ours" else case.real
                 reply = case.ask(side)
-                replies.append(reply)
                 if reply != right:
                     self.found_one(f"{case.name} ({case.why})", f"{case.real} or {case.ours}", f"{server.label}: {reply}")
-            self.coverage.cases[case.name] = replies[0] != replies[1]
 
     def pause(self):
-        """Lets the servers send large events, and this script read them."""
+        """Lets the servers send large events, and this test read them."""
         wait_idle(0.3, *(server.pid for server in self.servers), os.getpid())
 
     def take(self, step):

@@ -1,8 +1,8 @@
 """mutant.py: a proxy that makes a server behave incorrectly, to check that the tests detect it.
 
-    python3 -m lib.mutant PORT MISTAKE    a proxy in front of the server at that port; prints its own port
+    python3 -m harness.mutant PORT MISTAKE    a proxy in front of the server at that port; prints its own port
 
-A test that has never failed may be unable to fail, so the differential test also runs against etcd with this proxy
+A test that has never failed may be unable to fail, so test_differential_mutants.py compares etcd with an etcd that has this proxy
 in front of it. The proxy forwards everything unchanged, except for one mistake of the kind that developers make. The
 docstring of each function completes the sentence "a server that ...". The function is called for each request before it
 is forwarded (then `reply` is None), and for each reply.

@@ -107,7 +107,8 @@ class Workload:
         self.plan = []
         self.kinds = [(28, self.put), (9, self.delete), (26, self.range), (24, self.txn), (1.2, self.compact),
                       (3.5, self.watch), (1.5, self.unwatch), (0.8, self.progress), (1.6, self.hash_kv),
-                      (1, self.maintenance), (3, self.lease), (3, self.recipe), (0.3, self.alarm), (5, self.users), (1.2, self.malformed), (1.5, self.settle), (0.25, self.check)]
+                      (1, self.maintenance), (3, self.lease), (3, self.recipe), (0.3, self.alarm), (5, self.users),
+                      (1.2, self.malformed), (1.5, self.settle), (0.25, self.check)]
 
     # ---- Information from replies
 
@@ -322,14 +323,23 @@ class Workload:
     def overlap_txn(self):
         """Puts and deletes of the same keys, in all arrangements that the rules for overlaps distinguish."""
         key = self.random.choice(KEYS[2:11])
-        put = lambda: pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value()[:50]))
-        delete = lambda: pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(
-            key=key[:1], range_end=self.pick(prefix_end(key[:1]), b"\0", prefix_end(key[:1])), prev_kv=self.chance(50)))
-        single = lambda: pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
-        leaf = lambda: self.pick(put, delete, single)()
-        nested = lambda *parts: pb.RequestOp(request_txn=pb.TxnRequest(
-            compare=[pb.Compare(key=self.key(), version=1)] if self.chance(50) else [], success=list(parts),
-            failure=list(parts) if self.chance(50) else []))
+
+        def put():
+            return pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value()[:50]))
+
+        def delete():
+            end = self.pick(prefix_end(key[:1]), b"\0", prefix_end(key[:1]))
+            return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key[:1], range_end=end, prev_kv=self.chance(50)))
+
+        def single():
+            return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
+
+        def leaf():
+            return self.pick(put, delete, single)()
+
+        def nested(*parts):
+            compare = [pb.Compare(key=self.key(), version=1)] if self.chance(50) else []
+            return pb.RequestOp(request_txn=pb.TxnRequest(compare=compare, success=parts, failure=parts if self.chance(50) else []))
         shape = self.random.randrange(6)
         if shape == 0:
             branch = [leaf(), leaf()]
@@ -355,7 +365,8 @@ class Workload:
             request = pb.TxnRequest(success=[pb.RequestOp()])
         elif kind < 0.30:
             # A transaction with only ranges is not written to the log.
-            only = lambda: [pb.RequestOp(request_range=self.range_request(False)) for _ in range(self.random.randrange(4))]
+            def only():
+                return [pb.RequestOp(request_range=self.range_request(False)) for _ in range(self.random.randrange(4))]
             request = pb.TxnRequest(compare=[self.compare(False) for _ in range(self.random.randrange(3))],
                                     success=only(), failure=only())
         else:
@@ -446,9 +457,11 @@ class Workload:
         name = self.opened
         watches = [lambda fragment=fragment: Send(name, pb.WatchRequest(create_request=pb.WatchCreateRequest(
             key=b"piece/", range_end=b"piece0", start_revision=first, fragment=fragment)), "past") for fragment in (True, False)]
-        # A single revision that is too large for one response if previous values are included.
-        every = lambda value: Call("Txn", pb.TxnRequest(success=[
-            pb.RequestOp(request_put=pb.PutRequest(key=b"piece/%d" % number, value=value * 450_000)) for number in range(3)]))
+
+        def every(value):
+            """A single revision that is too large for one response if previous values are included."""
+            return Call("Txn", pb.TxnRequest(success=[
+                pb.RequestOp(request_put=pb.PutRequest(key=b"piece/%d" % number, value=value * 450_000)) for number in range(3)]))
         live = [lambda fragment=fragment: Send(name, pb.WatchRequest(create_request=pb.WatchCreateRequest(
             key=b"piece/", range_end=b"piece0", prev_kv=True, fragment=fragment)), "reply") for fragment in (True, False)]
         return puts + self.open() + watches + live + [every(b"1"), Pause(), every(b"2"), Pause()]

@@ -17,7 +17,7 @@
 // work of these threads does not wait for many logins. The connections take turns.
 //
 // READ NEXT  SignedTokens.swift
-// SHOWN BY   Tests/Interop/cases: test_users_and_tokens.py, etcdctl_output.txt, client_tls.txt
+// SHOWN BY   test_users_and_tokens.py, etcdctl_output.txt, client_tls.txt
 
 internal import Bytes
 import Containers
