@@ -7,11 +7,14 @@ import os
 import sys
 import time
 
+import labs
+
+# ruff: noqa: E402
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(labs.HERE, "../scripts/nodes"))
 import installation
 import kubelet
-from cluster import MANIFESTS, PROGRAM, Cluster, Problem, wait_for
+from cluster import MANIFESTS, PROGRAM, Cluster, Problem, wait_for  # noqa: F401  (`labs` catches node.Problem)
 from manifest import Invalid, Manifest
 
 PKI = "/etc/kubernetes/pki/etcd"

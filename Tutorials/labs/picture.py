@@ -33,6 +33,8 @@ import tempfile
 import textwrap
 import time
 
+import labs
+
 WIDTH = 80
 STATES = {"█": "leader", "│": "follower", "┊": "learner", "░": "pre-candidate", "▓": "candidate", ":": "not running"}
 

@@ -2,7 +2,7 @@
 # Tutorials/project/archive.sh: packs all programs and the libraries that they need, for machines that cannot build them.
 #
 #     bash Tutorials/project/archive.sh            writes .build/archive/etcd-vVERSION-linux-ARCH.tar.gz
-#     sha256sum --check SHA256SUMS                    checks a copy of it, if this file was copied, too
+#     sha256sum --check SHA256SUMS                 checks a copy of it, if this file was copied, too
 #
 # It uses the programs in .build/release, or in the folder PROGRAMS. The archive can be unpacked anywhere:
 #

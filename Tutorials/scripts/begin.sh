@@ -12,7 +12,6 @@ programs=${TUTORIALS%/*}/bin
 [[ -e $programs ]] || programs=${TUTORIALS%/*}/.build/release
 [[ -e $programs || ! -e ${TUTORIALS%/*}/.build/archived ]] || programs=${TUTORIALS%/*}/.build/archived/bin # quickstart.sh --archive
 programs=${ETCD_PROGRAMS:-$programs}
-# quickstart.sh builds only some of them.
 for program in etcd etcdutl visualizer; do
     [[ -e $programs/$program ]] || echo "There is no $program in $programs. $TUTORIALS/lessons/01-first-keys.md says how to build it." >&2
 done

@@ -5,6 +5,8 @@ from the keys alone which state the members serve: the one before the accident, 
 """
 import os
 
+import labs
+
 HINTS = [
     "A backup is a snapshot from one member: `etcdctl --endpoints $M1 snapshot save backup.db`. Save it before the accident.",
     "Run `etcdutl snapshot restore backup.db` once per member, each with its own --name, --initial-advertise-peer-urls and --data-dir, "
@@ -56,8 +58,8 @@ def check(lab):
         status = {name: lab.status_of(name) for name in MEMBERS}
     except Mistake as mistake:
         if "to field mismatch" in mistake.explanation:
-            raise Mistake("one restored directory copied to all members", """The members reject each other's messages, because they have the same ID. A
-                restore writes the ID of one member into the directory. So do not copy it: run `etcdutl snapshot restore` once for each member,
+            raise Mistake("one restored directory copied to all members", """The members reject each other's messages, because they have the same ID.
+                A restore writes the ID of one member into the directory. So do not copy it: run `etcdutl snapshot restore` once for each member,
                 with the --name and --initial-advertise-peer-urls of this member.""",
                           [r"\$ .*snapshot restore <- this is one member", "starts", "starts", "starts <- three members with the same ID"]) from None
         if "cluster ID mismatch" not in mistake.explanation or not all(lab.process(name) for name in MEMBERS):
@@ -66,8 +68,8 @@ def check(lab):
             cluster, so the members reject each other's messages. Restore the snapshot once for each member, and restart all of them.""",
                       [r"\$ .*snapshot restore", "PreVote .*never received", "PreVote .*never received <- the others reject it"]) from None
     if not any("snapshot restore" in command for _, command in lab.trace()) and status["m1"]["header"]["cluster_id"] == lab.secrets["cluster"]:
-        raise Mistake("not restored yet", """backup.db contains the orders, but the members still use the data from after the accident. Restore it with
-            `etcdutl snapshot restore`, into a new directory for each member.""",
+        raise Mistake("not restored yet", """backup.db contains the orders, but the members still use the data from after the accident. Restore it
+            with `etcdutl snapshot restore`, into a new directory for each member.""",
                       ["request: delete /orders/(?!late) <- the orders are lost"])
     if len({one["header"]["cluster_id"] for one in status.values()}) > 1 or len(lab.etcdctl("member", "list").splitlines()) != 3:
         raise Mistake("restored without name and peer URLs", """The three members do not form one cluster. Each restored directory needs

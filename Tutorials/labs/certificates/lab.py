@@ -2,6 +2,8 @@
 import os
 import subprocess
 
+import labs
+
 HINTS = [
     "Two commands create a certificate: `openssl req -newkey rsa:2048 -nodes -subj /CN=m1 -keyout server.key -out server.csr` creates a key "
     "and a request, and `openssl x509 -req -in server.csr -CA ca.crt -CAkey ca.key -CAcreateserial -out server.crt` signs it.",

@@ -5,6 +5,8 @@
 import base64
 import json
 
+import labs
+
 node = labs.load("node.py")
 
 HINTS = [
@@ -74,7 +76,8 @@ def check_api_server(cp1):
     if path and not manifest.host_path(path):
         raise labs.Mistake("configuration not mounted", f"""The API server runs in a container, which has no volume at {path}, so it cannot
             start. Add a volume and a volumeMount, or move the file into a directory that is mounted.""",
-                           ["kube-apiserver.yaml: --encryption-provider-config <- in the container", "kube-apiserver.yaml: mountPath: .*/pki <- mounted"])
+                           ["kube-apiserver.yaml: --encryption-provider-config <- in the container",
+                            "kube-apiserver.yaml: mountPath: .*/pki <- mounted"])
     node.require_ready(cp1, "kube-apiserver")
     if not path:
         raise labs.Mistake("not encrypted", "kube-apiserver.yaml has no flag --encryption-provider-config.", places("the current value"))
@@ -98,4 +101,5 @@ def check_etcd(lab, cp1, password):
     etcd = node.manifest_of(cp1, "etcd")
     if password in cp1.read(f"{etcd.host_path(etcd.flag('data-dir'))}/member/snap/db"):
         raise Mistake("still in the file", """No request can read the password, but member/snap/db still contains it: a compaction frees pages,
-            and does not erase them. Compact at the current revision with `--physical`, and then run `etcdctl defrag`.""", places("free pages of the file"))
+            and does not erase them. Compact at the current revision with `--physical`, and then run `etcdctl defrag`.""",
+                      places("free pages of the file"))

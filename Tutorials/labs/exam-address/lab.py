@@ -1,6 +1,8 @@
 """Troubleshooting as in the CKA exam: after a move to another machine, the API server has the old address of etcd."""
 import re
 
+import labs
+
 node = labs.load("node.py")
 
 HINTS = [
@@ -36,7 +38,8 @@ def check(lab):
     node.require_ready(cp1, "kube-apiserver")
     if "deployment.apps/shop" not in node.kubectl(cp1, "get", "deployments", "-o", "name").split():
         raise Mistake("the deployment is gone", "kubectl works, but shows no deployment `shop`. Does etcd still use its old data directory?")
-    verdict = "You found the component" if "apiserver" in re.sub(r"\W", "", component) else f"You named `{component}`, but the mistake was in kube-apiserver"
+    is_right = "apiserver" in re.sub(r"\W", "", component)
+    verdict = "You found the component" if is_right else f"You named `{component}`, but the mistake was in kube-apiserver"
     return f"""The API server uses {servers}. {verdict}. etcd was healthy all the time, which `etcdctl endpoint health` shows without
         Kubernetes."""
 
@@ -53,6 +56,7 @@ def check_address(lab, servers, etcd):
         raise Mistake("peer port instead of client port", """Port 2380 is for other members of etcd (--listen-peer-urls). The API server is
             a client, so it needs an address in --listen-client-urls.""", ["etcd.yaml: --listen-peer-urls <- for members", *addresses])
     named = re.sub(r"https://|/", "", re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")).split(",")
-    if "0.0.0.0" not in etcd.flag("listen-client-urls") and not {f"https://{name}" for name in named} & set(etcd.flag("listen-client-urls").split(",")):
+    urls = etcd.flag("listen-client-urls")
+    if "0.0.0.0" not in urls and not {f"https://{name}" for name in named} & set(urls.split(",")):
         raise Mistake("no etcd at this address", f"""--etcd-servers is {servers}, but etcd listens at other addresses. Compare the host and
             the port with --listen-client-urls in etcd.yaml.""", addresses)

@@ -5,6 +5,8 @@ Two sets of deployments show which data is served: those in the older snapshot, 
 import os
 import re
 
+import labs
+
 node = labs.load("node.py")
 
 HINTS = [

@@ -6,6 +6,8 @@ import glob
 import json
 import re
 
+import labs
+
 HINTS = [
     "`etcdctl endpoint status -w table` shows the leader and the term. `member status` shows which member has which address.",
     "`member kill NAME` ends a member as a crash would. `member stop NAME` does not: a leader that is stopped chooses its successor first.",
@@ -87,7 +89,8 @@ def check(lab):
     if answered != str(term):
         raise Mistake("wrong term", f"{new} did not become the leader in term {answered}. See `etcdctl endpoint status -w table`.",
                       [*both, "answers.txt: ^term"])
-    counted = [f"{new} becomes candidate in term {term}", *[f"{new} counts (its own vote|the vote of)" for _ in voters], elected, "answers.txt: ^votes"]
+    counted = [f"{new} becomes candidate in term {term}", *[f"{new} counts (its own vote|the vote of)" for _ in voters], elected,
+               "answers.txt: ^votes"]
     given = set(re.findall(r"\bm\d\b", votes))
     if old in given - voters:
         raise Mistake("vote of the crashed member counted", f"""{old} could not vote, because it was not running. Two votes of three are a

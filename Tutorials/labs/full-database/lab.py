@@ -2,6 +2,8 @@
 import json
 import re
 
+import labs
+
 HINTS = [
     "First delete the old values. `etcdctl get /report --keys-only -w fields` prints the revision for `etcdctl compaction REVISION`.",
     "A compaction frees space inside the files. `etcdctl --endpoints $M1 defrag` makes the file of one member smaller. The leader comes last.",
@@ -53,8 +55,8 @@ def check(lab):
         raise Mistake("alarm not cleared", """There is space now, but the members reject writes until a person has confirmed that. Run `etcdctl alarm
             disarm`.""", ["raises the alarm NOSPACE", r"\$ etcdctl .*defrag <- the alarm remains"])
     lab.etcdctl("put", "/check", "written")
-    return f"""The shop can write again, and each file has {lab.status_of('m1')['dbSize'] // 1000} kB or so. You predicted `{prediction}`: a compaction
-        alone is not enough, because the quota counts the size of the file, and the alarm stays until you clear it."""
+    return f"""The shop can write again, and each file has {lab.status_of('m1')['dbSize'] // 1000} kB or so. You predicted `{prediction}`: a
+        compaction alone is not enough, because the quota counts the size of the file, and the alarm stays until you clear it."""
 
 
 def check_files(lab, done):
@@ -69,7 +71,8 @@ def check_files(lab, done):
                       ["raises the alarm NOSPACE", r"\$ etcdctl .*disarm <- a file is still full"])
     if not is_compacted:
         raise Mistake("history not compacted", f"""A defragmentation returns only free pages, and the old values of /report still use theirs.
-            Begin with `etcdctl compaction {lab.secrets['revision']}`.""", ["raises the alarm NOSPACE", r"\$ etcdctl .*(defrag|compact) <- old values remain"])
+            Begin with `etcdctl compaction {lab.secrets['revision']}`.""",
+                      ["raises the alarm NOSPACE", r"\$ etcdctl .*(defrag|compact) <- old values remain"])
     if missing:
         raise Mistake("a member was not defragmented", f"""A compaction reaches all members through the log, but a defragmentation changes only the
             file of its endpoint. It is missing at {' and '.join(missing)}.""",

@@ -1,6 +1,8 @@
 """Two joins with the real kubeadm, and the replacement of a member whose log is damaged."""
 import json
 
+import labs
+
 node = labs.load("node.py")
 
 HINTS = [
@@ -65,7 +67,8 @@ def check(lab):
             raise Mistake("a cluster of its own", f"""The etcd on {other.name} does not belong to the cluster of cp1. It needs an empty data
                 directory, --initial-cluster-state=existing, and all members in --initial-cluster.""", picture)
         node.require_ready(other, "kube-apiserver")
-    return f"etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a new ID and a new copy of the data."
+    return f"""etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a new ID
+        and a new copy of the data."""
 
 
 def check_join(other, cp1, picture):
@@ -91,7 +94,8 @@ def check_repair(victim, member, broken, picture):
         raise Mistake("data deleted but the member not removed", f"""The others still count on the votes and entries of member {broken:x}, which
             has forgotten them. Remove it with `etcdctl member remove {broken:x}`, and add a new member.""", picture)
     if is_damaged and node.manifest_of(victim, "etcd").host_path("/var/lib/etcd") == "/var/lib/etcd":
-        raise Mistake("the damaged data is still there", f"The new member needs an empty directory. Delete /var/lib/etcd/member on {victim.name}.", picture)
+        raise Mistake("the damaged data is still there", f"The new member needs an empty directory. Delete /var/lib/etcd/member on {victim.name}.",
+                      picture)
 
 
 def is_overwritten(log):

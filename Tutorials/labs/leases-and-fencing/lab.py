@@ -7,6 +7,8 @@ another worker deposits 100, except in the last run.
 import os
 import time
 
+import labs
+
 HINTS = [
     "A lock is a key with a lease. Its name is in ETCD_LOCK_KEY. When the lease expires, etcd deletes the key, but it cannot stop your script.",
     "If you first look at the lock and then write, the lease can expire between the two. Let etcd do both at once, in a transaction: "

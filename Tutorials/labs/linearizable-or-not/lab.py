@@ -1,6 +1,8 @@
 """Linearizable or not: the student judges five small histories. Each of them exposes one typical misunderstanding."""
 import json
 
+import labs
+
 HINTS = [
     "For each operation, look for one moment between its start and its end at which it could have taken effect.",
     "If two operations overlap, you may choose their order. If one ended before the other started, you may not.",
@@ -19,8 +21,8 @@ HISTORIES = [
      [("a", "write", 1, 0, 6), ("b", "read", 0, 3, 9), ("b", "read", 1, 11, 14)], {3: "read {0}", 6: "write {1}", 11: "read {1}"}),
     ("overlapping operations put in order", """The two writes overlap, so either can be the last one. It need not be the one that ended last.""",
      [("a", "write", 1, 0, 8), ("b", "write", 2, 1, 6), ("c", "read", 2, 10, 14)], {1: "write {1}", 5: "write {2}", 10: "read {2}"}),
-    ("timeout treated as failure", """The write got no response. This does not mean that it failed: it can still take effect after the client has given
-     up, here between the two reads.""",
+    ("timeout treated as failure", """The write got no response. This does not mean that it failed: it can still take effect after the client has
+     given up, here between the two reads.""",
      [("a", "write", 1, 0, None), ("b", "read", 0, 6, 9), ("b", "read", 1, 11, 14)], {6: "read {0}", 9: "write {1}", 12: "read {1}"}),
     ("values that go back accepted", """The first read returned the new value, so the write had taken effect. A later read cannot return the old value
      again.""",

@@ -2,6 +2,8 @@
 import shutil
 import signal
 
+import labs
+
 HINTS = [
     "etcd must forget the old member first: `etcdctl member list` shows its ID, and `etcdctl member remove ID` removes it.",
     "`etcdctl member add NAME --peer-urls=URL` prints the --initial-cluster and --initial-cluster-state for its .flags file.",
@@ -56,7 +58,8 @@ def check(lab):
         raise Mistake("added with the wrong URL", f"""You have added a member at {added[3]}. `member add` needs the address for other members,
             which is {lab.values['lost_peer']}: the one in --initial-advertise-peer-urls, not the one for clients. Repair it with `etcdctl member
             update {added[0]} --peer-urls={lab.values['lost_peer']}`.""",
-                      [r"\$ etcdctl .*member add", f"{lost}.flags: --listen-client <- for clients", f"{lost}.flags: --initial-advertise <- for members"])
+                      [r"\$ etcdctl .*member add", f"{lost}.flags: --listen-client <- for clients",
+                       f"{lost}.flags: --initial-advertise <- for members"])
     labs.wait_for(lambda: has_learner or not lab.process(lost) or
                   lab.run("etcdctl", "--endpoints", lab.values["lost_url"], "endpoint", "health")[0] == 0, f"{lost} is healthy")
     if "permanently removed" in lab.problem(lost):

@@ -1,7 +1,8 @@
 """Lost quorum: two of three members have lost their disks. The student rebuilds the cluster from the third one."""
-import os
 import shutil
 import signal
+
+import labs
 
 HINTS = [
     "The survivor has all confirmed writes, but it waits for a majority of three members. `--force-new-cluster` makes it the only member.",
@@ -42,7 +43,8 @@ def check(lab):
         lab.check_restarted(survivor)
         if any(status == 0 and "member add" in command for status, command in lab.trace()):
             for name in MEMBERS:
-                if not lab.process(name) and (lab.settings(name).get("initial-cluster-state") == "existing" or "permanently removed" in lab.problem(name)):
+                if not lab.process(name) and (lab.settings(name).get("initial-cluster-state") == "existing"
+                                              or "permanently removed" in lab.problem(name)):
                     lab.status_of(name)  # raises a Mistake with the reason
             raise Mistake("added but not started", f"""{survivor} accepts writes again when the member that you have added runs, because a majority of
                 two is two. Write the --initial-cluster and --initial-cluster-state that `member add` printed into its .flags file, and start it.""",

@@ -1,6 +1,8 @@
 """MVCC and watch: find out from the history of a key what happened to it, and then delete exactly the history not needed."""
 import json
 
+import labs
+
 HINTS = [
     "`etcdctl watch /config/limit --rev=1` prints all changes since the first revision. Ctrl-C ends it. `-w json` also prints the revisions.",
     "`etcdctl get /config/limit --rev=N` reads the key as it was at revision N. `-w fields` prints its versions and revisions.",
@@ -43,8 +45,8 @@ def check(lab):
         raise Mistake("wrong value", f"{value} is not the last value before the deletion. `etcdctl watch /config/limit --rev=1` prints all changes.",
                       table)
     if revision == secrets["lost_version"]:
-        raise Mistake("version instead of revision", """The VERSION counts the changes of one key since it was created. The REVISION counts all changes
-            in the cluster. `-w fields` prints it as ModRevision.""", [*table, "answers.txt: ^revision <- the version, in brackets"])
+        raise Mistake("version instead of revision", """The VERSION counts the changes of one key since it was created. The REVISION counts all
+            changes in the cluster. `-w fields` prints it as ModRevision.""", [*table, "answers.txt: ^revision <- the version, in brackets"])
     if revision != secrets["revision"]:
         raise Mistake("wrong revision", f"""{value} is the right value, but it was not written at revision {revision}. Choose any revision N at
             which the key had this value. `etcdctl get /config/limit --rev=N -w fields` prints the revision of the write as ModRevision.""",

@@ -1,12 +1,10 @@
-"""A rolling upgrade: roll back one that has failed, and repeat it while a client writes.
-
-As a program, it draws the versions of the lab in a directory. That is the student's command `versions`.
-"""
+"""A rolling upgrade: roll back one that has failed, and repeat it while a client writes."""
 import datetime
 import json
 import os
 import re
-import sys
+
+import labs
 
 HINTS = [
     "`member status` says why a member does not run. Bring it back first: while it is down, the cluster needs both of the others.",
@@ -31,7 +29,7 @@ def start(lab, choose):
     labs.wait_for(lambda: not lab.process(broken), f"{broken} has ended")
     # Not the etcdctl in bin, which would record these commands as the student's.
     lab.start_program("client", ["sh", "-c", SHOP], PATH=f"{os.path.dirname(labs.program('etcdctl'))}:{os.environ['PATH']}")
-    lab.write("bin/versions", f"#!/bin/sh\nexec '{sys.executable}' '{__file__}' '{lab.directory}'\n", executable=True)
+    lab.add_tool("versions", "tool")
     lab.write("answers.txt", "# Which version does the cluster have, now that one member runs 3.7?\nprediction:\n")
 
 
@@ -117,5 +115,6 @@ def picture(directory, remark="", until=float("inf")):
     return "\n".join(lines) + (f"  <- {remark}" if remark else "")
 
 
-if __name__ == "__main__":
-    print(picture(sys.argv[1]))
+def tool(lab):
+    """The student's command `versions`."""
+    print(picture(lab.directory))

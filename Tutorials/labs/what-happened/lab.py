@@ -7,6 +7,8 @@
 import os
 import shutil
 
+import labs
+
 HINTS = [
     "heartbeats: compare etcd_disk_wal_fsync_duration_seconds_sum on both pages with the sum of all `exceeded-duration` in the log.",
     "clocks: all members saw the same election. Compare the times of their lines with `elected leader`.",
@@ -30,7 +32,8 @@ def check(lab):
     if member != "node-3":
         raise labs.Mistake("the accused member was blamed", """A member reports a drift if the other's clock is behind its own. The one that
                            complains about both others is the one that differs from the majority.""",
-                           "the same election, by each member's clock\nnode-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead")
+                           "the same election, by each member's clock\n"
+                           "node-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead")
     if key.rstrip("/") != "/registry/events":
         raise labs.Mistake("a waiting request was blamed", """Most requests that took too long read one key. They only waited for the
                            processor. Look for the one with a large reply.""",

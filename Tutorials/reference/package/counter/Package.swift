@@ -6,7 +6,7 @@ import PackageDescription
 
 let package = Package(
     name: "counter",
-    dependencies: [.package(name: "etcd", path: "../../..")],
+    dependencies: [.package(name: "etcd", path: "../../../..")],
     targets: [
         .executableTarget(name: "counter", dependencies: [.product(name: "Raft", package: "etcd")], path: "Sources")
     ]

@@ -6,7 +6,7 @@ import PackageDescription
 
 let package = Package(
     name: "leader-service",
-    dependencies: [.package(name: "etcd", path: "../../..")],
+    dependencies: [.package(name: "etcd", path: "../../../..")],
     targets: [
         .executableTarget(
             name: "leader-service", dependencies: [.product(name: "EtcdClient", package: "etcd")], path: "Sources")
