@@ -1,15 +1,11 @@
 """test_swift_package.py: other Swift packages can use the products Raft and EtcdClient.
 
-    python3 test_swift_package.py [TEST...]
-
 Every example of the documentation is taken from its page or comment, and runs twice against the same cluster.
 The examples and Tests/Client/trials are packages of their own. They share one build folder, so each module is compiled once.
 With ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's Go client.
 """
-import contextlib
 import functools
 import os
-import pathlib
 import re
 import resource
 import shutil
@@ -17,22 +13,28 @@ import socket
 import subprocess
 import time
 import urllib.request
+from pathlib import Path
 
 import grpc
+import pytest
 
-from harness import results
 from harness.api import pb
 from harness.go import go
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
-from harness.servers import CERTIFICATES_SCRIPT, CHECKOUT, SANITIZE, free_ports, work_directory
+from harness.servers import CHECKOUT, JUDGES_TIMES, SANITIZE, at_end, certificates, free_ports, work_directory
+from harness.web_server import serve_folder
 
-TOP, WORK = pathlib.Path(CHECKOUT), pathlib.Path(work_directory())
+# The first tests compile both products.
+pytestmark = [pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
+
+TOP = Path(CHECKOUT)
 EXAMPLES, TRIALS = TOP / "Tutorials/reference/package", TOP / "Tests/Client/trials"
-SCRATCH, MODE = TOP / ".build" / SANITIZE / "package", "release" if results.JUDGES_TIMES else "debug"
+SCRATCH, MODE = TOP / ".build" / SANITIZE / "package", "release" if JUDGES_TIMES else "debug"
+with_both_servers = pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
 
 
 def run(*command, **variables):
-    result = subprocess.run(command, capture_output=True, text=True, timeout=20 * PATIENCE, env={**os.environ, **variables})
+    result = subprocess.run(command, capture_output=True, text=True, env={**os.environ, **variables})
     assert result.returncode == 0, (result.stdout + result.stderr)[-3000:]
     return result.stdout.strip()
 
@@ -41,7 +43,8 @@ def run(*command, **variables):
 def built(package):
     sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
     # Otherwise the package manager would reuse the plan of the package that it has built before.
-    run("swift", "build", "-c", MODE, "--package-path", package, "--scratch-path", SCRATCH, "--disable-build-manifest-caching", *sanitizer)
+    run("nice", "swift", "build", "-c", MODE, "--package-path", package, "--scratch-path", SCRATCH, "--disable-build-manifest-caching",
+        "--disable-index-store", *sanitizer)
     return SCRATCH / MODE / package.name
 
 
@@ -51,11 +54,15 @@ def modules(package):
     return {*re.findall(r"(\w+)\.build/", objects)} - {package.name.replace("-", "_")}
 
 
-class Program(contextlib.AbstractContextManager):
+class Program:
+    """A process that runs beside the test, and is killed at its end."""
+
     def __init__(self, *command, folder=None):
-        self.log = WORK / f"{time.monotonic_ns()}.txt"
+        self.log = Path(work_directory(), f"{time.monotonic_ns()}.txt")
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0, cwd=folder)
+        at_end(self.process.wait)
+        at_end(self.process.kill)
 
     def prints(self, pattern):
         wait_for(lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE)
@@ -67,21 +74,12 @@ class Program(contextlib.AbstractContextManager):
         assert self.process.wait(5 * PATIENCE) == 0, self.log.read_text()[-3000:]
         return self.log.read_text().splitlines()[-1]
 
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-
-
-def cluster_of(kinds, **options):
-    return contextlib.closing(Cluster(kinds, **options).start())
-
 
 def endpoints(cluster):
     return [f"{cluster.scheme}://{member.address}" for member in cluster.members]
 
 
-def counter():
-    """The example on Raft alone counts through a crash, and needs no C library."""
+def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
     for _ in range(2):
         lines = run(built(EXAMPLES / "counter")).splitlines()
         assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
@@ -90,51 +88,54 @@ def counter():
     assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed
 
 
-def examples():
-    """The examples are short, and the one with the client contains neither the server nor the visualizer."""
+def test_the_examples_are_short():
     for name in "counter", "leader-service":
         files = [EXAMPLES / name / "Package.swift", *EXAMPLES.glob(f"{name}/Sources/*")]
         assert sum(file.read_text().count("\n") for file in files) <= 150, f"{name} is too long"
+
+
+def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualizer():
     allowed = {folder.name for layer in ("Base", "Wire", "System", "Net", "Client") for folder in TOP.glob(f"Sources/{layer}/*")}
     assert "EtcdClient" in (used := modules(EXAMPLES / "leader-service")) and used <= allowed, used
 
 
-def leader_service():
-    """With this server and with etcd, the example survives the death of the cluster's leader, and then of its own."""
+@with_both_servers
+def test_a_service_survives_the_death_of_the_clusters_leader_and_then_of_its_own(kind):
     program = built(EXAMPLES / "leader-service")
-    for kind in "ours", "real":
-        with cluster_of([kind] * 3) as cluster, Program(program, "anna", *endpoints(cluster)) as anna:
-            anna.prints("I lead")
-            with Program(program, "bert", *endpoints(cluster)) as bert:
-                bert.prints("the leader is (anna|bert)")
-                for color in "blue", "green":
-                    cluster.ask("Put", pb.PutRequest(key=b"config/color", value=color.encode()))
-                    anna.prints(f"config/color = {color}")
-                    bert.prints(f"config/color = {color}")
-                    if color == "blue":
-                        cluster.leader().kill()
-                anna.process.kill()
-                bert.prints("I lead")
-                bert.prints("the leader is bert")
+    cluster = Cluster([kind] * 3).start()
+    anna = Program(program, "anna", *endpoints(cluster))
+    anna.prints("I lead")
+    bert = Program(program, "bert", *endpoints(cluster))
+    bert.prints("the leader is (anna|bert)")
+    for color in "blue", "green":
+        cluster.ask("Put", pb.PutRequest(key=b"config/color", value=color.encode()))
+        anna.prints(f"config/color = {color}")
+        bert.prints(f"config/color = {color}")
+        if color == "blue":
+            cluster.leader().kill()
+    anna.process.kill()
+    bert.prints("I lead")
+    bert.prints("the leader is bert")
 
 
-def nodes():
-    return run(built(TRIALS), "nodes")
+def test_raft_nodes_agree_through_crashes_snapshots_and_reads():
+    print(run("nice", built(TRIALS), "nodes"))
 
 
-def calls():
-    for kind in "ours", "real":
-        with cluster_of([kind]) as cluster, Program(built(TRIALS), "calls", *endpoints(cluster)) as trial:
-            lease = int(trial.prints(r"revoke (-?\d+)\n")[1])
-            cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
-            report = trial.finish()
-    return report
+@with_both_servers
+def test_the_client_has_keys_transactions_watches_leases_locks_and_errors(kind):
+    program = built(TRIALS)
+    cluster = Cluster([kind]).start()
+    trial = Program(program, "calls", *endpoints(cluster))
+    lease = int(trial.prints(r"revoke (-?\d+)\n")[1])
+    cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
+    trial.finish()
 
 
-def cancellation():
-    """A canceled task resets the stream of its call, and its error says whether the write may have happened."""
+def test_a_canceled_task_resets_its_stream_and_learns_whether_its_write_may_have_happened():
     program, (port, closed) = built(TRIALS), free_ports(2)
-    with socket.create_server(("127.0.0.1", port)) as server, Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed}") as trial:
+    with socket.create_server(("127.0.0.1", port)) as server:
+        trial = Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed}")
         server.settimeout(PATIENCE)
         connection = server.accept()[0]
         connection.settimeout(PATIENCE)
@@ -155,30 +156,28 @@ def cancellation():
         trial.finish()
 
 
-@contextlib.contextmanager
-def secure_cluster():
-    run("bash", CERTIFICATES_SCRIPT, WORK)
-    flags = [f"--cert-file={WORK}/server.pem", f"--key-file={WORK}/server.key", f"--trusted-ca-file={WORK}/ca.pem", "--client-cert-auth"]
-    credentials = grpc.ssl_channel_credentials(*((WORK / name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
-    with cluster_of(["ours"], flags=flags, credentials=credentials, peer_scheme="http") as cluster:
-        member = cluster.leader()
-        for user in "root", "anna":
-            member.ask("UserAdd", pb.AuthUserAddRequest(name=user, password="secret"), PATIENCE)
-            member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role="root"), PATIENCE)
-        member.ask("AuthEnable", timeout=PATIENCE)
-        yield cluster
+def secure_cluster(folder):
+    """One member with authentication, which requires the certificates in this folder."""
+    flags = [f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"]
+    credentials = grpc.ssl_channel_credentials(*(Path(folder, name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
+    cluster = Cluster(["ours"], flags=flags, credentials=credentials, peer_scheme="http").start()
+    member = cluster.leader()
+    for user in "root", "anna":
+        member.ask("UserAdd", pb.AuthUserAddRequest(name=user, password="secret"), PATIENCE)
+        member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role="root"), PATIENCE)
+    member.ask("AuthEnable", timeout=PATIENCE)
+    return cluster
 
 
-def secure():
-    """A hundred tasks share a login, over TLS with a client certificate."""
-    with secure_cluster() as cluster:
-        run(built(TRIALS), "secure", *endpoints(cluster), WORK)
+def test_a_hundred_tasks_share_a_login_over_tls_with_a_client_certificate():
+    program, folder = built(TRIALS), certificates()
+    run(program, "secure", *endpoints(secure_cluster(folder)), folder)
 
 
 def documented(language):
     """The blocks of code in the articles, in package.md, and in the comments of public declarations."""
     pages = [file.read_text() for file in [*sorted(EXAMPLES.glob("*.docc/*.md")), TOP / "Tutorials/reference/package.md"]]
-    sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
+    sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/**/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
     comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
     for text in pages + comments:
         for fence, fenced, indented in re.findall(r"^```(\w*)\n((?s:.*?))^```$|(?<=\n\n)((?: {4}.*\n)+)", text, re.M):
@@ -199,78 +198,72 @@ def package_of_examples():
     files = {"Package.swift": manifest, "Sources/hello/main.swift": program, "Sources/fragments/main.swift": head + cases,
              "Sources/fragments/Surroundings.swift": (TOP / "Tests/Client/examples/Surroundings.swift").read_text()}
     for name, text in files.items():
-        (file := WORK / "hello" / name).parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text.replace('"http://127.0.0.1:2379"', "CommandLine.arguments[1]").replace('"https://10.0.0.1:2379"', "CommandLine.arguments[2]"))
-    return WORK / "hello", len(fragments)
+        (file := Path(work_directory(), "hello", name)).parent.mkdir(parents=True, exist_ok=True)
+        text = text.replace('"http://127.0.0.1:2379"', "CommandLine.arguments[1]")
+        file.write_text(text.replace('"https://10.0.0.1:2379"', "CommandLine.arguments[2]"))
+    return Path(work_directory(), "hello"), len(fragments)
 
 
-def swift_examples():
+def test_each_documented_example_runs_twice_against_the_same_cluster():
     package, count = package_of_examples()
-    hello = built(package)
-    with cluster_of(["ours"]) as plain, secure_cluster() as tls:
-        for ending in "pem", "key":
-            shutil.copy(WORK / f"alice.{ending}", WORK / f"client.{ending}")
-        for _ in range(2):
-            lines = []
-            for program, number in [(hello, 0)] + [(hello.parent / "fragments", number) for number in range(count)]:
-                with Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=WORK) as example:
-                    example.finish()
-                    lines += example.log.read_text().splitlines()
-            wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]"}
-            assert wanted <= set(lines) and lines.count("done") == count, lines
-        for key, value in (b"color", b"green"), (b"owner", b"me"):
-            assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}"
-    return f"{count + 1} examples ran twice"
+    hello, folder = built(package), certificates()
+    plain, tls = Cluster(["ours"]).start(), secure_cluster(folder)
+    for ending in "pem", "key":
+        shutil.copy(f"{folder}/alice.{ending}", f"{folder}/client.{ending}")
+    for _ in range(2):
+        lines = []
+        for program, number in [(hello, 0)] + [(hello.parent / "fragments", number) for number in range(count)]:
+            example = Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=folder)
+            example.finish()
+            lines += example.log.read_text().splitlines()
+        wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]"}
+        assert wanted <= set(lines) and lines.count("done") == count, lines
+    for key, value in (b"color", b"green"), (b"owner", b"me"):
+        assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}"
 
 
-def shell_examples():
-    """Each documented command is one that this script runs, with other folders and ports."""
+def test_each_documented_command_is_one_that_these_tests_run():
     install, *others = (line.strip() for block in documented("sh") for line in block.splitlines())
     run("dpkg", "--status", *install.removeprefix("apt-get install ").split())
     assert others == ["swift run --package-path Tutorials/reference/package/counter", "Tutorials/reference/package/document .build/reference",
                       "python3 -m http.server --directory .build/reference"], others
 
 
-def crowd():
+def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
     program = built(TRIALS)
-    with cluster_of(["ours"] * 3) as cluster, Program(program, "crowd", *endpoints(cluster)) as trial:
-        trial.prints("running")
-        for _ in range(3):
-            victim = cluster.leader()
-            victim.kill()
-            goal = cluster.ask("Status").header.revision + 1000
-            wait_for(lambda: trial.process.poll() is not None or cluster.ask("Status").header.revision > goal, "more writes", 5 * PATIENCE)
-            victim.spawn()
-            victim.wait_until_ready(PATIENCE)
-        return f"3 leaders were killed, and {trial.finish()}"
+    cluster = Cluster(["ours"] * 3).start()
+    trial = Program(program, "crowd", *endpoints(cluster))
+    trial.prints("running")
+    for _ in range(3):
+        victim = cluster.leader()
+        victim.kill()
+        goal = cluster.ask("Status").header.revision + 1000
+        wait_for(lambda: trial.process.poll() is not None or cluster.ask("Status").header.revision > goal, "more writes", 5 * PATIENCE)
+        victim.spawn()
+        victim.wait_until_ready(PATIENCE)
+    print(trial.finish())
 
 
-def documentation():
-    """DocC has no warnings, and the public API is the one in the files."""
+def test_docc_has_no_warnings_and_the_public_api_is_the_recorded_one():
     built(TRIALS)
     usual = {"ETCD_IS_BUILT": "1"} if MODE == "debug" and not SANITIZE else {}
     for _ in range(2):
-        report = run(EXAMPLES / "document", WORK / "site", **usual)
-    with Program("python3", "-u", "-m", "http.server", "--directory", WORK / "site", "--bind", "127.0.0.1", "0") as server:
-        port = server.prints(r"port (\d+) ")[1]
-        for module, article in ("EtcdClient", "firststeps"), ("Raft", "replicating"):
-            for page in "", f"{article}/":
-                urllib.request.urlopen(f"http://127.0.0.1:{port}/{module}/documentation/{module.lower()}/{page}", timeout=PATIENCE).close()
-    return report.replace("\n", ", ")
+        run("nice", EXAMPLES / "document", f"{work_directory()}/site", **usual)
+    site = serve_folder(f"{work_directory()}/site")
+    for module, article in ("EtcdClient", "firststeps"), ("Raft", "replicating"):
+        for page in "", f"{article}/":
+            urllib.request.urlopen(f"{site}/{module}/documentation/{module.lower()}/{page}", timeout=PATIENCE).close()
 
 
-def speed():
-    go("build", "-o", WORK / "go-speed", ".", folder=TOP / "Tests/Client/go-speed")
-    programs = {"Swift": [built(TRIALS), "speed"], "Go": [WORK / "go-speed"]}
-    with cluster_of(["ours"], flags=STEADY) as cluster:
-        for call, tasks, each in ("put", 1, 3000), ("put", 1000, 60), ("get", 1, 10_000), ("get", 1000, 60):
-            for name, program in programs.items():
-                before, begin = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.monotonic()
-                run(*program, *endpoints(cluster), call, str(tasks), str(each))
-                seconds, cpu = time.monotonic() - begin, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
-                print(f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each")
-
-
-results.run_all([counter, examples, leader_service, swift_examples, shell_examples, nodes, calls, cancellation, secure, crowd, documentation]
-                + [speed] * results.JUDGES_TIMES)
-results.finish()
+@pytest.mark.benchmark
+@pytest.mark.night
+def test_the_speed_of_the_client_can_be_compared_with_that_of_the_go_client():
+    go("build", "-o", f"{work_directory()}/go-speed", ".", folder=TOP / "Tests/Client/go-speed")
+    programs = {"Swift": [built(TRIALS), "speed"], "Go": [f"{work_directory()}/go-speed"]}
+    cluster = Cluster(["ours"], flags=STEADY).start()
+    for call, tasks, each in ("put", 1, 3000), ("put", 1000, 60), ("get", 1, 10_000), ("get", 1000, 60):
+        for name, program in programs.items():
+            before, begin = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.monotonic()
+            run(*program, *endpoints(cluster), call, str(tasks), str(each))
+            seconds, cpu = time.monotonic() - begin, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+            print(f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each")

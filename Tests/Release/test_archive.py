@@ -6,11 +6,9 @@ write them, after `docker run` or `docker exec`. The labs of the archive need Py
 image.
 
 A release is tried with the scripts that GitHub's workflow calls. A folder takes the place of the registry, a script that of the
-program `gh`, and an empty image that of the one for the other kind of processor.
+program `gh`, and an empty image that of the one for the other kind of processor. The archive stays in .build/archive.
 """
-import functools
 import glob
-import http.server
 import json
 import os
 import re
@@ -19,28 +17,23 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 import urllib.request
+from pathlib import Path
 
-from harness import results
+import pytest
+
 from harness.members import wait_for
-from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, PROGRAMS, free_ports, work_directory
+from harness.servers import BUILT, CHECKOUT, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
+from harness.web_server import serve_folder
 
-ARCHIVE = os.path.join(CHECKOUT, ".build", "archive")
-#: Images and containers are in a temporary folder. Without layers of the kernel's, buildah works on every file system.
-BUILDAH = [shutil.which("buildah"), f"--root={work_directory()}/images", f"--runroot={work_directory()}/run", "--storage-driver=vfs"]
-REGISTRY = f"oci:{work_directory()}/registry"
-#: What `gh` has published, under the path that GitHub gives it.
-RELEASED = os.path.join(work_directory(), "host/owner/repository/releases/latest/download")
-with open(os.path.join(CHECKOUT, "Tutorials/project/changes.md")) as changes:
-    TAG = "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", changes.read())[1]
+pytestmark = [pytest.mark.programs, pytest.mark.slow]
 
 
 def output(*command, **options):
     """Runs a command, and returns what it prints."""
     result = subprocess.run(command, capture_output=True, text=True, **options)
-    assert result.returncode == 0, f"{' '.join(command)}: {result.stdout}{result.stderr}"
+    assert result.returncode == 0, f"{command}: {result.stdout}{result.stderr}"
     return result.stdout.strip()
 
 
@@ -54,155 +47,178 @@ def with_scripts(**scripts):
     return {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}
 
 
-def release(*arguments):
-    gh = f'[[ "$1 $2 $3" == "release create {TAG}" ]] && mkdir -p {RELEASED} && cp "${{@:8}}" {RELEASED}'
-    environment = {**with_scripts(buildah=f'exec {shlex.join(BUILDAH)} "$@"', gh=gh), "BUILDAH_ISOLATION": "chroot"}
-    return output("bash", "Tutorials/project/release.sh", *arguments, cwd=CHECKOUT, env=environment)
+class GitHub:
+    """What the workflow of a release works with: buildah, a registry, and the files that `gh` has published."""
+
+    def __init__(self, folder):
+        self.tag = "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", Path(CHECKOUT, "Tutorials/project/changes.md").read_text())[1]
+        assert (buildah := shutil.which("buildah")), "buildah is not installed"
+        # Without layers of the kernel's, buildah works on every file system.
+        self.buildah = [buildah, f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
+        self.registry, self.host = Path(folder, "registry"), Path(folder, "host")
+        self.released = self.host / "owner/repository/releases/latest/download"
+
+    def release(self, step, *arguments):
+        """Runs a step of release.sh."""
+        gh = f'[[ "$1 $2 $3" == "release create {self.tag}" ]] && mkdir -p {self.released} && cp "${{@:8}}" {self.released}'
+        environment = {**with_scripts(buildah=f'exec {shlex.join(self.buildah)} "$@"', gh=gh), "BUILDAH_ISOLATION": "chroot"}
+        return output("bash", "Tutorials/project/release.sh", step, self.tag, *arguments, cwd=CHECKOUT, env=environment)
 
 
-def make_image():
-    """Returns a container of an image that the Dockerfile describes."""
-    base = output(*BUILDAH, "from", "scratch")
-    output(*BUILDAH, "add", base, shutil.which("busybox"), "/bin/busybox")
-    output(*BUILDAH, "run", "--isolation=chroot", base, "/bin/busybox", "sh", "-c", "busybox --install -s /bin; mkdir /tmp")
-    output(*BUILDAH, "commit", "--rm", base, "docker.io/library/busybox:stable")
-    release("image", TAG, REGISTRY, ARCHIVE)
-    return output(*BUILDAH, "from", "--pull-never", "etcd")
+@pytest.fixture(scope="module")
+def archive():
+    return Path(CHECKOUT, output("nice", "bash", "Tutorials/project/archive.sh", cwd=CHECKOUT, env={**os.environ, "PROGRAMS": BUILT}))
 
 
-def check_labs(tutorials):
-    """Tests a lab with the programs of the archive, and the links of all pages. Without openssl, a lab must say that it needs it."""
-    environment = {name: value for name, value in os.environ.items() if name != "ETCD_PROGRAMS"}
-    output(f"{tutorials}/labs/labs", "test", "mvcc-and-watch", env=environment)
-    result = subprocess.run([sys.executable, f"{tutorials}/labs/labs", "start", "certificates"], capture_output=True, text=True,
-                            cwd=work_directory(), env={**environment, "PATH": ""})
-    assert result.stderr.startswith("labs: the program openssl was not found. Install it"), result.stderr
-    for page in glob.glob(f"{tutorials}/**/*.md", recursive=True):
-        for target in re.findall(r"\]\(([^)#\s]+)", open(page).read()):
-            assert "://" in target or os.path.exists(os.path.join(os.path.dirname(page), target)), f"{page}: the link to {target} leads nowhere"
+@pytest.fixture
+def unpacked(archive):
+    """The folder that was packed."""
+    return str(archive).removesuffix(".tar.gz")
 
 
-def check_quickstart(archive):
-    """The README's first command uses the programs of an archive within a minute, and rejects a damaged copy."""
-    checkout, copy = os.path.join(work_directory(), "checkout"), os.path.join(work_directory(), os.path.basename(archive))
-    for file in archive, os.path.join(os.path.dirname(archive), "SHA256SUMS"):
-        shutil.copy(os.path.join(CHECKOUT, file), work_directory())
-    # It writes to .build, which other tests use at the same time.
-    shutil.copytree(os.path.join(CHECKOUT, "Tutorials"), f"{checkout}/Tutorials")
-    begin = time.monotonic()
-    printed = output("bash", f"{checkout}/Tutorials/quickstart.sh", "--archive", copy)
-    assert "No confirmed write was lost" in printed and "swift build" not in printed, printed
-    assert time.monotonic() - begin < 60, f"it took {time.monotonic() - begin:.0f} s"
-    with open(copy, "r+b") as file:
-        file.truncate(1_000_000)
-    result = subprocess.run(["bash", f"{checkout}/Tutorials/quickstart.sh", "--archive", copy], capture_output=True, text=True)
-    assert result.returncode == 1 and "is damaged" in result.stderr, result.stderr
+@pytest.fixture(scope="module")
+def github(archive):
+    """It has the image `etcd`, which the Dockerfile describes."""
+    github = GitHub(work_directory())
+    base = output(*github.buildah, "from", "scratch")
+    output(*github.buildah, "add", base, shutil.which("busybox"), "/bin/busybox")
+    output(*github.buildah, "run", "--isolation=chroot", base, "/bin/busybox", "sh", "-c", "busybox --install -s /bin; mkdir /tmp")
+    output(*github.buildah, "commit", "--rm", base, "docker.io/library/busybox:stable")
+    github.release("image", f"oci:{github.registry}", archive.parent)
+    return github
 
 
-def check_image():
-    """The server and the tools run in the image."""
-    inside = [*BUILDAH, "run", "--isolation=chroot", make_image()]
+@pytest.fixture(scope="module")
+def published(github, archive):
+    """The same after a release for both processors."""
+    folder = tempfile.mkdtemp(dir=work_directory())
+    own, other = sorted(("amd64", "arm64"), key=lambda machine: machine not in archive.name)
+    shutil.copy(archive, folder)
+    Path(folder, archive.name.replace(own, other)).touch()
+    empty = output(*github.buildah, "from", "scratch")
+    output(*github.buildah, "config", f"--arch={other}", empty)
+    output(*github.buildah, "commit", "--rm", empty, f"oci:{github.registry}:{github.tag}-{other}")
+    github.release("publish", f"oci:{github.registry}", folder)
+    return github
 
+
+def test_the_server_and_the_tools_run_in_the_image(github):
+    inside = [*github.buildah, "run", "--isolation=chroot", output(*github.buildah, "from", "--pull-never", "etcd")]
     client, peer = free_ports(2)
-    log = open(os.path.join(work_directory(), "archive.log"), "w")
-    # The arguments are those of the release notes of etcd.
-    server = subprocess.Popen(KILLED_WITH_SCRIPT + inside + [
-        "--", "/usr/local/bin/etcd", "--name", "s1", "--data-dir", "/etcd-data", "--listen-client-urls", f"http://0.0.0.0:{client}",
-        "--advertise-client-urls", f"http://0.0.0.0:{client}", "--listen-peer-urls", f"http://0.0.0.0:{peer}",
-        "--initial-advertise-peer-urls", f"http://0.0.0.0:{peer}", "--initial-cluster", f"s1=http://0.0.0.0:{peer}",
-        "--initial-cluster-token", "tkn", "--initial-cluster-state", "new", "--log-level", "info", "--logger", "zap", "--log-outputs", "stderr",
-    ], stdout=log, stderr=log)
+    log = Path(work_directory(), "archive.log")
+    with open(log, "w") as file:
+        # The arguments are those of the release notes of etcd.
+        server = subprocess.Popen(KILLED_WITH_SCRIPT + inside + [
+            "--", "/usr/local/bin/etcd", "--name", "s1", "--data-dir", "/etcd-data", "--listen-client-urls", f"http://0.0.0.0:{client}",
+            "--advertise-client-urls", f"http://0.0.0.0:{client}", "--listen-peer-urls", f"http://0.0.0.0:{peer}",
+            "--initial-advertise-peer-urls", f"http://0.0.0.0:{peer}", "--initial-cluster", f"s1=http://0.0.0.0:{peer}",
+            "--initial-cluster-token", "tkn", "--initial-cluster-state", "new", "--log-level", "info",
+            "--logger", "zap", "--log-outputs", "stderr",
+        ], stdout=file, stderr=file)
+    at_end(server.wait)
+    at_end(server.terminate)
 
     def is_healthy():
-        assert server.poll() is None, f"the server ended: {open(log.name).read()}"
+        assert server.poll() is None, f"the server ended: {log.read_text()}"
         try:
             return urllib.request.urlopen(f"http://127.0.0.1:{client}/health", timeout=5).status == 200
         except OSError:
             return False
-    try:
-        wait_for(is_healthy, f"the server in the container; see {log.name}")
-        started = set(output("pgrep", "-f", "data-dir /etcd-data").split())
-        for find in ("pidof etcd", "pgrep -x etcd"):
-            assert started & set(output(*find.split()).split()), f"{find} does not find the server"
-        endpoint = f"--endpoints=http://127.0.0.1:{client}"
-        for command, expected in {
-            "/usr/local/bin/etcd --version": "^etcd Version: 3",
-            f'/bin/sh -c "export ETCDCTL_API=3 && /usr/local/bin/etcdctl {endpoint} put foo bar"': "^OK$",
-            f'sh -c "etcdctl {endpoint} get foo"': "^foo\nbar$",
-            "/usr/local/bin/etcdutl version": "^etcdutl version: 3",
-            "visualizer demo leader-dies --format png -o /tmp/a.png": "^",
-            "sh -c 'wc -c </tmp/a.png'": "^[0-9]{5,}$",
-        }.items():
-            printed = output(*inside, "--", *shlex.split(command))
-            assert re.search(expected, printed), f"{command}: {printed}"
-    finally:
-        server.terminate()
-        server.wait()
+
+    wait_for(is_healthy, "the server in the container")
+    started = set(output("pgrep", "-f", "data-dir /etcd-data").split())
+    for find in ("pidof etcd", "pgrep -x etcd"):
+        assert started & set(output(*find.split()).split()), f"{find} does not find the server"
+    endpoint = f"--endpoints=http://127.0.0.1:{client}"
+    for command, expected in {
+        "/usr/local/bin/etcd --version": "^etcd Version: 3",
+        f'/bin/sh -c "export ETCDCTL_API=3 && /usr/local/bin/etcdctl {endpoint} put foo bar"': "^OK$",
+        f'sh -c "etcdctl {endpoint} get foo"': "^foo\nbar$",
+        "/usr/local/bin/etcdutl version": "^etcdutl version: 3",
+        "visualizer demo leader-dies --format png -o /tmp/a.png": "^",
+        "sh -c 'wc -c </tmp/a.png'": "^[0-9]{5,}$",
+    }.items():
+        printed = output(*inside, "--", *shlex.split(command))
+        assert re.search(expected, printed), f"{command}: {printed}"
 
 
-def check_release(archive):
-    """A release has the archives and images for both processors. A tag that changes.md does not list is refused."""
+def test_a_release_has_the_archives_and_images_for_both_processors(published):
+    tags = {image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
+            for image in json.loads((published.registry / "index.json").read_text())["manifests"] if "annotations" in image}
+    images = json.loads((published.registry / "blobs" / tags[published.tag]).read_text())["manifests"]
+    assert sorted(image["platform"]["architecture"] for image in images) == ["amd64", "arm64"]
+    assert tags["latest"] == tags[published.tag]
+    assert output("sha256sum", "--check", "SHA256SUMS", cwd=published.released).count(": OK") == 2
+    assert (published.released / "notes.md").read_text().strip() == published.release("notes") != ""
+
+
+def test_a_tag_that_the_list_of_changes_lacks_is_refused():
     refused = subprocess.run(["bash", "Tutorials/project/release.sh", "notes", "v0.0.0"], cwd=CHECKOUT, capture_output=True, text=True)
     assert refused.returncode == 1 and "changes.md" in refused.stderr, refused
-    folder, name = tempfile.mkdtemp(dir=work_directory()), os.path.basename(archive)
-    own, other = sorted(("amd64", "arm64"), key=lambda machine: machine not in name)
-    shutil.copy(os.path.join(CHECKOUT, archive), folder)
-    open(os.path.join(folder, name.replace(own, other)), "w").close()
-    empty = output(*BUILDAH, "from", "scratch")
-    output(*BUILDAH, "config", f"--arch={other}", empty)
-    output(*BUILDAH, "commit", "--rm", empty, f"{REGISTRY}:{TAG}-{other}")
-    release("publish", TAG, REGISTRY, folder)
-
-    registry = REGISTRY.removeprefix("oci:")
-    tags = {image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
-            for image in json.load(open(f"{registry}/index.json"))["manifests"] if "annotations" in image}
-    machines = [image["platform"]["architecture"] for image in json.load(open(f"{registry}/blobs/{tags[TAG]}"))["manifests"]]
-    assert sorted(machines) == ["amd64", "arm64"] and tags["latest"] == tags[TAG], (machines, tags)
-    assert output("sha256sum", "--check", "SHA256SUMS", cwd=RELEASED).count(": OK") == 2
-    assert open(f"{RELEASED}/notes.md").read().strip() == release("notes", TAG) != ""
 
 
-def check_development_container():
-    """It uses the programs of that release, also for the lessons. Without a release, it begins a build."""
-    clone = os.path.join(work_directory(), "clone")
+def prepare_container(origin):
+    """Prepares a development container in a clone of this URL. Its installation of Swift only ends with the status 77."""
+    clone = work_directory()
     for folder in "Tutorials", ".devcontainer":
         shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))
-    with open(f"{clone}/Tutorials/scripts/install.sh", "w") as file:
-        file.write("exit 77\n")
-    handler = type("Quiet", (http.server.SimpleHTTPRequestHandler,), {"log_message": lambda *_: None})
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(handler, directory=f"{work_directory()}/host")) as host:
-        threading.Thread(target=host.serve_forever, daemon=True).start()
-
-        def prepare(repository):
-            environment = {**with_scripts(git=f"echo http://127.0.0.1:{host.server_port}/owner/{repository}.git"), "no_proxy": "127.0.0.1"}
-            return subprocess.run(["bash", ".devcontainer/prepare.sh"], cwd=clone, env=environment, capture_output=True, text=True)
-        without, released = prepare("another"), prepare("repository")
-        host.shutdown()
-    assert without.returncode == 77, without
-    assert "No confirmed write was lost" in released.stdout, released
-    found = output("bash", "-c", "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd", cwd=clone, env={**os.environ, "TMPDIR": clone})
-    assert found == f"{clone}/.build/archived/bin/etcd", found
+    Path(clone, "Tutorials/scripts/install.sh").write_text("exit 77\n")
+    environment = {**with_scripts(git=f"echo {origin}"), "no_proxy": "127.0.0.1"}
+    return subprocess.run(["bash", ".devcontainer/prepare.sh"], cwd=clone, env=environment, capture_output=True, text=True)
 
 
-def check_completion(folder):
-    """bash completes a command of etcdutl."""
-    completed = output("bash", "-c", f'PATH=$PWD/{folder}/bin:$PATH; source "$1"; COMP_WORDS=(etcdutl snap); COMP_CWORD=1; _etcdutl; echo $COMPREPLY',
-                       "-", f"{folder}/share/bash-completion/completions/etcdutl", cwd=CHECKOUT)
-    assert completed == "snapshot", completed
+def test_a_development_container_and_its_lessons_use_the_programs_of_the_release(published):
+    prepared, clone = prepare_container(f"{serve_folder(published.host)}/owner/repository.git"), work_directory()
+    assert "No confirmed write was lost" in prepared.stdout, prepared
+    script = "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd"
+    assert output("bash", "-c", script, cwd=clone, env={**os.environ, "TMPDIR": clone}) == f"{clone}/.build/archived/bin/etcd"
 
 
-def main():
-    archive = output("bash", "Tutorials/project/archive.sh", cwd=CHECKOUT,
-                     env={**os.environ, "PROGRAMS": os.path.dirname(PROGRAMS["ours"])})
-    folder = archive.removesuffix(".tar.gz")
-    results.run(check_image)
-    results.run(check_release, archive)
-    results.run(check_development_container)
-    results.run(check_completion, folder)
-    results.run(check_labs, os.path.join(CHECKOUT, folder, "Tutorials"))
-    results.run(check_quickstart, archive)
-    results.finish()
+def test_without_a_release_a_development_container_begins_a_build():
+    assert prepare_container(f"{serve_folder(work_directory())}/owner/another.git").returncode == 77
 
 
-if __name__ == "__main__":
-    main()
+def test_bash_completes_a_command_of_etcdutl(unpacked):
+    script = 'PATH=$1/bin:$PATH; source "$2"; COMP_WORDS=(etcdutl snap); COMP_CWORD=1; _etcdutl; echo $COMPREPLY'
+    assert output("bash", "-c", script, "-", unpacked, f"{unpacked}/share/bash-completion/completions/etcdutl") == "snapshot"
+
+
+def test_a_lab_works_with_the_programs_of_the_archive(unpacked, monkeypatch):
+    monkeypatch.delenv("ETCD_PROGRAMS", raising=False)
+    output(f"{unpacked}/Tutorials/labs/labs", "test", "mvcc-and-watch")
+
+
+def test_without_openssl_a_lab_says_that_it_needs_it(unpacked, monkeypatch):
+    monkeypatch.delenv("ETCD_PROGRAMS", raising=False)
+    result = subprocess.run([sys.executable, f"{unpacked}/Tutorials/labs/labs", "start", "certificates"], capture_output=True, text=True,
+                            cwd=work_directory(), env={**os.environ, "PATH": ""})
+    assert result.stderr.startswith("labs: the program openssl was not found. Install it")
+
+
+def test_no_link_in_the_pages_of_the_archive_leads_nowhere(unpacked):
+    links = [(page, target) for page in map(Path, glob.glob(f"{unpacked}/Tutorials/**/*.md", recursive=True))
+             for target in re.findall(r"\]\(([^)#\s]+)", page.read_text()) if "://" not in target]
+    assert links
+    assert [(page, target) for page, target in links if not (page.parent / target).exists()] == []
+
+
+@pytest.fixture
+def quickstart(archive):
+    """The README's first command for a copy of the archive. It gets its own checkout, because it writes to .build."""
+    for file in archive, archive.with_name("SHA256SUMS"):
+        shutil.copy(file, work_directory())
+    tutorials = shutil.copytree(f"{CHECKOUT}/Tutorials", f"{work_directory()}/checkout/Tutorials")
+    return ["bash", f"{tutorials}/quickstart.sh", "--archive", f"{work_directory()}/{archive.name}"]
+
+
+def test_with_an_archive_the_first_command_builds_nothing_and_ends_within_a_minute(quickstart):
+    begin = time.monotonic()
+    printed = output(*quickstart)
+    assert "No confirmed write was lost" in printed and "swift build" not in printed
+    assert time.monotonic() - begin < 60
+
+
+def test_the_first_command_rejects_a_damaged_archive(quickstart):
+    os.truncate(quickstart[-1], 1_000_000)
+    result = subprocess.run(quickstart, capture_output=True, text=True)
+    assert result.returncode == 1 and "is damaged" in result.stderr

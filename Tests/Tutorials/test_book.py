@@ -1,27 +1,21 @@
 """test_book.py: the site of Tutorials/scripts/book/build is complete and works in a browser, and the workflows that publish it are valid.
 
-    python3 test_book.py [TEST...]    needs no program of ours
-
 The site is opened from the disk, and from a web server under a long path. Chromium can reach no other host.
 """
-import functools
-import http.server
 import os
-import pathlib
 import re
+import runpy
 import shutil
-import subprocess
-import sys
-import threading
+from pathlib import Path
 
-from harness import results
+import pytest
+from tutorials import TUTORIALS, output, run
+
 from harness.browser import Browser
-from harness.servers import work_directory
+from harness.servers import CHECKOUT, work_directory
+from harness.web_server import serve_folder
 
-CHECKOUT, WORK = pathlib.Path(__file__).resolve().parents[2], pathlib.Path(work_directory())
-TUTORIALS, SITE = CHECKOUT / "Tutorials", WORK / "any/long/path"
-sys.path.insert(0, str(TUTORIALS / "book"))
-import excerpts  # noqa: E402
+BOOK = TUTORIALS / "scripts/book"
 
 SWIFT = '''struct A {
     /// Adds.
@@ -55,20 +49,33 @@ MISTAKES = {
 }
 
 
-def run(*command, **variables):
-    result = subprocess.run(command, capture_output=True, text=True, cwd=CHECKOUT, env={**os.environ, **variables})
-    return result.returncode, (result.stdout + result.stderr).strip()
-
-
 def tool(name):
-    return run("bash", "Tutorials/scripts/book/tool.sh", name)[1].splitlines()[-1]
+    return output("bash", BOOK / "tool.sh", name).splitlines()[-1]
 
 
-@functools.cache
+@pytest.fixture(scope="module")
 def site():
-    status, printed = run(TUTORIALS / "book/build", SITE)
-    assert status == 0, printed
-    return printed.partition(":")[0]
+    """The build fails if a link or an excerpt leads nowhere."""
+    folder = Path(work_directory(), "any/long/path")
+    output(BOOK / "build", folder)
+    return folder
+
+
+@pytest.fixture
+def small_book():
+    """The folder Tutorials of a book with two pages."""
+    small = Path(work_directory(), "Tutorials")
+    shutil.copytree(BOOK, small / "scripts/book")
+    (small / "source").mkdir()
+    (small / "source/README.md").write_text("# Guide\n")
+    (small / "A.swift").write_text(SWIFT)
+    (small / "SUMMARY.md").write_text("[Start](README.md)\n\n- [Guide](source/README.md)\n")
+    return small
+
+
+def build_with(paragraph, book, *arguments):
+    (book / "README.md").write_text(f"# Start\n\n{paragraph}\n")
+    return run(book / "scripts/book/build", *arguments, PATH=f"{os.path.dirname(tool('mdbook'))}:{os.environ['PATH']}")
 
 
 def visit(browser, address):
@@ -76,54 +83,52 @@ def visit(browser, address):
     browser.wait_for(f"location.href === '{address}' && document.readyState === 'complete'")
 
 
-def declarations():
-    """An excerpt is one whole declaration with its comment."""
-    lines = SWIFT.split("\n")
+def test_an_excerpt_is_one_whole_declaration_with_its_comment():
+    excerpt, lines = runpy.run_path(str(BOOK / "excerpts.py"))["excerpt"], SWIFT.split("\n")
     for label, line, first, last in ("A.add(_ x:)", 4, 2, 10), ("add(to)", 12, 12, 12), ("size", 13, 13, 13), ("wide", 14, 14, 18):
-        wanted = line, "\n".join(text[4:] for text in lines[first - 1:last])
-        assert excerpts.excerpt(SWIFT, label) == wanted, f"{label}: {excerpts.excerpt(SWIFT, label)}"
+        assert excerpt(SWIFT, label) == (line, "\n".join(text[4:] for text in lines[first - 1:last])), label
 
 
-def mistakes():
-    """The build of a small book rejects each kind of mistake, and deletes no folder of the user's."""
-    small = WORK / "small/Tutorials"
-    shutil.copytree(TUTORIALS / "book", small / "book")
-    (small / "source").mkdir()
-    (small / "source/README.md").write_text("# Guide\n")
-    (small / "A.swift").write_text(SWIFT)
-    (small / "SUMMARY.md").write_text("[Start](README.md)\n\n- [Guide](source/README.md)\n")
-    path = f"{os.path.dirname(tool('mdbook'))}:{os.environ['PATH']}"
-    for paragraph, reason in {"[`wide`](A.swift)": "1 excerpts", **MISTAKES}.items():
-        (small / "README.md").write_text(f"# Start\n\n{paragraph}\n")
-        status, printed = run(small / "book/build", PATH=path)
-        assert bool(status) == (paragraph in MISTAKES) and reason in printed, f"{paragraph}: {printed}"
-    assert run(small / "book/build", small, PATH=path)[0] == 1 and (small / "A.swift").exists(), "it has emptied a folder with other files"
+@pytest.mark.programs
+@pytest.mark.parametrize("paragraph", MISTAKES, ids=MISTAKES.values())
+def test_the_build_rejects_a_mistake(small_book, paragraph):
+    status, printed = build_with(paragraph, small_book)
+    assert status == 1 and MISTAKES[paragraph] in printed, printed
 
 
-def pages():
-    built = site()
-    lessons = sorted(TUTORIALS.glob("[0-9][0-9]-*.md"))
-    labs = re.findall(r"(?m)^\| `([\w-]+)` .*\(\.\./(.*)\) \|$", (TUTORIALS / "labs/README.md").read_text())
-    assert len(lessons) >= 15 and len(labs) >= 11, "the lessons or the labs were not found"
-    for lesson, following in zip(lessons, [*(page.name for page in lessons[1:]), "source/README.md"]):
+@pytest.mark.programs
+def test_the_build_accepts_a_correct_book_but_empties_no_folder_with_other_files(small_book):
+    status, printed = build_with("[`wide`](A.swift)", small_book)
+    assert status == 0 and "1 excerpts" in printed, printed
+    assert build_with("[`wide`](A.swift)", small_book, small_book)[0] == 1
+    assert (small_book / "A.swift").exists()
+
+
+def test_each_lesson_begins_with_what_it_needs_and_ends_with_its_labs_and_the_next_lesson():
+    lessons = sorted(TUTORIALS.glob("lessons/[0-9][0-9]-*.md"))
+    labs = re.findall(r"(?m)^\| `([\w-]+)` .*\(\.\./lessons/(.*)\) \|$", (TUTORIALS / "labs/README.md").read_text())
+    assert len(lessons) >= 15 and len(labs) >= 11
+    for lesson, following in zip(lessons, [*(page.name for page in lessons[1:]), "../source/README.md"]):
         text = lesson.read_text()
         ending = text.rpartition("\n---\n")[2]
         assert "**You need:**" in text.partition("```")[0], f"{lesson.name} does not say what it needs"
         assert ending.endswith(f"({following})\n"), f"{lesson.name} does not end with a link to {following}"
         assert all(lab in ending for lab, page in labs if page == lesson.name), f"{lesson.name} does not end with its labs"
-    readme = (CHECKOUT / "README.md").read_text()
+
+
+@pytest.mark.programs
+def test_the_readme_is_short_and_its_links_lead_to_files_and_headings(site):
+    readme = Path(CHECKOUT, "README.md").read_text()
     assert len(readme.split()) < 450, "the README no longer fits on two screens"
     for path, heading in re.findall(r"\]\(([^)#]+)#?([^)]*)\)", readme):
-        assert (CHECKOUT / path).exists(), f"README.md: {path} does not exist"
+        assert Path(CHECKOUT, path).exists()
         if heading:
-            page = SITE / pathlib.Path(path).relative_to("Tutorials").with_suffix(".html")
-            assert f'id="{heading}"' in page.read_text(), f"README.md: {path} has no heading {heading}"
-    return built
+            page = site / Path(path.replace("README.md", "index.md")).relative_to("Tutorials").with_suffix(".html")
+            assert f'id="{heading}"' in page.read_text(), f"{path} has no heading {heading}"
 
 
-def guide():
-    """Each chapter has its parts, and the names in its text exist in the source."""
-    chapters = sorted({*TUTORIALS.glob("source/*.md")} - {TUTORIALS / "source/README.md"})
+def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_have():
+    chapters = [page for page in sorted(TUTORIALS.glob("source/*.md")) if page.name not in ("README.md", "modules.md")]
     assert len(chapters) == 10, f"{len(chapters)} chapters"
     for chapter in chapters:
         ours, _, theirs = chapter.read_text().partition("\n## In etcd\n")
@@ -133,18 +138,11 @@ def guide():
         assert not (stale := names - {*re.findall(r"\w+", code)}), f"{chapter.name} names {stale}, which its files do not have"
 
 
-def beginning():
-    """A lesson says at once that a program is missing, as after the README's first command."""
-    (WORK / "etcd").touch()
-    _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=str(WORK), TMPDIR=str(WORK))
-    assert re.findall(r"There is no (\w+)", printed) == ["etcdutl", "visualizer"], printed
-
-
-def reading():
-    """From the disk: the search, the next chapter, excerpts, copying, the dark theme, and a phone."""
-    site()
+@pytest.mark.browser
+def test_the_site_can_be_read_from_the_disk(site):
+    """The search, the next chapter, excerpts, copying, the dark theme, and a phone."""
     with Browser(1366, 768) as browser:
-        visit(browser, f"file://{SITE}/source/raft.html")
+        visit(browser, f"file://{site}/source/raft.html")
         assert "func grantsVote" in browser.text(".excerpt"), "the chapter on Raft lacks its excerpt"
         browser.click("#mdbook-search-toggle")
         browser.wait_for("document.activeElement.id === 'mdbook-searchbar'")
@@ -153,50 +151,46 @@ def reading():
         browser.wait_for("document.querySelector('#mdbook-searchresults-header').textContent.includes(\"'quorum'\")")
         assert "Disaster recovery" in browser.text("#mdbook-searchresults a"), "the search for `quorum` misses the lesson on it"
 
-        visit(browser, f"file://{SITE}/01-first-keys.html")
+        visit(browser, f"file://{site}/lessons/01-first-keys.html")
         assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 5, "commands have no buttons to copy them"
         assert browser.text(".mobile-nav-chapters.next") == "2. A cluster of three →", "the arrow does not name the next lesson"
         browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
         browser.resize(375, 667)
-        for page in ("index", "09-backup-and-restore", "source/mvcc", "differences"):
-            visit(browser, f"file://{SITE}/{page}.html")
+        for page in ("index", "lessons/09-backup-and-restore", "source/mvcc", "reference/differences"):
+            visit(browser, f"file://{site}/{page}.html")
             assert browser.evaluate("document.documentElement.matches('.navy')"), f"{page} is not dark"
             assert browser.evaluate("[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"), \
                 f"{page} is wider than a phone"
 
 
-def players():
-    """From a web server: what is embedded in a page runs."""
-    site()
-    handler = type("Quiet", (http.server.SimpleHTTPRequestHandler,), {"log_message": lambda *_: None})
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(handler, directory=WORK)) as host, Browser(1366, 768) as browser:
-        threading.Thread(target=host.serve_forever, daemon=True).start()
-        root = f"http://127.0.0.1:{host.server_port}/any/long/path/"
+@pytest.mark.browser
+def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
+    root = f"{serve_folder(site.parents[2])}/any/long/path/"
+    with Browser(1366, 768) as browser:
         visit(browser, f"{root}index.html")
         frame = "document.querySelector('.player iframe').contentDocument"
         browser.wait_for(f"{frame}?.querySelectorAll('.member').length === 3")
         assert browser.evaluate("[...document.querySelectorAll('.first-screen iframe, .entrances li')]"
                                 ".filter((node) => node.getBoundingClientRect().bottom <= innerHeight).length") == 5, \
             "the cluster and the four entrances are not on the first screen"
-        visit(browser, f"{root}learn-raft.html")
+        visit(browser, f"{root}raft/learn-raft.html")
         browser.wait_for("Boolean(document.querySelector('.player iframe').src)")
         assert browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, "stories load long before they are seen"
-        visit(browser, f"{root}04-elections.html")
+        visit(browser, f"{root}lessons/04-elections.html")
         browser.evaluate("document.querySelector('.player iframe').scrollIntoView()")
         state = f"{frame}?.body?.dataset"
         browser.wait_for(f"{state}?.state === 'ready' && {state}.story === 'election'")
         browser.evaluate(f"{frame}.querySelector('#next').click()")
         browser.wait_for(f"{state}.state === 'ready' && {state}.step === '2'")
-        visit(browser, f"{root}replays.html")
+        visit(browser, f"{root}raft/replays.html")
         browser.evaluate("document.querySelector('.replay iframe').scrollIntoView()")
         browser.wait_for("Boolean(document.querySelector('.replay iframe').contentWindow.viewer)")
         outside = [address for address in browser.requests if not address.startswith((root, "data:", "blob:", "about:"))]
         assert not outside, f"requests outside of the site: {outside}"
-        host.shutdown()
 
 
-def stories():
-    """Each story, challenge and sandbox that a page links to exists in the published cluster.html."""
+@pytest.mark.browser
+def test_each_story_that_a_page_links_to_exists_in_the_published_page():
     addresses = sorted({address for page in TUTORIALS.rglob("*.md") for address in re.findall(r"/cluster\.html#([^)]+)\)", page.read_text())})
     with Browser(800, 600) as browser:
         visit(browser, f"file://{CHECKOUT}/Visualizer/Pictures/cluster.html#stories")
@@ -210,36 +204,31 @@ def stories():
     assert len(addresses) >= 10 and failed == ["story=none"], f"these lead nowhere: {failed}"
 
 
-def workflows():
-    """actionlint accepts them, and each step is one script that a test runs."""
-    files = sorted((CHECKOUT / ".github/workflows").glob("*.yml"))
-    status, printed = run(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
-    assert status == 0 and len(files) == 3, printed
-    tested = r"bash (\.ci/run|Tutorials/install\.sh|Tutorials/operations/release\.sh)|python3 Tutorials/(book/build|package/document)"
+@pytest.mark.programs
+def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
+    files = sorted(Path(CHECKOUT, ".github/workflows").glob("*.yml"))
+    assert len(files) >= 3
+    output(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
+    tested = (r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
+              r"|python3 Tutorials/(scripts/book/build|reference/package/document)")
     for file in files:
         for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):
             assert re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`"
 
 
-def downloads():
-    """Without micromamba, a program comes from its makers, and only with the right checksum."""
-    script = (TUTORIALS / "book/tool.sh").read_text()
+def test_without_micromamba_a_tool_comes_from_its_makers_and_only_with_the_right_checksum():
+    script = (BOOK / "tool.sh").read_text()
     release, checksum = re.search(rf"(?m)^mdbook-{os.uname().machine} +(\S+) +(\w+)", script).groups()
-    folder = WORK / "downloads"
+    folder = Path(work_directory())
     (folder / release).parent.mkdir(parents=True)
     for name, line in ("mdbook", "echo another version"), ("micromamba", "exit 1"):
         (folder / name).write_text(f"#!/bin/sh\n{line}\n")
         (folder / name).chmod(0o755)
-    run("tar", "-czf", folder / release, "-C", folder, "mdbook")
+    output("tar", "-czf", folder / release, "-C", folder, "mdbook")
     variables = {"PATH": f"{folder}:{os.environ['PATH']}", "ETCD_TOOLS": f"{folder}/tools", "ETCD_TOOL_DOWNLOADS": f"file://{folder}"}
     installed = folder / "tools/mdbook/bin/mdbook"
-    status, printed = run("bash", "Tutorials/scripts/book/tool.sh", "mdbook", **variables)
+    status, printed = run("bash", BOOK / "tool.sh", "mdbook", **variables)
     assert status == 1 and "wrong checksum" in printed and not installed.exists(), printed
-    (folder / "tool.sh").write_text(script.replace(checksum, run("sha256sum", folder / release)[1].split()[0]))
+    (folder / "tool.sh").write_text(script.replace(checksum, output("sha256sum", folder / release).split()[0]))
     status, printed = run("bash", folder / "tool.sh", "mdbook", **variables)
     assert status == 0 and str(installed) in printed and os.access(installed, os.X_OK), printed
-
-
-if __name__ == "__main__":
-    results.run_all([declarations, mistakes, pages, guide, beginning, reading, players, stories, workflows, downloads])
-    results.finish()

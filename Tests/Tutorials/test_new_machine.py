@@ -1,7 +1,5 @@
 """test_new_machine.py: the README's first command on machines without Swift, Linux or root rights.
 
-    python3 test_new_machine.py    needs the programs in .build/release
-
 A web server on this machine takes the place of swift.org. Its toolchain is signed with a key of this test, and its
 `swift build` copies the programs that exist already. Everything else is real: the scripts, the downloads, the
 signatures, and at the end a cluster. The scripts run in a copy of the checkout, and `PATH` has all programs of this
@@ -14,26 +12,30 @@ import re
 import shutil
 import subprocess
 import tarfile
-import threading
+import tempfile
+from pathlib import Path
 
-from harness import results
-from harness.servers import CHECKOUT, PROGRAMS, work_directory
+import pytest
+from tutorials import TUTORIALS, run
 
-WORK = work_directory()
-HOME = os.path.join(WORK, "checkout")
+from harness.servers import BUILT, CHECKOUT, work_directory
+from harness.web_server import serve
+
+pytestmark = pytest.mark.programs
+
 RELEASE = "swift-6.3.1-RELEASE"
 #: What the downloaded `swift` does.
 SWIFT = f"""#!/bin/sh
 case $1 in
     --version) echo 'Swift version 6.3.1 (swift-6.3.1-RELEASE)' ;;
-    build) mkdir -p .build && ln -s {os.path.dirname(PROGRAMS["ours"])} .build/release ;;
+    build) mkdir -p .build && ln -s {BUILT} .build/release ;;
 esac
 """
+OTHER_WAYS = "quickstart.sh --archive FILE", "Reopen in Container"
 
 
 class Site(http.server.BaseHTTPRequestHandler):
     """Sends the files in `files`, whatever their folder is. Ends each connection after `limit` bytes."""
-    files, limit, requests = {}, None, []
 
     def log_message(self, *_):
         pass
@@ -55,20 +57,6 @@ class Site(http.server.BaseHTTPRequestHandler):
             self.wfile.write(body if ending != ".tar.gz" else body[:self.limit])
 
 
-def gpg(home, *arguments, data=b""):
-    os.makedirs(home, mode=0o700, exist_ok=True)
-    return subprocess.run(["gpg", "--homedir", home, "--batch", "--quiet", "--passphrase", "", "--pinentry-mode", "loopback", *arguments],
-                          input=data, capture_output=True, check=True).stdout
-
-
-def new_key(name):
-    """Creates a key. Returns its folder, its public part and its fingerprint."""
-    home = os.path.join(WORK, name)
-    gpg(home, "--quick-generate-key", name, "ed25519", "sign", "never")
-    fingerprint = re.search(rb"fpr:+(\w+):", gpg(home, "--with-colons", "--list-keys"))[1].decode()
-    return home, gpg(home, "--armor", "--export"), fingerprint
-
-
 def toolchain():
     """An archive as swift.org has it. It is large enough for an interrupted download."""
     packed = io.BytesIO()
@@ -80,113 +68,109 @@ def toolchain():
     return packed.getvalue()
 
 
+@pytest.fixture(scope="module")
+def release():
+    """The files of a signed release, the fingerprint of its key, and a certificate that revokes this key."""
+    home, archive = work_directory(), toolchain()
+
+    def gpg(*arguments, data=b""):
+        return subprocess.run(["gpg", "--homedir", home, "--batch", "--quiet", "--passphrase", "", "--pinentry-mode", "loopback", *arguments],
+                              input=data, capture_output=True, check=True).stdout
+
+    gpg("--quick-generate-key", "release", "ed25519", "sign", "never")
+    fingerprint = re.search(rb"fpr:+(\w+):", gpg("--with-colons", "--list-keys"))[1].decode()
+    files = {".tar.gz": archive, ".tar.gz.sig": gpg("--detach-sign", data=archive), ".asc": gpg("--armor", "--export")}
+    subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
+    # gpg has prepared it, with a colon so that it is not used by mistake.
+    return files, fingerprint, Path(home, f"openpgp-revocs.d/{fingerprint}.rev").read_bytes().split(b"\n:")[1]
+
+
+@pytest.fixture(autouse=True)
+def site(release, monkeypatch):
+    """Takes the place of swift.org for one test, which may change its files."""
+    files, fingerprint, revocation = release
+    site = type("Site", (Site,), {"files": dict(files), "limit": None, "requests": [], "revocation": revocation})
+    address = serve(site)
+    for name, value in {"SWIFT_DOWNLOADS": address, "SWIFT_KEY": f"{address}/key.asc", "SWIFT_FINGERPRINT": fingerprint}.items():
+        monkeypatch.setenv(name, value)
+    return site
+
+
 class Machine:
     """Runs the scripts of a new checkout. `programs` are scripts that replace programs of this machine."""
+
     def __init__(self, system="ID=debian\nVERSION_CODENAME=bookworm\n", is_root=True, **programs):
-        shutil.rmtree(HOME, ignore_errors=True)
-        os.makedirs(f"{HOME}/bin")
-        shutil.copytree(f"{CHECKOUT}/Tutorials", f"{HOME}/Tutorials", ignore=shutil.ignore_patterns("labs", "__pycache__"))
-        shutil.copy(f"{CHECKOUT}/Package.swift", HOME)
-        for folder in os.environ["PATH"].split(":"):
-            for name in os.listdir(folder) if os.path.isdir(folder) else []:
-                if name not in ("swift", "sudo", *programs) and not os.path.lexists(f"{HOME}/bin/{name}"):
-                    os.symlink(f"{folder}/{name}", f"{HOME}/bin/{name}")
+        self.home = home = Path(tempfile.mkdtemp(dir=work_directory()))
+        for folder in home, home.parent:
+            folder.chmod(0o755)  # for the user without root rights
+        shutil.copytree(TUTORIALS, home / "Tutorials", ignore=shutil.ignore_patterns("labs", "__pycache__"))
+        shutil.copy(f"{CHECKOUT}/Package.swift", home)
+        (home / "bin").mkdir()
         # All packages are installed, unless the test replaces this program.
         for name, text in {"dpkg_query": "echo install ok installed", **programs}.items():
-            path = f"{HOME}/bin/{name.replace('_', '-')}"
-            if os.path.lexists(path):
-                os.remove(path)
-            with open(path, "w") as file:
-                file.write(f"#!/bin/sh\n{text}\n")
-            os.chmod(path, 0o755)
-        with open(f"{HOME}/os-release", "w") as file:
-            file.write(system)
+            script = home / "bin" / name.replace("_", "-")
+            script.write_text(f"#!/bin/sh\n{text}\n")
+            script.chmod(0o755)
+        for folder in filter(os.path.isdir, os.environ["PATH"].split(":")):
+            for name in {*os.listdir(folder)} - {"swift", "sudo", *os.listdir(home / "bin")}:
+                os.symlink(f"{folder}/{name}", home / "bin" / name)
+        (home / "os-release").write_text(system)
         # /etc/os-release is another file for these processes only.
         self.command = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"]), "bash", "-c",
-                        f'mount --bind {HOME}/os-release /etc/os-release && exec "$@"', "-"]
+                        f'mount --bind {home}/os-release /etc/os-release && exec "$@"', "-"]
         if not is_root:
             self.command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
 
-    def run(self, script="install.sh", **variables):
-        """Returns the exit status and the output."""
-        result = subprocess.run([*self.command, "bash", f"Tutorials/{script}"], cwd=HOME, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True, timeout=120, env={**os.environ, **ADDRESSES, "PATH": f"{HOME}/bin", **variables})
-        return result.returncode, result.stdout
+    def expect(self, script, status, *texts, **variables):
+        """Runs a script, which must end with this status and print these texts."""
+        actual, printed = run(*self.command, "bash", f"Tutorials/{script}", folder=self.home, PATH=f"{self.home}/bin", **variables)
+        assert (actual, [text for text in texts if text not in printed]) == (status, []), printed
 
 
-def expect(result, status, *texts):
-    assert result[0] == status and all(text in result[1] for text in texts), f"expected {status} and {texts}, and got {result[0]}:\n{result[1]}"
-
-
-# ---- Scenarios
-
-def interrupted():
-    """An interrupted download is not used, and the next attempt continues it."""
+def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(site):
     machine = Machine("ID=linuxmint\nVERSION_CODENAME=wilma\nUBUNTU_CODENAME=noble\n")
-    Site.limit = 1_000_000
-    expect(machine.run(), 1, "(3 MB) from", "delete this folder", "the download was interrupted. Run the same command again")
-    assert not os.path.exists(f"{HOME}/.toolchain/usr"), "a part of a toolchain was unpacked"
-    Site.limit = None
-    Site.requests.clear()
-    expect(machine.run(), 0, "The signature is correct")
-    path = f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz"
-    assert ("GET", path, 1_000_000) in Site.requests, f"the second attempt should continue after 1,000,000 bytes of {path}: {Site.requests}"
-    assert os.listdir(f"{HOME}/.toolchain") == ["usr"], "the download should be removed"
-    Site.requests.clear()
-    expect(machine.run(), 0, "Everything is installed")
-    assert not Site.requests, "a toolchain that exists should not be downloaded again"
+    site.limit = 1_000_000
+    machine.expect("scripts/install.sh", 1, "(3 MB) from", "delete this folder", "the download was interrupted. Run the same command again")
+    assert not (machine.home / ".toolchain/usr").exists()
+    site.limit = None
+    site.requests.clear()
+    machine.expect("scripts/install.sh", 0, "The signature is correct")
+    assert ("GET", f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz", 1_000_000) in site.requests
+    assert os.listdir(machine.home / ".toolchain") == ["usr"], "the download should be removed"
+    site.requests.clear()
+    machine.expect("scripts/install.sh", 0, "Everything is installed")
+    assert not site.requests, "a toolchain that exists should not be downloaded again"
 
 
-def changed():
-    """A toolchain that was changed on its way is deleted. The installed `swift` is too old."""
-    machine = Machine(swift="echo 'Swift version 6.2.4 (swift-6.2.4-RELEASE)'")
-    original = Site.files[".tar.gz"]
-    Site.files[".tar.gz"] = original[:-9] + bytes([original[-9] ^ 1]) + original[-8:]
-    expect(machine.run(), 1, "BAD signature", "nothing in it was executed")
-    Site.files[".tar.gz"] = original
-    assert os.listdir(f"{HOME}/.toolchain") == [], "nothing of it should remain"
+def test_a_toolchain_that_was_changed_on_its_way_is_deleted(site):
+    """The machine has a `swift`, which is too old."""
+    machine, original = Machine(swift="echo 'Swift version 6.2.4 (swift-6.2.4-RELEASE)'"), site.files[".tar.gz"]
+    site.files[".tar.gz"] = original[:-9] + bytes([original[-9] ^ 1]) + original[-8:]
+    machine.expect("scripts/install.sh", 1, "BAD signature", "nothing in it was executed")
+    assert os.listdir(machine.home / ".toolchain") == []
 
 
-def other_key():
-    """A correct signature is not accepted if its key is not the one of swift.org, or if it was revoked."""
-    expect(Machine().run(SWIFT_FINGERPRINT="52BB7E3DE28A71BE22EC05FFEF80A866B47A981F"), 1, "the signature of the toolchain is wrong")
-    key = Site.files[".asc"]
-    Site.files[".asc"] = key + REVOCATION
-    expect(Machine().run(), 1, "revoked", "the signature of the toolchain is wrong")
-    Site.files[".asc"] = key
+def test_a_correct_signature_with_another_key_is_refused():
+    Machine().expect("scripts/install.sh", 1, "the signature of the toolchain is wrong", SWIFT_FINGERPRINT="52BB7E3DE28A71BE22EC05FFEF80A866B47A981F")
 
 
-def other_systems():
-    """Without Linux, a known distribution or root rights, there is an explanation of what works there."""
-    ways = "quickstart.sh --archive FILE", "Reopen in Container"
-    expect(Machine(uname="echo Darwin").run("quickstart.sh"), 1, "this is Darwin", *ways)
-    expect(Machine("ID=fedora\nVERSION_ID=43\n").run("quickstart.sh"), 1, "on Debian 12, Ubuntu 22.04 and Ubuntu 24.04", *ways)
-    expect(Machine(is_root=False, swift="echo 'Swift version 6.3.1'", dpkg_query="exit 1").run("quickstart.sh"), 1,
-           "only root can install them: libuv1-dev", *ways)
+def test_a_correct_signature_with_a_revoked_key_is_refused(site):
+    site.files[".asc"] += site.revocation
+    Machine().expect("scripts/install.sh", 1, "revoked", "the signature of the toolchain is wrong")
 
 
-def complete():
-    """The first command on a machine without Swift installs it, and ends with the pictures of an election."""
-    machine = Machine()
-    expect(machine.run("quickstart.sh"), 0, f"{RELEASE}-debian12.tar.gz", "No confirmed write was lost", ".build/release/playground", "export PATH=")
+def test_without_linux_the_first_command_explains_other_ways():
+    Machine(uname="echo Darwin").expect("quickstart.sh", 1, "this is Darwin", *OTHER_WAYS)
 
 
-def main():
-    global ADDRESSES, REVOCATION
-    os.chmod(WORK, 0o711)
-    home, public, fingerprint = new_key("release")
-    Site.files = {".tar.gz": toolchain(), ".asc": public}
-    Site.files[".tar.gz.sig"] = gpg(home, "--detach-sign", data=Site.files[".tar.gz"])
-    with open(f"{home}/openpgp-revocs.d/{fingerprint}.rev", "rb") as file:
-        REVOCATION = file.read().split(b"\n:")[1]  # gpg has prepared it, with a colon so that it is not used by mistake
-    subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Site)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    site = f"http://127.0.0.1:{server.server_port}"
-    ADDRESSES = {"SWIFT_DOWNLOADS": site, "SWIFT_KEY": f"{site}/key.asc", "SWIFT_FINGERPRINT": fingerprint}
-    results.run_all([interrupted, changed, other_key, other_systems, complete])
-    results.finish()
+def test_on_an_unknown_distribution_the_first_command_explains_other_ways():
+    Machine("ID=fedora\nVERSION_ID=43\n").expect("quickstart.sh", 1, "on Debian 12, Ubuntu 22.04 and Ubuntu 24.04", *OTHER_WAYS)
 
 
-if __name__ == "__main__":
-    main()
+def test_without_root_rights_the_first_command_explains_other_ways():
+    machine = Machine(is_root=False, swift="echo 'Swift version 6.3.1'", dpkg_query="exit 1")
+    machine.expect("quickstart.sh", 1, "only root can install them: libuv1-dev", *OTHER_WAYS)
+
+
+def test_without_swift_the_first_command_installs_it_and_runs_a_cluster():
+    Machine().expect("quickstart.sh", 0, f"{RELEASE}-debian12.tar.gz", "No confirmed write was lost", ".build/release/playground", "export PATH=")

@@ -15,7 +15,7 @@
 //
 // The module is pure. It reaches the processes through `Programs`, which the program `examiner` provides.
 //
-// SHOWN BY   test_students.py
+// SHOWN BY   test_correct_students.py, test_student_mistakes.py
 // READ NEXT  Stage.swift
 
 import JSON

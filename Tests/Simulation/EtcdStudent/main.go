@@ -1,4 +1,4 @@
-// main.go: etcd's Raft library as a student's program, for test_students.py.
+// main.go: etcd's Raft library as a student's program, for test_correct_students.py.
 //
 // Each message carries the library's own message in the field `raw`, and shows the examiner what the protocol asks for.
 // Heartbeats are of the type `other`. Timers belong to the examiner, so the library never ticks as a follower.

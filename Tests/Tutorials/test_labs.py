@@ -1,0 +1,48 @@
+"""test_labs.py: the labs accept their solutions and name each typical mistake, and a teacher sees the results of a class."""
+import re
+from pathlib import Path
+
+import pytest
+from tutorials import EXAM_LABS, KUBERNETES_LABS, LABS, RECOVERY_LABS, TUTORIALS, check_lab, run
+
+from harness.servers import at_end, work_directory
+
+pytestmark = pytest.mark.slow
+
+
+def labs(*arguments, program=TUTORIALS / "labs/labs", folder="."):
+    return run(program, *arguments, folder=Path(work_directory(), folder))[1]
+
+
+# A lab chooses its ports itself, and could take one that another test has reserved.
+@pytest.mark.own_network
+@pytest.mark.parametrize("lab", [name for name in LABS if name not in RECOVERY_LABS + EXAM_LABS + KUBERNETES_LABS])
+def test_a_lab_accepts_solutions_and_names_mistakes(lab):
+    check_lab(lab)
+
+
+@pytest.fixture
+def classroom():
+    for student in "anna", "ben":
+        Path(work_directory(), student).mkdir()
+        labs("start", "linearizable-or-not", "--student", student, folder=student)
+    return work_directory()
+
+
+def test_the_teachers_table_has_all_students(classroom):
+    assert re.findall(r"(?m)^(\w+) +linearizable-or-not +0  no answer$", labs("check", "--all", classroom)) == ["anna", "ben"]
+
+
+def test_a_terminal_that_uses_one_lab_cannot_delete_another(classroom):
+    assert "still uses the lab in" in labs("reset", program=f"{classroom}/anna/linearizable-or-not/bin/labs", folder="ben/linearizable-or-not")
+
+
+def test_the_teachers_table_keeps_the_last_result_of_a_stopped_lab():
+    at_end(labs, "stop", "lost-disk")
+    # This lab begins with one of three servers stopped. The table checks it, because the others run.
+    labs("start", "lost-disk", "--student", "anna")
+    assert labs("check", "--all", ".").endswith(" 0  no answer\n")
+    labs("stop", "lost-disk")
+    Path(work_directory(), "lost-disk/answers.txt").write_text("prediction: yes\n")
+    assert "a member is not running" in labs("check", "lost-disk")
+    assert labs("check", "--all", ".").endswith(" 0  no answer (stopped)\n")

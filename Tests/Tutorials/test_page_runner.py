@@ -1,0 +1,105 @@
+"""test_page_runner.py: Tutorials/scripts/run notices a page that does not show what happens. Each small page here has at most one mistake."""
+import os
+import socket
+import subprocess
+from pathlib import Path
+
+import pytest
+from tutorials import TUTORIALS, run
+
+from harness.members import wait_for
+from harness.servers import BUILT, CHECKOUT, free_ports, work_directory
+
+RUNNER = TUTORIALS / "scripts/run"
+BEGINNING = "```sh run\nsource Tutorials/scripts/begin.sh\n```\n"
+
+#: A page without its beginning, and a part of the reason why it must fail; None if it must pass.
+SMALL_PAGES = {
+    "equal output": ("```sh run\necho a; echo b >&2\n```\n```output\na\nb\n```\n```sh run\nfalse\necho $?\n```\n```output\n1\n```", None),
+    "different output": ("```sh run\necho a\n```\n```output\nb\n```", "+a"),
+    "missing output": ("```sh run\necho a\n```", "+a"),
+    "more output": ("```sh run\ntrue\n```\n```output\na\n```", "-a"),
+    "dots are no wildcard": ("```sh run\nseq 3\n```\n```output\n1\n...\n```", "+2"),
+    "each placeholder": ("```sh run\necho 8e9e05c 2026-12-20T03:17:31.322Z 1.5ms 20 kB 2379\n```\n```output\n"
+                         "<id> <time> <duration> <size> <port>\n```", None),
+    "a placeholder for another value": ("```sh run\necho blue\n```\n```output\n<duration>\n```", "+blue"),
+    "a server and its default port": ("```sh run\netcd &> log &\nready log\netcdctl put a 1\nkill %1\nwait\n```\n```output\nOK\n```", None),
+    "a server that cannot start": ("```sh run\netcd --listen-client-urls=http://localhost:2379 &> log &\nready log\n```",
+                                   "--advertise-client-urls is required"),
+    "a port for outgoing connections": ("```sh run\ntrue http://127.0.0.1:42380\n```", "Use a port below 32768"),
+    "a server without `ready`": ("```sh run\netcd --name a \\\n  --data-dir a &> a.log &\nready b.log\n```", "wait with `ready LOG`"),
+    "the log of an old server": ("```sh run\necho ready to serve client requests > log\n(sleep 0.3; exec etcd &> log) &\nready log\n"
+                                 "curl -s localhost:2379/version | grep -c etcdserver\n```\n```output\n1\n```", None),
+    "the timeline of a server": ("```sh run\netcd --trace-dir t &> log &\nready log\netcdctl put a 1\nkill %1; wait\n```",
+                                 "default receives the request: put a"),
+    "the logs of a playground": ("```sh run\nplayground start --tag a | grep -c ok\n```\n```output\n4\n```", "--- n3/log"),
+    "waiting": ("```sh run\n(sleep 0.3; echo z >f) &\n```\n```sh run\nrepeat_until z cat f\n```\n```output\nz\n```", None),
+    "no waiting": ("```sh run\n(sleep 60; echo a >f) &\ncat f\n```\n```output\na\n```", "No such file"),
+    "a job that has ended": ("```sh run\ntrue &\nsleep 0.1; wait\n```\n```sh run\nwait %1\n```", "no such job"),
+    "commands of several lines": ("```sh run\necho 'a\nb' \\\n  c\n```\n```output\na\nb c\n```\n```sh run\ncat <<END\nd\nEND\n```\n"
+                                  "```output\nd\n```", None),
+    "a file": ("`x/a.yml`:\n```yaml file=x/a.yml\na: 1\n```", None),
+    "a file that is not ready": ("`x/a.yml`:\n```yaml file=x/a.yml\na: 2\n```", "is different"),
+    "output without commands": ("```text\n```\n```output\na\n```", "no commands before this output"),
+    "a file without a name": ("```yaml file=a.yml\na: 1\n```", "does not say that this file is `a.yml`"),
+    "a broken link": ("[a](no-file.md)", "leads nowhere"),
+    "a missing heading": (f"[a]({CHECKOUT}/README.md#no-such-heading)", "has no heading #no-such-heading"),
+    "a heading": (f"# It's *here* (now)\n[a]({CHECKOUT}/README.md#try-it) [b](#its-here-now)", None),
+    "an unknown demo": ("`visualizer demo election`, `demo no-such-demo`", "has no demo no-such-demo"),
+    "a symbol": (f"[`Raft.noSuchSymbol`]({CHECKOUT}/README.md)", "does not contain `noSuchSymbol`"),
+    "quoted source": (f"```swift from={CHECKOUT}/README.md\nlet no = 1\n```", "are not in"),
+    "an old picture": ("```sh run\nmkdir Pictures; echo a >Pictures/no-such.svg\n```", "out of date"),
+    "a paused process": ("```sh run\nsleep 9 &\nkill -STOP %1; sleep 0.1; echo a\necho b\nkill -CONT %1\n```\n```output\na\nb\n```", None),
+    "a process that does not end": ("```sh run\nsetsid sleep 98765 &\n```", None),
+    # A bash that is just starting looks like this, and a page without commands ends at that moment.
+    "a shell without variables": ("```sh run\nexec env -i bash -c 'printf \"\\0\"; exec sleep 98765'\n```", None),
+    "a picture that is not drawn": ("![a](page/none.svg)", "no command of it draws"),
+}
+
+
+def write(name, text):
+    file = Path(work_directory(), name)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(text)
+    return file
+
+
+def a_process_sleeps():
+    return run("pgrep", "-f", "^sleep 98765")[0] == 0
+
+
+@pytest.mark.parametrize("name", SMALL_PAGES)
+def test_a_small_page_fails_only_for_its_mistake_and_leaves_no_process(name):
+    text, reason = SMALL_PAGES[name]
+    write("page/x/a.yml", "a: 1\n")
+    status, printed = run(RUNNER, write("page.md", f"{BEGINNING}{text}\n"))
+    assert (status == 0) == (reason is None) and (reason or "") in printed, printed
+    assert not a_process_sleeps()
+
+
+def test_a_page_without_its_beginning_fails():
+    assert "the first command must be" in run(RUNNER, write("page.md", "```sh run\ntrue\n```\n"))[1]
+
+
+def test_the_processes_of_a_page_end_if_the_runner_is_killed():
+    page = write("page.md", BEGINNING + "```sh run\nsetsid sleep 98765 &\nsleep 100\n```\n")
+    with subprocess.Popen([RUNNER, page], env={**os.environ, "ETCD_PROGRAMS": BUILT}) as runner:
+        wait_for(a_process_sleeps, "the start of the page's process")
+        runner.kill()
+    wait_for(lambda: not a_process_sleeps(), "the end of the page's process")
+
+
+def test_without_a_network_of_its_own_a_page_names_the_port_that_is_not_free():
+    port, = free_ports(1)
+    page = write("page.md", f"{BEGINNING}```sh run\necho http://localhost:{port}\n```\n```output\nhttp://localhost:{port}\n```\n")
+    write("unshare", "#!/bin/sh\nexit 1\n").chmod(0o755)
+    with socket.socket() as busy:
+        busy.bind(("127.0.0.1", port))
+        status, printed = run(RUNNER, page, PATH=f"{work_directory()}:{os.environ['PATH']}")
+    assert status == 1 and f"port {port}, which the page uses, is not free" in printed, printed
+
+
+def test_a_lesson_says_at_once_which_programs_are_missing():
+    folder = str(write("etcd", "").parent)
+    _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=folder, TMPDIR=folder)
+    assert [line.split()[3] for line in printed.splitlines() if line.startswith("There is no")] == ["etcdutl", "visualizer"]
