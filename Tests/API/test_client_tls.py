@@ -1,9 +1,6 @@
 """test_client_tls.py: TLS works with our server as with etcd, and its error messages say more.
 
-    python3 test_client_tls.py                          etcdctl 3.4 and 3.5, with etcd and with our server
-    python3 test_client_tls.py --versions 3.5 --show    one version; also prints its output with the first server
-
-Like in test_etcdctl_output.py, each line of client_tls.txt runs with two servers, and the output must be equal. Here the
+As in test_etcdctl_output.py, each line of client_tls.txt runs with two servers, and the output must be equal. Here the
 servers use TLS. The script configures them with these commands:
 
     servers FLAGS         restarts both servers with these flags, on the same data. CERTS is a folder of certificates,
@@ -17,33 +14,33 @@ servers use TLS. The script configures them with these commands:
 
 `as NAME COMMAND` runs a command with that client certificate, `anonymous COMMAND` without one.
 """
-import argparse
-import os
 import re
 import shutil
-import signal
 import ssl
-import subprocess
 import tempfile
-import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import grpc
+import pytest
 
-from harness import differences, results
-from harness.members import wait_for
+from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDUTL, GRPC_OPTIONS, IDENTITY, Server, certificates, work_directory
-from etcdctl_output import VERSIONS, WORDS, describe, script
+from harness.shell import ORIGINALS, PATIENT, Shell, fail_if_any, script
+
+pytestmark = [pytest.mark.etcd, pytest.mark.slow]
+SCRIPT = Path(__file__).with_name("client_tls.txt")
+MISTAKES = [line.text.removeprefix("mistake ").split(" ; ") for line in script(SCRIPT) if line.text.startswith("mistake ")]
 
 #: Functions that the lines of the script can use. A client that is rejected tries again until its timeout.
-MORE_WORDS = WORDS + r"""
-export ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
+FUNCTIONS = r"""
 # Runs a client with a short timeout. If that ends before the server has accepted or rejected it, the client gets more time.
 briefly() {
     local seconds status
     for seconds in 2 8 32; do
-        ETCDCTL_COMMAND_TIMEOUT=${seconds}s ETCDCTL_DIAL_TIMEOUT=${seconds}s "$@" 2>../errors; status=$?
+        # The original's `get` and `put` start their timer before they read the variable, so this needs the flag.
+        (unset ETCDCTL_COMMAND_TIMEOUT; ETCDCTL_DIAL_TIMEOUT=${seconds}s "$@" --command-timeout=${seconds}s) 2>../errors; status=$?
         grep -q 'balancer error' ../errors || ! grep -qi 'deadline \?exceeded' ../errors && break
     done
     cat ../errors >&2; return $status
@@ -58,24 +55,24 @@ hello() { timeout 60 openssl s_client -connect "$PLACE" -CAfile "$CERTS/ca.pem" 
 
 
 class SecureServer(Server):
-    """A server whose clients use TLS."""
+    """A server whose clients use TLS. It has its own copy of the certificates, because the script changes them."""
 
-    certificates = ""
+    def __init__(self, kind, originals, flags=()):
+        super().__init__(kind, flags=flags)
+        self.certificates = shutil.copytree(originals, tempfile.mkdtemp(dir=work_directory()), dirs_exist_ok=True)
 
     def command(self):
         flags = [flag.replace("CERTS", self.certificates).replace("PORT", str(self.client_port)) for flag in self.flags]
-        return [self.program] + [flag for flag in IDENTITY if "client" not in flag] + [
-            f"--data-dir={self.directory}",
-            f"--listen-client-urls=https://127.0.0.1:{self.client_port}",
-            f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
-        ] + ([] if "advertise" in " ".join(flags) else ["--advertise-client-urls=https://127.0.0.1:2379"]) + flags + (["--unsafe-no-fsync"] if self.kind == "real" else [])
+        if "advertise" not in " ".join(flags):
+            flags.append("--advertise-client-urls=https://127.0.0.1:2379")
+        if self.kind == "real":
+            flags.append("--unsafe-no-fsync")
+        return [self.program, *(flag for flag in IDENTITY if "client" not in flag), f"--data-dir={self.directory}",
+                f"--listen-client-urls=https://{self.address}", f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}", *flags]
 
     def direct_channel(self):
-        def read(name):
-            with open(os.path.join(self.certificates, name), "rb") as file:
-                return file.read()
-        credentials = grpc.ssl_channel_credentials(read("ca.pem"), read("alice.key"), read("alice.pem"))
-        return grpc.secure_channel(f"127.0.0.1:{self.client_port}", credentials, GRPC_OPTIONS)
+        files = (Path(self.certificates, name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem"))
+        return grpc.secure_channel(self.address, grpc.ssl_channel_credentials(*files), GRPC_OPTIONS)
 
     def wait_until_ready(self, patience=120):
         if "--auto-tls" in self.flags:
@@ -86,142 +83,64 @@ class SecureServer(Server):
 
     def is_healthy(self):
         try:
-            context = ssl._create_unverified_context()
-            return urllib.request.urlopen(f"https://127.0.0.1:{self.client_port}/health", context=context, timeout=5).status == 200
+            with urllib.request.urlopen(f"https://{self.address}/health", context=ssl._create_unverified_context(), timeout=5) as reply:
+                return reply.status == 200
         except OSError:
             return False
 
+    def has_logged(self, pattern):
+        return re.search(pattern.replace("CERTS", self.certificates), Path(self.log).read_text(errors="replace"))
 
-class Setup:
-    """A server, a version of etcdctl and a working directory."""
 
-    def __init__(self, kind, version, origin):
-        self.folder = tempfile.mkdtemp(dir=work_directory())
-        self.certificates = os.path.join(self.folder, "certificates")
-        shutil.copytree(origin, self.certificates)
-        for folder in ("bin", "here"):
-            os.mkdir(os.path.join(self.folder, folder))
-        for name, program in (("etcdctl", VERSIONS[version]), ("etcdutl", ETCDUTL)):
-            os.symlink(program, os.path.join(self.folder, "bin", name))
-        self.server = SecureServer(kind, name=f"{kind}-tls-{version}")
-        self.server.certificates = self.certificates
+class Side:
+    """A server, and an etcdctl that talks to it."""
 
-    @property
-    def environment(self):
-        place = self.server.address
-        return {
-            **{key: value for key, value in os.environ.items() if not key.startswith("ETCD")},
-            "ETCDCTL_API": "3", "ETCDCTL_ENDPOINTS": f"https://{place}", "PLACE": place, "CERTS": self.certificates, "DATA": self.server.directory,
-            "PATH": f"{self.folder}/bin:{os.environ['PATH']}",
-        }
+    def __init__(self, kind, etcdctl, originals):
+        self.server = server = SecureServer(kind, originals)
+        self.shell = Shell([etcdctl, ETCDUTL], FUNCTIONS, ETCDCTL_API="3", ETCDCTL_ENDPOINTS=f"https://{server.address}", PLACE=server.address,
+                           CERTS=server.certificates, DATA=server.directory, **PATIENT)
 
     def restart(self, flags):
         self.server.stop()
         self.server.flags = flags.split()
         self.server.start()
 
-    def run(self, text):
-        """Runs a command. Returns its masked output and its exit status."""
-        process = subprocess.Popen(["bash", "-c", MORE_WORDS + text], cwd=f"{self.folder}/here",
-                                   env=self.environment, stdin=subprocess.DEVNULL,
-                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, process_group=0)
-        try:
-            out, err = process.communicate(timeout=90)
-        except subprocess.TimeoutExpired:
-            # Also kill its child processes, because they keep the output open.
-            os.killpg(process.pid, signal.SIGKILL)
-            out, err = process.communicate()
-            err += b"[did not end within 90 s]"
-        outputs = [part.decode(errors="backslashreplace").replace(self.server.address, "ENDPOINT") for part in (out, err)]
-        return tuple(differences.mask_output(text, part) for part in outputs) + (process.returncode,)
-
-    def fail_to_start(self, flags):
-        """Starts a server that must reject these flags. Returns its exit status and its log."""
-        trial = SecureServer(self.server.kind, name=f"{self.server.name}-mistake")
-        trial.certificates = self.certificates
-        trial.flags = flags.split()
-        trial.spawn()
-        try:
-            status = trial.process.wait(60)
-        except subprocess.TimeoutExpired:
-            status = "it started"
-        trial.kill()
-        log = trial.tail()
-        os.remove(trial.log)
-        return status, log
-
-    def logged(self, pattern):
-        """Whether the server's log contains this pattern, now or within a minute."""
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline:
-            with open(self.server.log, errors="replace") as log:
-                if re.search(pattern.replace("CERTS", self.certificates), log.read()):
-                    return True
-            time.sleep(0.1)
-        return False
+    def run(self, command):
+        return self.shell.run(command).masked(command, self.server.address)
 
 
-def check(holds, line, details):
-    results.check(holds, f"line {line.number}: {line.text}", details, quiet=True)
+@pytest.fixture(scope="module")
+def originals():
+    return certificates()
 
 
-def mistake(line, setups):
-    """Checks that the servers reject these flags."""
-    name, pattern, flags = (part.strip() for part in line.text.removeprefix("mistake ").split(" ; "))
-    if "ours alone" in name:
-        setups = [setup for setup in setups if setup.server.kind == "ours"]
-    ends = [setup.fail_to_start(flags) for setup in setups]
-    is_logged = all(re.search(pattern.replace("CERTS", setup.certificates), log)
-                    for setup, (_, log) in zip(setups, ends) if setup.server.kind == "ours")
-    check({status for status, _ in ends} <= {1} and is_logged, line,
-          "".join(f"   {setup.server.kind}: status {status}\n{log}" for setup, (status, log) in zip(setups, ends)))
-
-
-def compare(kinds, version, origin, show):
-    """Runs the script with one version of etcdctl and two servers."""
-    since = time.monotonic()
-    setups = [Setup(kind, version, origin) for kind in kinds]
+@pytest.mark.parametrize("version", ["3.5", pytest.param("3.4", marks=pytest.mark.releases)])
+def test_clients_with_tls_get_the_same_from_our_server_as_from_etcd(originals, version):
+    sides = [Side(kind, ORIGINALS[version], originals) for kind in ("real", "ours")]
+    our_server, wrong = sides[1].server, []
     with ThreadPoolExecutor(2) as both:
-        for line in script("client_tls.txt"):
-            if line.version not in (None, version):
-                continue
+        for line in script(SCRIPT, version):
             word, _, rest = line.text.partition(" ")
             if word == "servers":
-                list(both.map(lambda setup: setup.restart(rest), setups))
+                list(both.map(lambda side: side.restart(rest), sides))
             elif word == "log":
-                for setup in setups:
-                    if setup.server.kind == "ours":
-                        check(setup.logged(rest), line, "   our log does not contain this line. It ends with:\n" + setup.server.tail(5))
+                wait_for(lambda: our_server.has_logged(rest), f"line {line.number} in our log: {rest}")
             elif word == "ours":
-                pattern, command = (part.strip() for part in rest.split(" ; ", 1))
-                for setup in setups:
-                    result = setup.run(command)
-                    if setup.server.kind == "ours":
-                        right = re.search(pattern, result[0] + result[1], re.DOTALL)
-                        check(right, line, describe(result))
-            elif word == "mistake":
-                mistake(line, setups)
-            else:
-                first, second = both.map(lambda setup: setup.run(line.text), setups)
-                if show:
-                    print(f"$ {line.text}\n{describe(first)}")
-                check(first == second, line, f"   {kinds[0]}:\n{describe(first)}\n   {kinds[1]}:\n{describe(second)}")
-    for setup in setups:
-        setup.server.kill()
-    print(f"etcdctl {version}: compared {kinds[0]} and {kinds[1]} with TLS in {time.monotonic() - since:.1f} s")
+                pattern, command = rest.split(" ; ", 1)
+                _, ours = both.map(lambda side: side.run(command), sides)
+                if not re.search(pattern, ours.output + ours.errors, re.DOTALL):
+                    wrong.append((line, ours))
+            elif word != "mistake":
+                real, ours = both.map(lambda side: side.run(line.text), sides)
+                if real != ours:
+                    wrong.append((line, f"   etcd:\n{real}   ours:\n{ours}"))
+    fail_if_any(wrong)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--sides", nargs=2, default=["real", "ours"])
-    parser.add_argument("--versions", nargs="*", default=["3.4", "3.5"])
-    parser.add_argument("--show", action="store_true")
-    options = parser.parse_args()
-    origin = certificates()
-    with ThreadPoolExecutor(2) as pool:
-        list(pool.map(lambda version: compare(options.sides, version, origin, options.show), options.versions))
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.parametrize("name, pattern, flags", MISTAKES, ids=[name for name, _, _ in MISTAKES])
+def test_a_mistake_in_the_flags_stops_the_server_and_is_explained(originals, name, pattern, flags):
+    ours = SecureServer("ours", originals, flags.split()).spawn()
+    assert ours.process.wait(PATIENCE) == 1
+    assert ours.has_logged(pattern)
+    if "ours alone" not in name:
+        assert SecureServer("real", originals, flags.split()).spawn().process.wait(PATIENCE) == 1

@@ -1,24 +1,26 @@
-#!/usr/bin/env python3
 """test_kubernetes_objects.py: our tools read what a real API server stores.
 
 kubectl is the judge: each object that `etcdctl get -w yaml` prints must be the same, byte for byte, and each object that
 `etcdutl snapshot object` prints must be accepted by `kubectl apply`.
 """
 import base64
+import functools
 import json
 import os
 import pathlib
 import random
 import re
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from harness import results, servers
+import pytest
+
+from harness import servers
 from harness.control_plane import ControlPlane
+from harness.members import wait_for
 
-TOOLS = os.path.dirname(servers.PROGRAMS["ours"])
+pytestmark = pytest.mark.kubernetes
 OBJECTS = pathlib.Path(__file__).with_name("kubernetes_objects.yaml")
+SECRET = b"k" * 32
 #: The pieces of texts that YAML must quote, escape or break.
 PIECES = ["a", "word", "a few more words", " ", " ", "  ", "\n", "\n", "\t", "\r", "\x1b", ":", "#", "-", "?", "'", '"', "\\", "é", "日本",
           "😀", "\u2028", "\ufeff", "\u00a0", "0", "1", "59", ".", "_", "e", "+", "0x", "{", "*", "---", "x" * 40]
@@ -54,25 +56,45 @@ def write_keys(name, secret):
 
 
 def tool(name, *arguments, fails=False):
-    done = subprocess.run([os.path.join(TOOLS, name), *arguments], capture_output=True, timeout=300)
+    done = subprocess.run([servers.program(name), *arguments], capture_output=True, timeout=300)
     assert (done.returncode != 0) == fails, f"{name} {' '.join(arguments)}: {done.returncode} {done.stderr}"
     return (done.stderr if fails else done.stdout).decode()
 
 
-def etcdctl(*arguments):
-    return tool("etcdctl", f"--endpoints={server.address}", "--command-timeout=200s", "--dial-timeout=200s", *arguments)
+@pytest.fixture(scope="module")
+def store():
+    server = servers.Server("ours")
+    server.version = None
+    return server.start()
+
+
+@pytest.fixture(scope="module")
+def plane(store):
+    """An API server with all objects. Without compactions, their history stays complete however slow the machine is."""
+    flags = ["--only-api-server", "--etcd-compaction-interval=0", write_keys("keys.json", SECRET)]
+    with ControlPlane([f"http://{store.address}"], flags) as plane:
+        plane.kubectl("create", "-f", str(OBJECTS))
+        plane.kubectl("wait", "--for=condition=Established", "--timeout=200s", "crd", "--all")
+        wait_for(lambda: "widgets" in plane.kubectl("api-resources", "--api-group=example.com", check=False), "the custom resource", 200)
+        plane.kubectl("create", "-f", "-", input=awkward_objects())
+        yield plane
+
+
+@pytest.fixture
+def etcdctl(store, plane):
+    return functools.partial(tool, "etcdctl", f"--endpoints={store.address}", "--command-timeout=200s", "--dial-timeout=200s")
 
 
 def items(text):
     return re.split(r"\n- ", text.rpartition("\nkind: List\n")[0])[1:]
 
 
-def expect_same(ours, theirs):
+def assert_same(ours, theirs):
     for our_line, their_line in zip(ours.split("\n") + [None], theirs.split("\n") + [None]):
         assert our_line == their_line, f"we print {our_line!r}, kubectl prints {their_line!r}, in {theirs[:150]!r}"
 
 
-def same_as_kubectl():
+def test_each_object_is_printed_as_kubectl_prints_it(plane, etcdctl):
     not_stored = {"componentstatuses", "events.events.k8s.io"}
     resources = set(plane.kubectl("api-resources", "--verbs=list", "-o", "name").split()) - not_stored - {"podtemplates", "limitranges"}
     theirs = items(plane.kubectl("get", ",".join(sorted(resources)), "-A", "-o", "yaml"))
@@ -86,25 +108,30 @@ def same_as_kubectl():
     ours = stored()
     for item in theirs:
         # The API server keeps renewing its Lease.
-        expect_same(ours.get(version(item)) or stored(f"--rev={version(item)}")[version(item)], item)
+        assert_same(ours.get(version(item)) or stored(f"--rev={version(item)}")[version(item)], item)
     kinds = {re.search(r"\n  kind: (\w+)", item)[1] for item in theirs}
     assert kinds >= set(re.findall(r"^kind: (\w+)", OBJECTS.read_text(), re.M)) - {"PodTemplate", "LimitRange"}, f"only {kinds}"
     for key, name in [("pods/default/web", "pod/web"), ("example.com/widgets/default/awkward", "widget/awkward")]:
-        expect_same(etcdctl("get", f"/registry/{key}", "-w", "yaml"), plane.kubectl("get", name, "-o", "yaml"))
-    return f"{len(theirs)} objects of {len(kinds)} kinds"
+        assert_same(etcdctl("get", f"/registry/{key}", "-w", "yaml"), plane.kubectl("get", name, "-o", "yaml"))
 
 
-def history_and_tables():
-    """history names the field that has changed, and a table names kinds, providers and keys"""
+def test_no_stored_object_has_an_unknown_field(etcdctl):
+    assert not re.findall(r"^ +field \d+:", etcdctl("get", "/registry/", "--prefix", "-w", "yaml"), re.M), "run list-types again"
+
+
+def test_history_names_the_field_that_has_changed(plane, etcdctl):
     plane.kubectl("scale", "deployment/web", "--replicas=5")
     history = etcdctl("history", "/registry/deployments/default/web")
     assert history.endswith("changed  Deployment default/web\n    metadata.generation 1 → 2\n    spec.replicas 3 → 5\n"), history
+
+
+def test_a_table_names_kinds_providers_and_keys(etcdctl):
     table = etcdctl("get", "/registry/", "--prefix", "-w", "table")
     for words in ("Pod default/web", "Widget default/awkward", "encrypted with aescbc, key key1", "encrypted with aesgcm, key key1"):
         assert f" {words} |" in table, f"the table lacks {words}"
 
 
-def deleted_objects_return():
+def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
     keys = {"secret/db": "secrets/default/db", "deployment/web": "deployments/default/web", "job/once": "jobs/default/once",
             "service/web": "services/specs/default/web", "pod/web": "pods/default/web", "podtemplate/cbc": "podtemplates/default/cbc",
             "limitrange/gcm": "limitranges/default/gcm", "widget/small": "example.com/widgets/default/small",
@@ -121,7 +148,7 @@ def deleted_objects_return():
 
     def saved(key, *flags, fails=False):
         return tool("etcdutl", "snapshot", "object", snapshot, f"/registry/{key}", *flags, fails=fails)
-    manifests = "---\n".join(saved(key, right_keys) for key in keys.values())
+    manifests = "---\n".join(saved(key, write_keys("right.json", SECRET)) for key in keys.values())
     assert not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), manifests
     plane.kubectl("apply", "-f", "-", input=manifests)
     for old, new in zip(before, contents(), strict=True):
@@ -132,24 +159,3 @@ def deleted_objects_return():
     created = re.match(r"revision (\d+)", etcdctl("history", "/registry/deployments/default/web"))[1]
     assert "\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), "--rev does not select the first version"
     assert "has no value" in saved(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), "found before its creation"
-    return f"{len(keys)} objects, two of them encrypted"
-
-
-def table_is_complete():
-    """no object that this API server stores has a numbered field"""
-    assert not re.search(r"^ +field \d+:", etcdctl("get", "/registry/", "--prefix", "-w", "yaml"), re.M), "run list-types again"
-
-
-server = servers.Server("ours")
-server.version = None
-server.start()
-right_keys = write_keys("keys.json", b"k" * 32)
-# Without compactions, the history stays complete however slow the machine is.
-with ControlPlane([f"http://{server.address}"], ["--only-api-server", "--etcd-compaction-interval=0", right_keys]) as plane:
-    plane.kubectl("create", "-f", str(OBJECTS))
-    plane.kubectl("wait", "--for=condition=Established", "--timeout=200s", "crd", "--all")
-    while "widgets" not in plane.kubectl("api-resources", "--api-group=example.com", check=False):
-        pass
-    plane.kubectl("create", "-f", "-", input=awkward_objects())
-    results.run_all([same_as_kubectl, table_is_complete, history_and_tables, deleted_objects_return])
-results.finish()

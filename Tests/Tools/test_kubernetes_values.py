@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """test_kubernetes_values.py: values that only look like those of Kubernetes. It needs none of Kubernetes's programs.
 
 Any client can store any bytes. Our tools must show them without stopping, without exhausting the machine, and without
@@ -11,18 +10,17 @@ import random
 import re
 import resource
 import subprocess
-import sys
 import time
 import urllib.request
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from harness import results, servers
+import pytest
 
-TOOLS = os.path.dirname(servers.PROGRAMS["ours"])
+from harness import servers
+
 #: Clears the screen in two ways, rings the bell, and returns to the start of the line.
 ATTACK = "\x1b[2J\u009b2J\a\r".encode()
 #: For one command. The slowest needs a few seconds.
-CPU_SECONDS = int(os.environ.get("ETCD_CPU_SECONDS", 600 if servers.SANITIZE else 30))
+CPU_SECONDS = 600 if servers.SANITIZE else 30
 OUTPUT_LIMIT = 40 << 20
 
 
@@ -46,48 +44,70 @@ def pod(name, *spec):
     return stored(b"v1", b"Pod", (1, metadata), (2, message((2, container), *spec)))
 
 
-def put(key, value):
-    body = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}
-    urllib.request.urlopen(f"http://{server.address}/v3/kv/put", json.dumps(body).encode(), timeout=200).close()
+class Store:
+    """A server, and our programs with its address."""
+
+    def __init__(self, server):
+        self.address, self.directory = server.address, server.directory
+
+    def put(self, key, value):
+        body = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}
+        urllib.request.urlopen(f"http://{self.address}/v3/kv/put", json.dumps(body).encode(), timeout=200).close()
+
+    def command(self, name, *arguments):
+        connection = [] if name == "visualizer" else [f"--endpoints={self.address}", "--command-timeout=200s", "--dial-timeout=200s"]
+        return [servers.program(name), *connection, *arguments]
+
+    def shown(self, *arguments, status=0):
+        """What a command prints, which must be text without control characters."""
+        done = subprocess.run(self.command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
+        assert done.returncode == status, f"{arguments}: {done.stdout[-300:]}"
+        return harmless(done.stdout.decode(), arguments)
+
+    def bounded(self, *arguments):
+        """What a command prints, which must need little memory. Work in the square of a value's size exceeds the limit of CPU time."""
+        with subprocess.Popen(["nice", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+            resource.prlimit(process.pid, resource.RLIMIT_CPU, (CPU_SECONDS, CPU_SECONDS))
+            if not servers.SANITIZE:
+                resource.prlimit(process.pid, resource.RLIMIT_DATA, (1 << 30, 1 << 30))
+            text = process.stdout.read(OUTPUT_LIMIT)
+            if len(text) == OUTPUT_LIMIT:
+                process.kill()
+        # Only `snapshot object` may refuse a value.
+        is_refusal = process.returncode == 1 and b"is not an object of Kubernetes" in text
+        assert process.returncode == 0 or is_refusal, f"{arguments} after {len(text)} bytes: {text[-200:]}"
+        return text.decode()
+
+    def save(self, name):
+        path = os.path.join(servers.work_directory(), name)
+        self.shown("etcdctl", "snapshot", "save", path)
+        return path
 
 
-def command(name, *arguments):
-    connection = [f"--endpoints={server.address}", "--command-timeout=200s", "--dial-timeout=200s"]
-    return [os.path.join(TOOLS, name), *connection, *arguments]
-
-
-def shown(name, *arguments, status=0):
-    """What a command prints, which must be text without control characters."""
-    done = subprocess.run(command(name, *arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
-    assert done.returncode == status, f"{arguments} ends with {done.returncode}: {done.stdout[-300:]}"
-    return harmless(done.stdout.decode(), arguments)
+@pytest.fixture
+def store(server):
+    return Store(server)
 
 
 def harmless(text, arguments):
-    assert not re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text), f"{arguments} writes a control character"
+    found = re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text)
+    assert not found, f"{arguments} writes a control character"
     return text
 
 
-def unknown_fields():
-    """unknown kinds show their metadata and numbered fields, and a manifest names what it lacks"""
-    put(b"/new/kind", stored(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon")))))
-    put(b"/new/field", pod(b"web", (999, b"new")))
-    text = shown("etcdctl", "get", "/new/kind", "-w", "yaml")
+def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(store):
+    store.put(b"/new/kind", stored(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon")))))
+    store.put(b"/new/field", pod(b"web", (999, b"new")))
+    text = store.shown("etcdctl", "get", "/new/kind", "-w", "yaml")
     assert text.startswith("apiVersion: future/v9\nfield 2:\n  field 1: 3\n  field 2: moon\nkind: Rocket\nmetadata:\n  name: one\n"), text
-    assert "\n  field 999: new\n" in shown("etcdctl", "get", "/new/field", "-w", "yaml"), "the new field is missing"
-    snapshot = save("new.db")
-    assert "are unknown" in shown("etcdutl", "snapshot", "object", snapshot, "/new/kind", status=1), "a manifest of numbers"
-    text = shown("etcdutl", "snapshot", "object", snapshot, "/new/field")
+    assert "\n  field 999: new\n" in store.shown("etcdctl", "get", "/new/field", "-w", "yaml"), "the new field is missing"
+    snapshot = store.save("new.db")
+    assert "are unknown" in store.shown("etcdutl", "snapshot", "object", snapshot, "/new/kind", status=1), "a manifest of numbers"
+    text = store.shown("etcdutl", "snapshot", "object", snapshot, "/new/field")
     assert "Left out: spec.field 999" in text and "999: new" not in text, text
 
 
-def save(name):
-    path = os.path.join(servers.work_directory(), name)
-    shown("etcdctl", "snapshot", "save", path)
-    return path
-
-
-def damaged_values():
+def test_damaged_values_are_shown_as_bytes(store):
     chance, whole, nested = random.Random(57), pod(b"web"), b""
     for _ in range(2000):
         nested = message((2, nested))
@@ -96,62 +116,47 @@ def damaged_values():
         place = chance.randrange(len(whole))
         values.append(whole[:place] + bytes([chance.randrange(256)]) + whole[place + 1:])
     for value in values:
-        put(b"/damaged", value)
-    count = len(re.findall(r"^revision ", shown("etcdctl", "history", "/damaged"), re.M))
+        store.put(b"/damaged", value)
+    count = len(re.findall(r"^revision ", store.shown("etcdctl", "history", "/damaged"), re.M))
     assert count == len(values), f"history shows {count} of {len(values)} versions"
     for value in (whole[:-1], stored(b"v1", b"Pod", (2, b"\x12\0" * 300_000))):
-        put(b"/large", value)
-        assert shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), "it is not shown as bytes"
-    return f"{count} versions"
+        store.put(b"/large", value)
+        assert store.shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), "it is not shown as bytes"
+    store.shown("etcdutl", "db", "keys", store.save("damaged.db"))
+    store.shown("etcdutl", "wal", "dump", store.directory)
 
 
-def control_bytes():
-    """get -w yaml, table and fields, history, tree, top, undelete and etcdutl escape control bytes; plain get does not"""
+def test_every_command_that_formats_a_value_escapes_control_bytes(store):
     attacker = {"apiVersion": "a/v1", "kind": ATTACK.decode(), "metadata": {"name": ATTACK.decode()}, ATTACK.decode(): [ATTACK.decode()]}
     values = [ATTACK, b"a\n" + ATTACK, b"\xff" + ATTACK, pod(b"web"), pod(ATTACK), json.dumps(attacker).encode(),
               b"k8s:enc:" + ATTACK + b":v1:" + ATTACK + b":data"]
     keys = [b"/attack/" + ATTACK + b"%d" % number for number in range(len(values))]
-    empty = save("before.db")
+    empty = store.save("before.db")
     for key, value in zip(keys, values):
-        put(key, value)
-        put(b"/attack/history", value)
+        store.put(key, value)
+        store.put(b"/attack/history", value)
     for form in ("yaml", "table", "fields"):
-        shown("etcdctl", "get", "/attack/", "--prefix", "-w", form)
-    shown("etcdctl", "history", "/attack/history")
-    shown("etcdctl", "tree", "/attack/")
-    snapshot = save("after.db")
+        store.shown("etcdctl", "get", "/attack/", "--prefix", "-w", form)
+    store.shown("etcdctl", "history", "/attack/history")
+    store.shown("etcdctl", "tree", "/attack/")
+    snapshot = store.save("after.db")
     for key, status in zip(keys, [1, 1, 1, 0, 0, 0, 1]):
-        shown("etcdutl", "snapshot", "object", snapshot, key, status=status)
-    shown("etcdutl", "snapshot", "diff", empty, snapshot)
-    shown("etcdutl", "db", "keys", snapshot)
-    shown("etcdutl", "wal", "dump", server.directory)
-    assert subprocess.check_output(command("etcdctl", "get", keys[0], "--print-value-only")) == ATTACK + b"\n", "plain get has changed"
-    revision = json.loads(shown("etcdctl", "del", "/attack/", "--prefix", "-w", "json"))["header"]["revision"]
-    shown("etcdctl", "undelete", "/attack/", f"--rev={revision - 1}")
+        store.shown("etcdutl", "snapshot", "object", snapshot, key, status=status)
+    store.shown("etcdutl", "snapshot", "diff", empty, snapshot)
+    store.shown("etcdutl", "db", "keys", snapshot)
+    store.shown("etcdutl", "wal", "dump", store.directory)
+    plain = subprocess.check_output(store.command("etcdctl", "get", keys[0], "--print-value-only"))
+    assert plain == ATTACK + b"\n", "plain get must not escape anything"
+    revision = json.loads(store.shown("etcdctl", "del", "/attack/", "--prefix", "-w", "json"))["header"]["revision"]
+    store.shown("etcdctl", "undelete", "/attack/", f"--rev={revision - 1}")
     text = ""
     while "attack" not in text:
-        with subprocess.Popen(command("etcdctl", "top", "/attack/", "--count=1"), stdout=subprocess.PIPE) as top:
+        with subprocess.Popen(store.command("etcdctl", "top", "/attack/", "--count=1"), stdout=subprocess.PIPE) as top:
             while top.poll() is None:
-                put(keys[0], b"")
+                store.put(keys[0], b"")
                 time.sleep(0.1)
             assert top.returncode == 0, "top has failed"
             text = harmless(top.stdout.read().decode(), "top")
-
-
-def bounded(name, *arguments):
-    """What a program prints, which must need little memory. Work in the square of a value's size exceeds the limit of CPU time."""
-    arguments = [os.path.join(TOOLS, name), *arguments] if name == "visualizer" else command(name, *arguments)
-    with subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
-        resource.prlimit(process.pid, resource.RLIMIT_CPU, (CPU_SECONDS, CPU_SECONDS))
-        if not servers.SANITIZE:
-            resource.prlimit(process.pid, resource.RLIMIT_DATA, (1 << 30, 1 << 30))
-        text = process.stdout.read(OUTPUT_LIMIT)
-        if len(text) == OUTPUT_LIMIT:
-            process.kill()
-    # Only `snapshot object` may refuse a value.
-    is_refusal = process.returncode == 1 and b"is not an object of Kubernetes" in text
-    assert process.returncode == 0 or is_refusal, f"{name} {arguments[-3:]} ends with {process.returncode} after {len(text)} bytes: {text[-200:]}"
-    return text.decode()
 
 
 def custom(kind="Thing", version="a/v1", metadata=(), **fields):
@@ -198,59 +203,51 @@ SHAPES = {
 }
 
 
-def hostile_shapes():
-    key, endpoint, failures = "/registry/things/default/a", f"--endpoints={server.address}", []
-    for name, shape in SHAPES.items():
-        start = json.loads(shown("etcdctl", "del", key, "-w", "json"))["header"]["revision"]
-        put(b"/other", b"")
-        shown("etcdctl", "compaction", str(start + 1))
-        for version in "xy":
-            put(key.encode(), shape(version))
-        for call in (("etcdctl", "get", key, "-w", "yaml"), ("etcdctl", "history", key), ("etcdutl", "snapshot", "object", save("shape.db"), key),
-                     ("visualizer", "kubernetes", endpoint, "--format", "html")):
-            try:
-                bounded(*call)
-            except AssertionError as error:
-                failures.append(f"{name}: {error}")
-    assert not failures, "\n".join(failures)
-    return f"{len(SHAPES)} shapes"
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_hostile_value_needs_little_time_and_memory(store, shape):
+    key = "/registry/things/default/a"
+    for version in "xy":
+        store.put(key.encode(), SHAPES[shape](version))
+    store.bounded("etcdctl", "get", key, "-w", "yaml")
+    store.bounded("etcdctl", "history", key)
+    store.bounded("etcdutl", "snapshot", "object", store.save("shape.db"), key)
+    store.bounded("etcdutl", "wal", "dump", store.directory)
+    store.bounded("visualizer", "kubernetes", f"--endpoints={store.address}", "--format", "html")
 
 
-def large_outputs():
-    """one long value does not widen every row of a table, a key of slashes is a small tree, and a long text has a short difference"""
-    put(b"/rows/long", b"v" * 500_000)
+def test_one_long_value_does_not_widen_every_row_of_a_table(store):
+    store.put(b"/rows/long", b"v" * 500_000)
     for number in range(150):
-        put(b"/rows/%d" % number, b"short")
-    assert len(bounded("etcdctl", "get", "/rows/", "--prefix", "-w", "table")) < 600_000, "every row is as long as the longest"
-    put(b"/slashes" + b"/" * 500_000, b"")
-    assert bounded("etcdctl", "tree", "/slashes", "--depth=1000000").count("\n") == 100, "the tree does not have 100 levels"
+        store.put(b"/rows/%d" % number, b"short")
+    assert len(store.bounded("etcdctl", "get", "/rows/", "--prefix", "-w", "table")) < 600_000, "every row is as long as the longest"
+
+
+def test_a_key_of_slashes_is_a_small_tree(store):
+    store.put(b"/slashes" + b"/" * 500_000, b"")
+    assert store.bounded("etcdctl", "tree", "/slashes", "--depth=1000000").count("\n") == 100, "the tree does not have 100 levels"
+
+
+def test_a_long_text_has_a_short_difference(store):
     lines = [b"%d" % number for number in range(100_000)]
     for value in lines, [b"first"] + lines[2:-1] + [b"last"]:
-        put(b"/text", b"\n".join(value))
-    text = bounded("etcdctl", "history", "/text").partition("changed\n")[2]
+        store.put(b"/text", b"\n".join(value))
+    text = store.bounded("etcdctl", "history", "/text").partition("changed\n")[2]
     assert text == "  - 0\n  - 1\n  - 99999\n  + first\n  + last\n", text[:200]
 
 
-def hostile_keys():
-    """the commands that list keys cope with long ones that consist of combining marks"""
-    empty = save("few.db")
+def test_long_keys_of_combining_marks_need_little_time_and_memory(store):
+    store.put(b"/registry/things/default/a", custom())  # The visualizer refuses a snapshot without objects.
+    empty = store.save("few.db")
     for ending in b"a", b"b":
-        put(b"/registry/marks/" + "\u0301\u0323".encode() * 200_000 + ending, b"")
-    snapshot = save("marks.db")
+        store.put(b"/registry/marks/" + "\u0301\u0323".encode() * 200_000 + ending, b"")
+    snapshot = store.save("marks.db")
     for call in (("etcdctl", "get", "/registry/marks/", "--prefix", "-w", "yaml"), ("etcdctl", "tree", "/registry/marks/", "--depth=4"),
                  ("etcdutl", "snapshot", "diff", empty, snapshot), ("etcdutl", "db", "keys", snapshot),
-                 ("etcdutl", "wal", "dump", server.directory), ("visualizer", "kubernetes", snapshot)):
-        bounded(*call)
+                 ("etcdutl", "wal", "dump", store.directory), ("visualizer", "kubernetes", snapshot)):
+        store.bounded(*call)
 
 
-def shared_schema():
-    """each version of an ordinary definition gets the shared schema and columns"""
-    put(b"/definition", definition(3, validation={"type": "object"}, additionalPrinterColumns=[{"JSONPath": ".a"}]))
-    text = shown("etcdctl", "get", "/definition", "-w", "yaml")
+def test_each_version_of_a_definition_gets_the_shared_schema_and_columns(store):
+    store.put(b"/definition", definition(3, validation={"type": "object"}, additionalPrinterColumns=[{"JSONPath": ".a"}]))
+    text = store.shown("etcdctl", "get", "/definition", "-w", "yaml")
     assert text.endswith("spec:\n  versions:\n" + "  - additionalPrinterColumns:\n    - jsonPath: .a\n    schema:\n      type: object\n" * 3), text
-
-
-server = servers.Server("ours")
-server.start()
-results.run_all([unknown_fields, damaged_values, control_bytes, shared_schema, hostile_shapes, hostile_keys, large_outputs])
-results.finish()

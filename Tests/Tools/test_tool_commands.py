@@ -1,10 +1,5 @@
 """test_tool_commands.py: each command of our tools prints the same as the original, with each flag and in each output format.
 
-    python3 test_tool_commands.py                      each command with each of its own flags; the formats take turns
-    ETCD_TEST_LONG=1 python3 test_tool_commands.py     every command x every flag x every format: 4760 command lines in half an hour
-    python3 test_tool_commands.py put "lease grant"    only these commands
-    python3 test_tool_commands.py --list               only prints the command lines
-
 The help of the original tools lists the commands and the flags, so none can be forgotten. This file adds arguments
 with which they do something. Our tool and the original one each have a server, an etcd. Before each command, both
 servers have the same keys, leases, users and members, and their revisions and log indexes are equal:
@@ -13,9 +8,9 @@ servers have the same keys, leases, users and members, and their revisions and l
                                      new files and all keys         must be equal
     our tool --------> server 2
 
-differences.py lists what may differ, and why.
+harness/differences.py lists what may differ, and why. By default each command runs once with each of its own flags, and the formats
+take turns. With ETCD_TEST_LONG=1 it runs with every flag in every format: 4760 command lines in half an hour.
 """
-import argparse
 import os
 import re
 import shlex
@@ -27,15 +22,17 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import pytest
 
-from harness import differences, results
+from harness import differences
 from harness.api import METHODS
 from harness.idle import wait_idle
 from harness.members import PATIENCE
-from harness.servers import CERTIFICATES_SCRIPT, ETCDCTL, ETCDUTL, Server, free_ports, work_directory
-from etcdctl_output import OURS
+from harness.servers import ETCDCTL, ETCDUTL, IS_LONG, Server, at_end, certificates, free_ports, program, work_directory
+from harness.shell import clean_environment
 
-TOOLS = {"etcdctl": (ETCDCTL, OURS), "etcdutl": (ETCDUTL, os.path.join(os.path.dirname(OURS), "etcdutl"))}
+pytestmark = [pytest.mark.etcd, pytest.mark.slow]
+TOOLS = {"etcdctl": (ETCDCTL, program("etcdctl")), "etcdutl": (ETCDUTL, program("etcdutl"))}
 FORMATS = ["simple", "fields", "json", "protobuf", "table"]
 
 # ---- Arguments. `Half.fill` replaces the words in capital letters -------------------------------------------
@@ -98,7 +95,6 @@ INPUT = {
 }
 #: These commands run until they are interrupted.
 ENDLESS = {"elect", "lock", "make-mirror", "lease keep-alive", "watch --interactive"}
-ENVIRONMENT = {**{key: value for key, value in os.environ.items() if not key.startswith("ETCD")}, "ETCDCTL_API": "3"}
 
 
 # ---- The command lines ----------------------------------------------------------------------------------------
@@ -130,27 +126,27 @@ def section(title, pattern, text):
     return re.findall(rf"^\s+{pattern}", found.group(1), re.MULTILINE) if found else []
 
 
-def commands(program, path=""):
+def commands(original, path=""):
     """All commands of a tool, each with its own flags and those of the tool. A group of commands has a help of its own. `completion`
     is left out, because each program prints a script of its own."""
-    text = subprocess.run([program, *path.split(), "--help"], capture_output=True, text=True, env=ENVIRONMENT).stdout
+    text = subprocess.run([original, *path.split(), "--help"], capture_output=True, text=True, env=clean_environment()).stdout
     names = section("COMMANDS|Available Commands", r"([a-z-]+(?: [a-z-]+)?)(?:\t|  )", text)
     for name in names:
         if name.split()[0] not in ("help", "completion"):
-            yield from commands(program, f"{path} {name}".strip())
+            yield from commands(original, f"{path} {name}".strip())
     if not names:
         own, common = (sorted(set(section(title, r"(?:-\w, )?--([a-z0-9-]+)", text)) - {"help", "write-out"})
                        for title in ("OPTIONS|Flags", "GLOBAL OPTIONS|Global Flags"))
         yield path, own, common
 
 
-def cells(is_full):
-    """The full product, or each command and each of its own flags once."""
+@pytest.fixture(scope="module")
+def cells():
     found = []
-    for tool, (program, _) in TOOLS.items():
-        for command, own, common in commands(program):
-            for flag in ["", *own, *(common if is_full else [])]:
-                for form in FORMATS if is_full else [FORMATS[len(found) % 5]]:
+    for tool, (original, _) in TOOLS.items():
+        for command, own, common in commands(original):
+            for flag in ["", *own, *(common if IS_LONG else [])]:
+                for form in FORMATS if IS_LONG else [FORMATS[len(found) % 5]]:
                     found.append(Cell(tool, command, flag, form, port=10_000 + len(found), is_patient=tool == "etcdctl" and flag not in common))
     return found
 
@@ -160,14 +156,15 @@ def cells(is_full):
 class Half:
     """One tool with its server."""
 
-    def __init__(self, side, certificates, files):
-        self.side, self.certificates, self.files = side, certificates, files
+    def __init__(self, side, files):
+        self.side, self.files = side, files
         self.server = Server("real")
         self.secure = f"https://127.0.0.1:{free_ports(1)[0]}"
         self.server.flags = [
-            "--unsafe-no-fsync", "--bcrypt-cost=4", f"--cert-file={certificates}/server.pem", f"--key-file={certificates}/server.key",
+            "--unsafe-no-fsync", "--bcrypt-cost=4", f"--cert-file={files['keys']}/server.pem", f"--key-file={files['keys']}/server.key",
             f"--listen-client-urls=http://{self.server.address},{self.secure}", f"--advertise-client-urls=http://{self.server.address}"]
         self.channel = self.server.start().channel()
+        at_end(self.channel.close)
         self.token, self.needs = "", None
         self.id = self.ask("Status").header.member_id
 
@@ -239,8 +236,8 @@ class Half:
         if "login" in needs:
             self.ask("AuthEnable")
             self.log_in()
-        self.words = {"REVISION": str(revision), "LEARNER": f"{learner:x}", "MEMBER": str(learner), "LEADER": f"{self.id:x}", "PLACE": self.server.address,
-                      "SECURE": self.secure, "DATA": "data", "SAVED": self.files["saved"]}
+        self.words = {"REVISION": str(revision), "LEARNER": f"{learner:x}", "MEMBER": str(learner), "LEADER": f"{self.id:x}",
+                      "PLACE": self.server.address, "SECURE": self.secure, "DATA": "data", "SAVED": self.files["saved"]}
         self.needs, self.filled = needs, self.log_index()
 
     def log_index(self):
@@ -251,14 +248,15 @@ class Half:
         """Runs a command in an empty folder. Returns everything that must be equal."""
         folder = tempfile.mkdtemp(dir=work_directory())
         for name in ("ca.pem", "alice.pem", "alice.key"):
-            shutil.copy(f"{self.certificates}/{name}", folder)
+            shutil.copy(f"{self.files['keys']}/{name}", folder)
         if "DATA" in cell.words:
             subprocess.run(["cp", "-r", "--sparse=always", self.files["data"], f"{folder}/data"], check=True)
         line, text = (re.sub("|".join(self.words), lambda found: self.words[found.group()], part) for part in (cell.words, cell.input))
         if cell.tool == "etcdctl" and "--endpoints" not in line:
             line = f"--endpoints={self.server.address} {line}"
-        process = subprocess.Popen([TOOLS[cell.tool][self.side], *shlex.split(f"{cell.limits} {line}")], cwd=folder, env=ENVIRONMENT,
-                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        # A shell that starts the tests in the background ignores SIGINT, and the tool would inherit that.
+        words = ["env", "--default-signal=INT", TOOLS[cell.tool][self.side], *shlex.split(f"{cell.limits} {line}")]
+        process = subprocess.Popen(words, cwd=folder, env=clean_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         if cell.is_endless:
             process.stdin.write(text.encode())
             process.stdin.flush()
@@ -303,7 +301,7 @@ def prepare(halves, needs):
         half.fill(needs)
 
 
-def run_both(cell, halves, both):
+def run_both(cell, halves):
     """The ID of a new member is a hash of the current second, and decides about the order and the length of the output. The tools
     can only be compared if both have added it in the same second."""
     deadline = time.monotonic() + PATIENCE
@@ -311,7 +309,8 @@ def run_both(cell, halves, both):
         prepare(halves, cell.needs)
         if cell.command == "member add":
             time.sleep(1.01 - time.time() % 1)
-        outcomes = list(both.map(lambda half: half.run(cell), halves))
+        with ThreadPoolExecutor(2) as both:
+            outcomes = list(both.map(lambda half: half.run(cell), halves))
         if cell.command != "member add" or time.monotonic() > deadline:
             return outcomes
         first, second = ([member.ID for member in half.ask("MemberList").members] for half in halves)
@@ -319,52 +318,27 @@ def run_both(cell, halves, both):
             return outcomes
 
 
-def compare(cell, halves, both):
-    """Returns nothing if both tools do the same, `True` if they differ as differences.py says, and otherwise the difference."""
-    original, ours = run_both(cell, halves, both)
-    if original == ours:
-        return None
-    if differences.is_deliberate(str(cell), ours["output"] + ours["error"], worked=original["exit status"] == 0):
-        return True
-    return "".join(f"   {part}\n      original {original[part]!r:.600}\n      ours     {ours[part]!r:.600}\n"
-                   for part in original if original[part] != ours[part])
-
-
-def common_files():
-    """A saved snapshot, and the data directory of a member that is not running."""
+@pytest.fixture(scope="module")
+def halves():
+    """They share certificates, a saved snapshot, and the data directory of a member that is not running."""
     server = Server("real").start()
-    run = [ETCDCTL, f"--endpoints={server.address}"]
-    saved = os.path.join(work_directory(), "saved.db")
-    for words in (["put", "color", "blue"], ["put", "color", "green"], ["snapshot", "save", saved]):
-        subprocess.run(run + words, env=ENVIRONMENT, check=True, capture_output=True)
+    files = {"keys": certificates(), "saved": os.path.join(work_directory(), "saved.db"), "data": server.directory}
+    for words in (["put", "color", "blue"], ["put", "color", "green"], ["snapshot", "save", files["saved"]]):
+        subprocess.run([ETCDCTL, f"--endpoints={server.address}", *words], env=clean_environment(), check=True, capture_output=True)
     server.stop()
-    return {"saved": saved, "data": server.directory}
+    return [Half(side, files) for side in (0, 1)]
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--list", action="store_true")
-    parser.add_argument("commands", nargs="*")
-    options = parser.parse_args()
-    found = [cell for cell in cells(os.environ.get("ETCD_TEST_LONG") == "1") if cell.command in (options.commands or [cell.command])]
-    if options.list:
-        print(*found, sep="\n")
-        return
-    # A shell that starts this in the background ignores the signal, and so would the tools.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    certificates = tempfile.mkdtemp(dir=work_directory())
-    subprocess.run(["bash", CERTIFICATES_SCRIPT, certificates], check=True, capture_output=True)
-    files = common_files()
-    halves = [Half(side, certificates, files) for side in (0, 1)]
-    deliberate = 0
-    with ThreadPoolExecutor(2) as both:
-        for cell in found:
-            result = compare(cell, halves, both)
-            deliberate += result is True
-            results.check(result is True or not result, cell, result, quiet=True)
-    print(f"{len(found)} command lines, of which {deliberate} differ on purpose")
-    results.finish()
+def test_the_table_has_exactly_the_commands_of_the_original_tools(cells):
+    assert {cell.command for cell in cells} == set(ARGUMENTS)
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.parametrize("command", ARGUMENTS, ids=lambda command: command.replace(" ", "_"))
+def test_a_command_has_the_same_effect_and_output_as_the_original(cells, halves, command):
+    wrong = []
+    for cell in (cell for cell in cells if cell.command == command):
+        original, ours = run_both(cell, halves)
+        if not differences.is_deliberate(str(cell), ours["output"] + ours["error"], worked=original["exit status"] == 0):
+            wrong += [f"{cell}: {part}\n   original {original[part]!r:.600}\n   ours     {ours[part]!r:.600}"
+                      for part in original if original[part] != ours[part]]
+    assert not wrong, "\n".join(wrong)

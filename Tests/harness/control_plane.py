@@ -39,12 +39,15 @@ class ControlPlane:
     def __enter__(self):
         self.process = subprocess.Popen(servers.KILLED_WITH_SCRIPT + self.command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                         text=True)
+        # `with` does not call __exit__ if the start fails.
+        servers.at_end(self.__exit__)
         assert self.process.stdout.readline() == "ready\n", "the control plane does not start"
         return self
 
     def __exit__(self, *_):
         self.process.terminate()
         self.process.wait()
+        self.process.stdout.close()
 
     def kubectl(self, *arguments, **options):
         return kubectl(self.kubeconfig, *arguments, **options)

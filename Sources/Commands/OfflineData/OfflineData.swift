@@ -14,4 +14,4 @@
 //          OfflineData-F2  A command that writes locks the files first, as a server does. It checks everything that it
 //              can check before its first change.
 // READ NEXT  SavedDatabase.swift
-// SHOWN BY   OfflineDataTests, and Tests/Tools/test_snapshot_tools.py with etcd's own tools
+// SHOWN BY   OfflineDataTests, and test_backup_and_restore.py and test_etcdutl.py with etcd's own tools

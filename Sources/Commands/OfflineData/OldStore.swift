@@ -7,7 +7,7 @@
 //     member/wal            all requests since then. The original command does not read them, so it misses new keys.
 //
 // READ NEXT  OldStoreReplay.swift
-// SHOWN BY   Tests/Tools/test_snapshot_tools.py
+// SHOWN BY   Tests/Tools/test_etcdutl.py
 
 internal import Bytes
 package import CommandTree

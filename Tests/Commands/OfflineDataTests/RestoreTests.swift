@@ -1,4 +1,4 @@
-// RestoreTests.swift: databases of etcd are checked and restored. test_snapshot_tools.py compares the results
+// RestoreTests.swift: databases of etcd are checked and restored. test_backup_and_restore.py compares the results
 // with those of etcd's tools, and starts servers with them.
 
 import Bytes
@@ -86,8 +86,8 @@ private func golden(_ name: String) -> String {
         #expect(try restore.run().report.contains("etcd --name 'it'\\''s' --data-dir "))
     }
 
-    /// Saved with `etcdctl snapshot save` from clusters of these versions. test_snapshot_tools.py starts servers with
-    /// the restored directories.
+    /// Saved with `etcdctl snapshot save` from clusters of these versions. test_backup_and_restore.py starts servers
+    /// with the restored directories.
     @Test("snapshots of etcd 3.6 and 3.7 keep their version", arguments: ["3.6.14", "3.7.1"])
     func newer(version: String) throws {
         let folder = try Folder()

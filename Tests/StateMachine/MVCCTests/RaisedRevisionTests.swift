@@ -1,5 +1,5 @@
-// RaisedRevisionTests.swift: a restored snapshot that continues at a higher revision. test_snapshot_tools.py compares
-// the hashes with those of etcd.
+// RaisedRevisionTests.swift: a restored snapshot that continues at a higher revision. test_backup_and_restore.py
+// compares the hashes with those of etcd.
 
 import Backend
 import BoltFile
