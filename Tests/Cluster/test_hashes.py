@@ -1,33 +1,17 @@
 """test_hashes.py: equal members report equal hashes, so that comparing them raises no false alarm.
 
-    python3 test_hashes.py
-
 etcd's hash has special cases where a store has hardly any keys (MVCC/KeyspaceHash.swift). The random calls of
 test_differential.py seldom reach them, so these tests use one or two keys.
 """
-import contextlib
 import random
-import threading
 
-from harness import results
-from harness.api import METHODS, pb
-from harness.servers import Server
-from expensive_requests import fill
+import pytest
 
+from harness.api import pb
+from harness.expensive import call, fill, repeating
+from harness.members import PATIENCE, Cluster
 
-@contextlib.contextmanager
-def running(kind):
-    """Yields a server, and a function that makes a call to it."""
-    server = Server(kind)
-    server.start()
-    try:
-        with server.direct_channel() as channel:
-            def call(name, request):
-                raw = channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=60)
-                return METHODS[name].response.FromString(raw)
-            yield server, call
-    finally:
-        server.stop()
+COMPACT = "Compact", None
 
 
 def put(key):
@@ -44,21 +28,18 @@ def delete_and_put(key):
                                          pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"3"))])
 
 
-COMPACT = "Compact", None
-
-
 def hashes_of(kind, steps):
     """The hash of the newest revision after each step."""
+    server, = Cluster([kind]).start().members
     found, revision, compacted = [], 1, 0
-    with running(kind) as (_, call):
-        for name, request in steps:
-            if name != "Compact":
-                revision = call(name, request).header.revision
-            elif revision > compacted:
-                call(name, pb.CompactionRequest(revision=revision, physical=True))
-                compacted = revision
-            reply = call("HashKV", pb.HashKVRequest(revision=revision))
-            found.append((revision, reply.compact_revision, reply.hash))
+    for name, request in steps:
+        if name != "Compact":
+            revision = server.ask(name, request, PATIENCE).header.revision
+        elif revision > compacted:
+            server.ask(name, pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
+            compacted = revision
+        reply = server.ask("HashKV", pb.HashKVRequest(revision=revision), PATIENCE)
+        found.append((revision, reply.compact_revision, reply.hash))
     return found
 
 
@@ -67,18 +48,18 @@ def compare(steps):
         assert ours == theirs, f"after {[name for name, _ in steps[:number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}"
 
 
-def deleted_and_put():
-    """The only key is deleted and put in one revision."""
+@pytest.mark.releases
+def test_the_hash_is_etcds_when_the_only_key_is_deleted_and_put_in_one_revision():
     compare([put(b"b"), put(b"b"), COMPACT, delete_and_put(b"b")])
 
 
-def compacted_at_deletion():
-    """A compaction keeps nothing but a deletion."""
+@pytest.mark.releases
+def test_the_hash_is_etcds_when_a_compaction_keeps_only_a_deletion():
     compare([put(b"b"), COMPACT, delete(b"b"), COMPACT])
 
 
-def few_keys():
-    """300 random writes and compactions with two keys."""
+@pytest.mark.releases
+def test_the_hashes_are_etcds_during_random_writes_and_compactions_of_two_keys():
     choices, steps = random.Random(1), []
     while len(steps) < 300:
         write = choices.choice([put, delete, delete, delete_and_put])
@@ -91,27 +72,9 @@ def few_keys():
     compare(steps)
 
 
-def while_writing():
-    """The newest hash is that of the revision in its header, although a client writes."""
-    with running("ours") as (server, call):
-        fill(server, b"key/", 100_000)
-        done = threading.Event()
-
-        def write():
-            while not done.is_set():
-                call(*put(b"busy"))
-        writer = threading.Thread(target=write)
-        writer.start()
-        try:
-            replies = [call("HashKV", pb.HashKVRequest()) for _ in range(10)]
-        finally:
-            done.set()
-            writer.join()
-        wrong = sum(reply.hash != call("HashKV", pb.HashKVRequest(revision=reply.header.revision)).hash for reply in replies)
-        assert wrong == 0, f"{wrong} of 10 hashes are not those of the revision in their header"
-
-
-if __name__ == "__main__":
-    for test in (deleted_and_put, compacted_at_deletion, few_keys, while_writing):
-        results.run(test)
-    results.finish()
+def test_the_newest_hash_is_that_of_the_revision_in_its_header_while_a_client_writes(server):
+    fill(server, b"key/", 100_000)
+    with repeating(lambda: call(server, *put(b"busy"))):
+        replies = [call(server, "HashKV") for _ in range(10)]
+    expected = [call(server, "HashKV", pb.HashKVRequest(revision=reply.header.revision)).hash for reply in replies]
+    assert [reply.hash for reply in replies] == expected

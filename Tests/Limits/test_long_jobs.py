@@ -1,27 +1,17 @@
 """test_long_jobs.py: what other clients can rely on while members are in jobs.
 
-    python3 test_long_jobs.py [CASE...]
-
-Three members run with auth and with tracing. The user alice has a lease, which she renews through each of them:
-
-    writes     root deletes thousands of keys with a lease, again and again. Each deletion is a job on every member
-    deleted    a user's expensive transactions wait for their jobs, while root deletes the user and writes a secret
-    endless    a transaction that would take minutes keeps the leader in a job, and then another one a follower
-
-The last jobs outlast the test, so a renewal that waits for it fails the test however fast the machine is. With the thread sanitizer
-(Tests/long.sh), these cases show that a job shares nothing with the event loop: not the leases, the users or the trace.
+Three members run with auth and with tracing. The user alice has a lease, which she renews through each of them. With the thread
+sanitizer, these tests show that a job shares nothing with the event loop: not the leases, the users or the trace.
 """
 import queue
-import tempfile
-import threading
 import time
 
-import grpc
+import pytest
 
-from expensive_requests import everything, fill
-from harness import results
 from harness.api import METHODS, pb
+from harness.expensive import everything, fill, repeating
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.servers import at_end, work_directory
 
 KEPT, ABANDONED, LARGE = 1, 2, 3
 KEYS = 20_000
@@ -33,6 +23,8 @@ class User:
 
     def __init__(self, cluster, name):
         self.channels = {member: member.direct_channel() for member in cluster.members}
+        for channel in self.channels.values():
+            at_end(channel.close)
         self.metadata = None
         self.metadata = [("token", self.call(cluster.members[0], "Authenticate", name=name, password=name).token)]
 
@@ -50,8 +42,6 @@ class User:
         try:
             responses = self.channels[member].stream_stream(method.path)(iter(requests.get, None), timeout=PATIENCE, metadata=self.metadata)
             assert method.response.FromString(next(responses)).TTL > 0, f"lease {lease} has ended"
-        except grpc.RpcError as error:
-            raise AssertionError(f"{member.name} has not renewed lease {lease}: {error.details()}") from None
         finally:
             requests.put(None)
 
@@ -63,15 +53,35 @@ def add_user(ask, name, prefix):
     ask("UserGrantRole", user=name, role=name)
 
 
-def prepare(cluster):
+@pytest.fixture(scope="module")
+def cluster():
+    flags = ["--max-txn-ops=20000", "--bcrypt-cost=4", f"--trace-dir={work_directory()}/traces"]
+    cluster = Cluster(["ours"] * 3, flags=STEADY + flags).start()
     leader = cluster.leader()
-    ask = lambda call, /, **fields: leader.ask(call, METHODS[call].request(**fields), timeout=PATIENCE)
+
+    def ask(call, /, **fields):
+        leader.ask(call, METHODS[call].request(**fields), timeout=PATIENCE)
+
     fill(leader, b"data/", KEYS)
     for name, prefix in ("root", b"data/"), ("bob", b"data/"), ("alice", b"alice/"):
         add_user(ask, name, prefix)
     ask("LeaseGrant", ID=KEPT, TTL=100_000)
     ask("Put", key=b"alice/kept", lease=KEPT)
     ask("AuthEnable")
+    login = User(cluster, "root").metadata
+    for member in cluster.members:
+        member.metadata = login
+    return cluster
+
+
+@pytest.fixture
+def root(cluster):
+    return User(cluster, "root")
+
+
+@pytest.fixture
+def alice(cluster):
+    return User(cluster, "alice")
 
 
 def comparisons(count):
@@ -79,28 +89,18 @@ def comparisons(count):
     return [pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))] * count
 
 
-def writes(cluster, root, alice):
-    leader, is_done, renewals = cluster.leader(), threading.Event(), 0
-
-    def load():
+def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(cluster, root, alice):
+    """Each revocation is a job on every member."""
+    leader = cluster.leader()
+    puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"large/%d" % number, lease=LARGE)) for number in range(2000)]
+    with repeating(lambda: [alice.renew(member, KEPT) for member in cluster.members]):
         for _ in range(10):
             root.call(leader, "LeaseGrant", ID=LARGE, TTL=100_000)
-            puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"large/%d" % number, lease=LARGE)) for number in range(2000)]
             root.call(leader, "Txn", success=puts)
             root.call(leader, "LeaseRevoke", ID=LARGE)
-        is_done.set()
-
-    thread = threading.Thread(target=load, daemon=True)
-    thread.start()
-    while thread.is_alive():
-        for member in cluster.members:
-            alice.renew(member, KEPT)
-            renewals += 1
-    assert is_done.is_set(), "the writes have failed"
-    return f"{renewals} renewals"
 
 
-def deleted(cluster, root, alice):
+def test_waiting_transactions_of_a_deleted_user_read_nothing_new(cluster, root):
     leader, bob = cluster.leader(), User(cluster, "bob")
     reads = [bob.begin(leader, "Txn", compare=comparisons(4), success=GET) for _ in range(100)]
     reads[0].result()
@@ -109,7 +109,6 @@ def deleted(cluster, root, alice):
     answered = [read.result() for read in reads if not read.exception()]
     leaks = sum(bool(response.responses[0].response_range.kvs) for response in answered)
     assert leaks == 0, f"{leaks} transactions of the deleted user have read the secret"
-    return f"{len(answered)} of {len(reads)} transactions were answered"
 
 
 def begin_endless_job(root, member):
@@ -118,7 +117,8 @@ def begin_endless_job(root, member):
     return job
 
 
-def endless(cluster, root, alice):
+def test_leases_are_renewed_and_expire_during_endless_jobs(cluster, root, alice):
+    """The jobs take minutes, so a renewal that waits for one fails on any machine. They also outlast this test, which must be the last."""
     leader, (busy, idle) = cluster.leader(), cluster.followers()
     alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
     alice.call(leader, "Put", key=b"alice/abandoned", lease=ABANDONED)
@@ -137,21 +137,3 @@ def endless(cluster, root, alice):
         alice.renew(member, KEPT)
     for job in jobs:
         assert not job.done(), f"a job has ended, so the test shows nothing: {job}"
-
-
-def main():
-    with tempfile.TemporaryDirectory() as traces:
-        cluster = Cluster(["ours"] * 3, flags=STEADY + ["--max-txn-ops=20000", "--bcrypt-cost=4", f"--trace-dir={traces}"]).start()
-        try:
-            prepare(cluster)
-            root = User(cluster, "root")
-            for member in cluster.members:
-                member.metadata = root.metadata
-            results.run_all([writes, deleted, endless], cluster, root, User(cluster, "alice"))
-        finally:
-            cluster.close()
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()

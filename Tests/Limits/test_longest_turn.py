@@ -1,10 +1,12 @@
 """test_longest_turn.py: a search for what keeps Raft waiting for the longest time.
 
-    python3 test_longest_turn.py                 ten rounds with 20,000 keys, the same ones on every machine
-    python3 test_longest_turn.py 600 1000000     new rounds for ten minutes, with a million keys
+By default it plays ten rounds with 20,000 keys, the same ones on every machine. To play new rounds for ten minutes:
+
+    ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 pytest Tests/Limits/test_longest_turn.py -s
 
 The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long: what
-cannot be split has to move to another thread (Member/Writes/Job.swift). This search sends expensive things over sockets, several at a time, and with random sizes:
+cannot be split has to move to another thread (Member/Writes/Job.swift). This search sends expensive things over sockets,
+several at a time, and with random sizes:
 
     [all keys as JSON] + [5,000 watchers] + [a deletion] ...   --->   longest turn: 12 ms
 
@@ -22,52 +24,37 @@ import random
 import resource
 import signal
 import socket
-import sys
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import grpc
+import pytest
 
-from harness import results
 from harness.api import METHODS, pb
+from harness.expensive import add_bystanders, call, check_bystanders, encoded, fill, milliseconds, nested, post
 from harness.http2 import frame
-from harness.servers import Server
-from expensive_requests import add_bystanders, call, check_bystanders, fill, milliseconds, nested
+from harness.servers import JUDGES_TIMES, Server, at_end
 
+SECONDS, KEYS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0)), int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
 #: The processor time of a turn, in milliseconds.
 LIMIT = 50
 FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
 REPORTED = "--experimental-warning-apply-duration=20ms"
 #: Like other times, it is judged only on request. Otherwise long turns are printed, and the server only has to survive.
-IS_JUDGED = bool(os.environ.get("ETCD_BENCH")) or len(sys.argv) > 2
-
-
-def post(server, path, body):
-    connection = http.client.HTTPConnection("127.0.0.1", server.client_port, timeout=20)
-    connection.request("POST", path, body if isinstance(body, (str, bytes)) else json.dumps(body))
-    try:
-        connection.getresponse().read()
-    finally:
-        connection.close()
-
-
-def encoded(text):
-    return base64.b64encode(text).decode()
-
-
+IS_JUDGED = JUDGES_TIMES or SECONDS > 0
 ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
 
 def json_range(server, size, choices):
-    post(server, "/v3/kv/range", {**ALL, "limit": choices.randrange(1, size), "sort_target": choices.choice(["KEY", "VALUE", "MOD"])})
+    post(server, "/v3/kv/range", {**ALL, "limit": choices.randrange(1, size), "sort_target": choices.choice(["KEY", "VALUE", "MOD"])}, timeout=20)
 
 
 def json_nesting(server, size, choices):
-    post(server, "/v3/kv/txn", nested(choices.randrange(1_500_000)))
+    post(server, "/v3/kv/txn", nested(choices.randrange(1_500_000)), timeout=20)
 
 
 def json_keepalives(server, size, choices):
-    post(server, "/v3/lease/keepalive", '{"ID":"1"}' * choices.randrange(size))
+    post(server, "/v3/lease/keepalive", '{"ID":"1"}' * choices.randrange(size), timeout=20)
 
 
 def json_watch(server, size, choices):
@@ -387,28 +374,16 @@ def perform(action, server, size, seed):
         pass  # A request can be expensive although it is rejected or takes too long.
 
 
-def check_half_closed(server):
-    """The pages need several turns, and the server learns in the first one that the client will send no more."""
-    with socket.create_connection(("127.0.0.1", server.client_port), timeout=120) as client:
-        client.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n" * 30)
-        client.shutdown(socket.SHUT_WR)
-        count = client.makefile("rb").read().count(b"HTTP/1.1 200 OK")
-    results.check(count == 30, f"a client that closes its sending side after 30 requests receives {count} responses")
-
-
-def play_round(server, keys, choices):
+def play_round(server, pool, choices):
     """Performs up to three actions at once, and replaces the keys if most are deleted. Returns the names of the actions."""
     chosen = [(choices.choice(ACTIONS), choices.randrange(1 << 30)) for _ in range(choices.randrange(1, 4))]
-    threads = [threading.Thread(target=perform, args=(action, server, keys, seed), daemon=True) for action, seed in chosen]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(30)
+    ended, _ = wait([pool.submit(perform, action, server, KEYS, seed) for action, seed in chosen], timeout=30)
     names = " + ".join(action.__name__ for action, _ in chosen)
-    if server.process.poll() is not None:
-        raise RuntimeError(f"the server has ended with status {server.process.returncode} during {names}:\n{server.tail(60)}")
-    if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count < keys / 2:
-        perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, keys, 0)
+    assert server.process.poll() is None, f"the server has ended during {names}:\n{server.tail(60)}"
+    for action in ended:
+        action.result()
+    if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count < KEYS / 2:
+        perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, KEYS, 0)
     return names
 
 
@@ -422,34 +397,35 @@ def long_turns(log):
             yield milliseconds(json.loads(line)["processor-time"]), json.loads(line)["commands"]
 
 
-def main():
-    seconds, keys = (float(sys.argv[1]), int(sys.argv[2])) if len(sys.argv) > 2 else (0, 20_000)
-    seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if seconds else 1))
-    print(f"      ETCD_TEST_FIRST_SEED={seed}")
-    choices, found = random.Random(seed), []
+def test_a_client_that_closes_its_sending_side_receives_all_responses(server):
+    """The pages need several turns, and the server learns in the first one that the client will send no more."""
+    with socket.create_connection(("127.0.0.1", server.client_port), timeout=120) as client:
+        client.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n" * 30)
+        client.shutdown(socket.SHUT_WR)
+        assert client.makefile("rb").read().count(b"HTTP/1.1 200 OK") == 30
+
+
+@pytest.mark.benchmark
+@pytest.mark.timeout(SECONDS + 1200)
+def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
+    seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if SECONDS else 1))
+    print(f"ETCD_TEST_FIRST_SEED={seed}")
+    choices, found, pool = random.Random(seed), [], ThreadPoolExecutor(100)
+    # This runs after the server is killed, which ends the actions that still wait for it.
+    at_end(pool.shutdown)
     server = Server("ours", flags=[*FLAGS, REPORTED]).start()
-    try:
-        check_half_closed(server)
-        call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))
-        fill(server, b"k", keys, lease=1)
-        add_bystanders(server)
-        with open(server.log, errors="replace") as log:
-            rounds, end = 0, time.monotonic() + seconds
-            while rounds < 10 or time.monotonic() < end:
-                names = play_round(server, keys, choices)
-                rounds += 1
-                found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
-        check_bystanders(server)
-    finally:
-        server.stop()
-    found.sort(reverse=True)
-    for time_used, names, commands in found[:10]:
-        print(f"      {time_used:.0f} ms: {names}: {', '.join(commands)}")
-    longest = found[0][0] if found else 0
-    results.check(longest <= LIMIT or not IS_JUDGED,
-                 f"{rounds} rounds of expensive requests: {sum(turn[0] > LIMIT for turn in found)} turns above {LIMIT} ms, the longest reported with {longest:.0f} ms of processor time")
-    results.finish()
-
-
-if __name__ == "__main__":
-    main()
+    call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))
+    fill(server, b"k", KEYS, lease=1)
+    add_bystanders(server)
+    with open(server.log, errors="replace") as log:
+        rounds, end = 0, time.monotonic() + SECONDS
+        while rounds < 10 or time.monotonic() < end:
+            names = play_round(server, pool, choices)
+            rounds += 1
+            found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
+    check_bystanders(server)
+    server.stop()
+    for time_used, names, commands in sorted(found, reverse=True)[:10]:
+        print(f"{time_used:.0f} ms: {names}: {', '.join(commands)}")
+    if IS_JUDGED:
+        assert not [turn for turn in found if turn[0] > LIMIT]

@@ -1,240 +1,211 @@
 """test_many_watchers.py: 100,000 watchers on a running server, and clients that do not read their events.
 
-    python3 test_many_watchers.py                our server
-    python3 test_many_watchers.py --side real    the same with etcd (the memory limits apply only to our server)
-
-    crowd       10 connections x 10 streams, 100,000 watchers, each for one key    memory per watcher; each of 400 changes
-                                                                                   reaches the right watcher once
-    fan-out     2,000 watchers of the same prefix on 4 streams                     each change reaches all of them once
-    slow        a client does not read while 120 MB are written                    the server's memory stays small, and the
-                                                                                   client later receives all events
-    forgotten   the same, but the missed events are compacted in the meantime      the watcher is cancelled with that reason
-    late        200 watchers that start in the past, on as many streams            all receive the same old and new events
-
-Google's library decodes the events that grpcio receives. The memory limit is a quarter of what etcd 3.5.1 needs, measured
-with this program (780 bytes per watcher on one stream). `--side real` repeats that measurement.
+With ETCD_TEST_KIND=real, these tests measure etcd, for which the limits of memory are too low.
 """
-import argparse
-import os
+import contextlib
 import queue
+import socket
 import threading
 import time
 
-from harness import results
-from harness.api import METHODS, pb
-from harness.servers import GRPC_OPTIONS, SANITIZE, Server, exit_now
-
 import grpc
+import pytest
 
-CROWD = int(os.environ.get("ETCD_TEST_WATCHERS", "100000"))
-#: A quarter of the memory that etcd needs.
-LIMIT_BYTES = 780 / 4
-PATIENCE = 60
+from harness.api import METHODS, pb
+from harness.expensive import KIND, anonymous_memory, call, framed
+from harness.http2 import PREFACE, frame
+from harness.members import PATIENCE
+from harness.servers import IS_LONG, SANITIZE, Server, at_end
+
+CROWD, LATECOMERS = 100_000, 200 if IS_LONG else 80
+#: A quarter of the bytes that etcd 3.5.1 needs for a watcher.
+LIMIT = 780 / 4
 
 
 class Stream:
-    """A watch stream. A thread collects its events, unless `reads` is false."""
+    """A watch stream. After `read`, a thread collects its events."""
 
-    def __init__(self, channel, reads=True):
+    def __init__(self, channel):
         self.outgoing = queue.SimpleQueue()
-        self.call = channel.stream_stream(METHODS["Watch"].path)(iter(self.outgoing.get, None))
+        self.call = channel.stream_stream(METHODS["Watch"].path, response_deserializer=pb.WatchResponse.FromString)(iter(self.outgoing.get, None))
         self.condition = threading.Condition()
-        self.created = 0
-        self.events = []
-        self.cancelled = []
-        if reads:
-            self.read()
+        self.created, self.events, self.cancelled = 0, [], []
+        at_end(self.outgoing.put, None)
+        at_end(self.call.cancel)
 
     def read(self):
-        threading.Thread(target=self._read, daemon=True).start()
+        threading.Thread(target=self.collect, daemon=True).start()
+        return self
 
-    def _read(self):
-        try:
-            for raw in self.call:
-                response = pb.WatchResponse.FromString(raw)
+    def collect(self):
+        with contextlib.suppress(grpc.RpcError):
+            for response in self.call:
                 with self.condition:
                     self.created += response.created
                     if response.canceled:
                         self.cancelled.append(response)
                     self.events += [(response.watch_id, event.kv.key, event.kv.mod_revision, event.type) for event in response.events]
                     self.condition.notify_all()
-        except grpc.RpcError:
-            pass
 
     def watch(self, key, end=b"", **fields):
         create = pb.WatchCreateRequest(key=key, range_end=end, **fields)
         self.outgoing.put(pb.WatchRequest(create_request=create).SerializeToString())
 
-    def wait(self, what, patience=PATIENCE):
-        """Waits until `what()` is true. Returns false after a timeout."""
+    def wait(self, condition):
         with self.condition:
-            return self.condition.wait_for(what, patience)
+            assert self.condition.wait_for(condition, PATIENCE), f"stuck after {self.created} new watchers and {len(self.events)} events"
 
-    def close(self):
-        self.call.cancel()
-        self.outgoing.put(None)
+    def wait_for_revision(self, revision):
+        self.wait(lambda: self.events and self.events[-1][2] >= revision)
 
-
-class Rig:
-    """A server and functions to use it."""
-
-    def __init__(self, kind):
-        self.kind = kind
-        self.server = Server(kind, flags=["--quota-backend-bytes=8589934592"] if kind == "real" else []).start()
-        self.channel = self.server.channel()
-        self.unary = {name: self.channel.unary_unary(METHODS[name].path) for name in ("Put", "Compact", "Range")}
-
-    def put(self, key, value=b"v"):
-        reply = self.unary["Put"](pb.PutRequest(key=key, value=value).SerializeToString(), timeout=30)
-        return pb.PutResponse.FromString(reply).header.revision
-
-    def compact(self, revision):
-        self.unary["Compact"](pb.CompactionRequest(revision=revision).SerializeToString(), timeout=30)
-
-    def memory(self):
-        """Memory that does not belong to a file, in KiB."""
-        with open(f"/proc/{self.server.pid}/status") as status:
-            return next(int(line.split()[1]) for line in status if line.startswith("RssAnon:"))
+    @property
+    def revisions(self):
+        return [event[2] for event in self.events]
 
 
-def crowd(rig):
-    channels = [rig.server.channel() for _ in range(10)]
-    streams = [Stream(channel) for channel in channels for _ in range(10)]
+def connect(server):
+    channel = server.channel()
+    at_end(channel.close)
+    return channel
+
+
+@pytest.fixture
+def server():
+    return Server(KIND).start()
+
+
+@pytest.fixture
+def put(server):
+    """Puts a key, and returns the revision."""
+    send = connect(server).unary_unary(METHODS["Put"].path, pb.PutRequest.SerializeToString, pb.PutResponse.FromString)
+    return lambda key, value=b"v": send(pb.PutRequest(key=key, value=value), timeout=PATIENCE).header.revision
+
+
+class TenStreams:
+    """Ten watch streams on one connection. It speaks HTTP/2 by hand, because grpcio needs a minute for 100,000 requests."""
+
+    def __init__(self, server):
+        self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+        self.frames, self.bodies = self.socket.makefile("rb"), [bytearray() for _ in range(10)]
+        at_end(self.socket.close)
+        at_end(self.frames.close)
+        # In HPACK, 0x83 and 0x86 mean POST and http, 4 is the path, 1 the host, and 0x0f10 the content type.
+        path = METHODS["Watch"].path.encode()
+        head = b"\x83\x86\x04" + bytes([len(path)]) + path + b"\x01\x01x\x0f\x10\x10application/grpc"
+        # Setting 4 and a WINDOW_UPDATE let the server send without a limit.
+        windows = frame(4, 0, 0, b"\0\4\x7f\0\0\0") + frame(8, 0, 0, b"\x7f\0\0\0")
+        self.socket.sendall(PREFACE + windows + b"".join(frame(1, 4, 2 * stream + 1, head) for stream in range(10)))
+
+    def ask(self, stream, requests):
+        """Returns as many responses as there are requests."""
+        self.socket.sendall(frame(0, 0, 2 * stream + 1, b"".join(map(framed, requests))))
+        return [self.receive(stream) for _ in requests]
+
+    def receive(self, stream):
+        body = self.bodies[stream]
+        while len(body) < (end := 5 + int.from_bytes(body[1:5], "big")):
+            head = self.frames.read(9)
+            assert head, "the server has closed the connection"
+            payload = self.frames.read(int.from_bytes(head[:3], "big"))
+            if head[3] == 0:
+                self.bodies[int.from_bytes(head[5:], "big") // 2] += payload
+        response = pb.WatchResponse.FromString(bytes(body[5:end]))
+        del body[:end]
+        return response
+
+
+def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(server, put):
+    """Stream s of 100 has the watchers of the keys s, 100 + s, 200 + s, and so on."""
+    def key(number):
+        return b"/registry/pods/%08d" % number
+
+    streams = [(connection, stream) for connection in [TenStreams(server) for _ in range(10)] for stream in range(10)]
     time.sleep(2)
-    before, since = rig.memory(), time.monotonic()
-    for number in range(CROWD):
-        streams[number % 100].watch(b"/registry/pods/%08d" % number)
-    wanted = CROWD // 100
-    made = all(stream.wait(lambda: stream.created == wanted, 240) for stream in streams)
-    results.check(made, f"{CROWD:,} watchers on 100 streams are created in {time.monotonic() - since:.0f} s")
+    before = anonymous_memory(server)
+    for first in range(0, CROWD, 10_000):
+        for place, (connection, stream) in enumerate(streams):
+            requests = [pb.WatchRequest(create_request={"key": key(number)}) for number in range(first + place, first + 10_000, 100)]
+            assert all(response.created and not response.canceled for response in connection.ask(stream, requests))
     time.sleep(3)
-    each = (rig.memory() - before) * 1024 / CROWD
-    # The connections and streams already existed, so this is the cost of the watchers only. A sanitizer adds memory to
-    # each block and keeps freed memory, so the limit does not apply.
-    judged = rig.kind == "ours" and not SANITIZE
-    results.check(not judged or each < LIMIT_BYTES, f"RssAnon per idle watcher: {each:.0f} bytes (at most {LIMIT_BYTES:.0f})")
+    # The connections and streams already existed, so this is the cost of the watchers only.
+    each = (anonymous_memory(server) - before) / CROWD
+    print(f"{each:.0f} bytes per idle watcher")
+    # A sanitizer adds memory to each block, and keeps freed memory.
+    assert SANITIZE or each < LIMIT
 
-    written, took = {}, []
-    for number in range(0, CROWD, max(CROWD // 400, 1)):
-        since = time.monotonic()
-        written[number] = rig.put(b"/registry/pods/%08d" % number)
-        received = streams[number % 100].wait(lambda: any(event[2] == written[number] for event in streams[number % 100].events))
-        took.append((time.monotonic() - since) * 1000)
-        if not received:
-            break
+    for number in range(0, CROWD, 251):
+        revision, (connection, stream) = put(key(number)), streams[number % 100]
+        response = connection.receive(stream)
+        assert response.watch_id == number // 100
+        assert [(event.type, event.kv.key, event.kv.mod_revision) for event in response.events] == [(0, key(number), revision)]
     time.sleep(0.5)
-    events = sorted((place, *event) for place, stream in enumerate(streams) for event in stream.events)
-    expected = sorted((number % 100, number // 100, b"/registry/pods/%08d" % number, revision, 0) for number, revision in written.items())
-    took.sort()
-    results.check(events == expected, f"{len(expected)} changes: each reaches the watcher of its key once; "
-                 f"from the put to the event {took[len(took) // 2]:.1f} ms (median), {took[len(took) * 99 // 100]:.1f} ms (99th percentile)")
-    for stream in streams:
-        stream.close()
-    for channel in channels:
-        channel.close()
+    for connection, stream in streams:
+        response, = connection.ask(stream, [pb.WatchRequest(create_request={"key": b"unused"})])
+        assert response.created, "an event has arrived twice, or on another stream"
 
 
-def fan_out(rig):
-    streams = [Stream(rig.channel) for _ in range(4)]
+def test_each_change_reaches_2000_watchers_of_a_prefix_once(server, put):
+    channel = connect(server)
+    streams = [Stream(channel).read() for _ in range(4)]
     for stream in streams:
         for _ in range(500):
             stream.watch(b"/fan/", b"/fan0")
-    for stream in streams:
         stream.wait(lambda: stream.created == 500)
-    since = time.monotonic()
-    revisions = [rig.put(b"/fan/%d" % number) for number in range(3)]
+    revisions = [put(b"/fan/%d" % number) for number in range(3)]
+    expected = [(watcher, b"/fan/%d" % number, revisions[number], 0) for watcher in range(500) for number in range(3)]
     for stream in streams:
-        stream.wait(lambda: len(stream.events) >= 1500)
-    took = time.monotonic() - since
-    expected = sorted((watcher, b"/fan/%d" % number, revisions[number], 0) for watcher in range(500) for number in range(3))
-    good = all(sorted(stream.events) == expected for stream in streams)
-    results.check(good, f"3 changes reach 2,000 watchers of a prefix once, in the order of revisions, within {took * 1000:.0f} ms")
+        stream.wait(lambda: len(stream.events) >= len(expected))
+        assert sorted(stream.events) == expected
+
+
+def write_120_megabytes(put):
+    return [put(b"/slow/%02d" % (number % 20), bytes(300_000)) for number in range(400)]
+
+
+def watcher_that_does_not_read(server):
+    """It has a connection of its own, because it blocks the flow-control window of the whole connection."""
+    stream = Stream(connect(server))
+    stream.watch(b"/slow/", b"/slow0")
+    assert next(stream.call).created
+    return stream
+
+
+def test_a_watcher_that_does_not_read_costs_little_memory_and_later_gets_all_events(server, put):
+    def write():
+        before, revisions = anonymous_memory(server), write_120_megabytes(put)
+        time.sleep(1)
+        return (anonymous_memory(server) - before) >> 20, revisions
+
+    # The writes need memory even without a watcher, because the latest log entries stay in memory.
+    alone, _ = write()
+    stream = watcher_that_does_not_read(server)
+    watched, revisions = write()
+    print(f"the server grows by {alone} MB without the watcher, and then by {watched} MB with it")
+    assert watched - alone < 24
+    stream.read().wait_for_revision(revisions[-1])
+    revisions.append(put(b"/slow/last"))
+    stream.wait_for_revision(revisions[-1])
+    assert stream.revisions == revisions
+
+
+def test_a_watcher_whose_missed_events_were_compacted_is_cancelled_after_the_earlier_ones(server, put):
+    stream = watcher_that_does_not_read(server)
+    revisions = write_120_megabytes(put)
+    call(server, "Compact", pb.CompactionRequest(revision=revisions[-1]))
+    stream.read().wait(lambda: stream.cancelled or len(stream.events) == len(revisions))
+    assert [response.compact_revision for response in stream.cancelled] == [revisions[-1]]
+    assert len(stream.events) < len(revisions) and stream.revisions == revisions[:len(stream.events)]
+
+
+def test_watchers_that_start_in_the_past_get_all_old_and_new_events_once(server, put):
+    revisions = [put(b"/late/%d" % (number % 7), b"%d" % number) for number in range(3000)]
+    channel = connect(server)
+    streams = [Stream(channel).read() for _ in range(LATECOMERS)]
+    for stream, revision in zip(streams, revisions):
+        stream.watch(b"/late/", b"/late0", start_revision=revision)
     for stream in streams:
-        stream.close()
-
-
-def write_much(rig, count, size):
-    value = bytes(size)
-    return [rig.put(b"/slow/%02d" % (number % 20), value) for number in range(count)]
-
-
-def slow(rig):
-    # First measure the same writes without a watcher. They need memory as well, because the latest log entries stay in
-    # memory.
-    memory = [rig.memory()]
-    write_much(rig, 400, 300_000)
-    time.sleep(1)
-    memory.append(rig.memory())
-    # On a connection of its own, because a client that does not read blocks the flow-control window of its whole
-    # connection.
-    channel = grpc.insecure_channel(rig.server.address, GRPC_OPTIONS)
-    stream = Stream(channel, reads=False)
-    stream.watch(b"/slow/", b"/slow0")
-    time.sleep(0.5)
-    revisions = write_much(rig, 400, 300_000)
-    time.sleep(1)
-    memory.append(rig.memory())
-    grown = (memory[2] - memory[1] - (memory[1] - memory[0])) / 1024
-    results.check(rig.kind != "ours" or grown < 24, f"a client that does not read while 120 MB are written costs {grown:.1f} MB "
-                 f"in addition to the {(memory[1] - memory[0]) / 1024:.0f} MB for the writes themselves")
-    stream.read()
-    stream.wait(lambda: len(stream.events) >= len(revisions))
-    results.check([event[2] for event in stream.events] == revisions, f"later it receives all {len(revisions)} changes once and in order")
-    # Now the watcher is up to date.
-    last = rig.put(b"/slow/last")
-    results.check(stream.wait(lambda: stream.events[-1][2] == last, 10), "and new events")
-    stream.close()
-    channel.close()
-
-
-def forgotten(rig):
-    channel = grpc.insecure_channel(rig.server.address, GRPC_OPTIONS)
-    stream = Stream(channel, reads=False)
-    stream.watch(b"/slow/", b"/slow0")
-    time.sleep(0.5)
-    revisions = write_much(rig, 400, 300_000)
-    rig.compact(revisions[-1])
-    stream.read()
-    stream.wait(lambda: stream.cancelled or len(stream.events) == len(revisions))
-    received = [event[2] for event in stream.events]
-    is_reported = [response.compact_revision for response in stream.cancelled] == [revisions[-1]]
-    if rig.kind == "ours":
-        results.check(is_reported and received == revisions[:len(received)] and len(received) < len(revisions),
-                     f"if missed events were compacted, the watcher receives the {len(received)} events sent before, and is then cancelled")
-    stream.close()
-    channel.close()
-
-
-def late(rig):
-    revisions = [rig.put(b"/late/%d" % (number % 7), b"%d" % number) for number in range(3000)]
-    streams = [Stream(rig.channel) for _ in range(200)]
-    since = time.monotonic()
+        stream.wait_for_revision(revisions[-1])
+    revisions.append(put(b"/late/new"))
     for place, stream in enumerate(streams):
-        stream.watch(b"/late/", b"/late0", start_revision=revisions[place])
-    for stream in streams:
-        stream.wait(lambda: stream.events and stream.events[-1][2] == revisions[-1])
-    took = time.monotonic() - since
-    good = all([event[2] for event in stream.events] == revisions[place:] for place, stream in enumerate(streams))
-    results.check(good, f"200 watchers that start up to 3,000 revisions in the past receive all events once and in order, within {took:.1f} s")
-    last = rig.put(b"/late/new")
-    results.check(all(stream.wait(lambda: stream.events[-1][2] == last, 10) for stream in streams), "and then new events")
-    for stream in streams:
-        stream.close()
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--side", choices=["ours", "real"], default="ours")
-    parser.add_argument("parts", nargs="*", default=[])
-    options = parser.parse_args()
-    rig = Rig(options.side)
-    for part in (crowd, fan_out, slow, forgotten, late):
-        if not options.parts or part.__name__ in options.parts:
-            part(rig)
-    rig.server.stop()
-    # grpcio's threads may still wait for streams that no longer exist.
-    results.finish(exit_now)
-
-
-if __name__ == "__main__":
-    main()
+        stream.wait_for_revision(revisions[-1])
+        assert stream.revisions == revisions[place:]
