@@ -1,4 +1,4 @@
-// crowd.go: the loads of the page "How fast is it?", with etcd's Go client.
+// crowd.go: the loads of the benchmarks that use etcd's Go client.
 //
 //	crowd ADDRESSES puts|gets CLIENTS MILLISECONDS KEYS    each client has one request at a time, for a random key
 //	crowd ADDRESSES fill FIRST END BYTES                   puts these keys, 100 in each transaction
@@ -6,12 +6,20 @@
 //	crowd ADDRESSES pages MILLISECONDS KEYS WRITERS        lists all keys in pages of 500, until the end or the time is over
 //	crowd ADDRESSES counts TIMES KEYS
 //	crowd ADDRESSES lists CLIENTS KEYS                     each client lists the first keys in one response
+//	crowd ADDRESSES own-puts|own-gets|own-events CLIENTS CONNECTIONS REQUESTS
+//	                                                       each client has a key of 700 bytes, which it puts, gets, or puts and watches
+//	crowd ADDRESSES grants LEASES                          grants the leases 1 to LEASES for an hour
+//	crowd ADDRESSES renewals REQUESTS LEASES               renews random ones of them, on 256 streams
 //
-// With the variable CROWD_CA, the connections use TLS. The program checks every response, and prints JSON: the number of
-// requests, and the 99th percentile of their times. how_fast.py builds and starts it.
+// Kubernetes and most other users of etcd have this client, which costs a server more than h2load does: it sends a PING after
+// nearly every response, to measure the connection.
+//
+// With the variable CROWD_CA, the connections use TLS. The program checks every response, and prints the time of each
+// request in nanoseconds. Tests/harness/bench.py builds and starts it.
 package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -26,6 +34,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/etcdserverpb"
 	etcd "go.etcd.io/etcd/client/v3"
 )
 
@@ -59,19 +68,20 @@ func connect() *etcd.Client {
 	return client
 }
 
-// run lets clients on up to 50 connections make requests, until `request` returns false without having made one.
-func run(clients int, request func(*etcd.Client) bool) []time.Duration {
-	connections := make([]*etcd.Client, min(clients, 50))
+// prepared gives each client the function that `prepare` returns, and calls it until it returns false without having made a request.
+func prepared(clients, connectionCount int, prepare func(*etcd.Client, int) func() bool) []time.Duration {
+	connections := make([]*etcd.Client, connectionCount)
 	for place := range connections {
 		connections[place] = connect()
 	}
 	times := make([][]time.Duration, clients)
 	var running sync.WaitGroup
 	for client := range times {
+		request := prepare(connections[client%len(connections)], client)
 		running.Add(1)
 		go func(client int) {
 			defer running.Done()
-			for start := time.Now(); request(connections[client%len(connections)]); start = time.Now() {
+			for start := time.Now(); request(); start = time.Now() {
 				times[client] = append(times[client], time.Since(start))
 			}
 		}(client)
@@ -80,22 +90,78 @@ func run(clients int, request func(*etcd.Client) bool) []time.Duration {
 	return slices.Concat(times...)
 }
 
+// run lets equal clients share up to 50 connections.
+func run(clients int, request func(*etcd.Client) bool) []time.Duration {
+	return prepared(clients, min(clients, 50), func(client *etcd.Client, _ int) func() bool {
+		return func() bool { return request(client) }
+	})
+}
+
 // lasting returns a function that is true for some milliseconds from its first call.
 func lasting(milliseconds int) func() bool {
 	start := sync.OnceValue(time.Now)
 	return func() bool { return time.Since(start()).Milliseconds() < int64(milliseconds) }
 }
 
-// numbered makes the requests 0, 1, ... count-1.
-func numbered(clients, count int, request func(*etcd.Client, int)) []time.Duration {
+// counted makes the requests 0, 1, ... count-1.
+func counted(clients, connections, count int, prepare func(*etcd.Client, int) func(int)) []time.Duration {
 	var next atomic.Int64
-	return run(clients, func(client *etcd.Client) bool {
-		number := int(next.Add(1)) - 1
-		if number < count {
-			request(client, number)
+	return prepared(clients, connections, func(client *etcd.Client, place int) func() bool {
+		request := prepare(client, place)
+		return func() bool {
+			number := int(next.Add(1)) - 1
+			if number < count {
+				request(number)
+			}
+			return number < count
 		}
-		return number < count
 	})
+}
+
+// numbered does the same with equal clients on up to 50 connections.
+func numbered(clients, count int, request func(*etcd.Client, int)) []time.Duration {
+	return counted(clients, min(clients, 50), count, func(client *etcd.Client, _ int) func(int) {
+		return func(number int) { request(client, number) }
+	})
+}
+
+func ownKey(client *etcd.Client, place int) func(int) {
+	key, value := fmt.Sprint("own/", place), strings.Repeat("v", 700)
+	put := func() int { return int(must(client.Put(forever, key, value)).Header.Revision) }
+	switch os.Args[2] {
+	case "own-gets":
+		put()
+		return func(int) {
+			if found := must(client.Get(forever, key)).Kvs; len(found) != 1 || string(found[0].Value) != value {
+				log.Fatalf("%s has the wrong value: %v", key, found)
+			}
+		}
+	case "own-events":
+		responses := client.Watch(forever, key, etcd.WithCreatedNotify())
+		<-responses
+		return func(int) {
+			revision := put()
+			events := (<-responses).Events
+			expect(len(events), 1, "events")
+			expect(int(events[0].Kv.ModRevision), revision, "revision")
+		}
+	}
+	return func(int) { put() }
+}
+
+func grants(client *etcd.Client, _ int) func(int) {
+	leases := pb.NewLeaseClient(client.ActiveConnection())
+	return func(number int) {
+		must(leases.LeaseGrant(forever, &pb.LeaseGrantRequest{ID: int64(number + 1), TTL: 3600}))
+	}
+}
+
+func renewals(client *etcd.Client, _ int) func(int) {
+	stream, leases := must(pb.NewLeaseClient(client.ActiveConnection()).LeaseKeepAlive(forever)), number(4)
+	return func(int) {
+		must(0, stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(rand.Intn(leases) + 1)}))
+		expect(int(must(stream.Recv()).TTL), 3600, "TTL")
+	}
 }
 
 func single(isPut bool, clients, milliseconds, keys int) []time.Duration {
@@ -184,7 +250,18 @@ func main() {
 		times = numbered(number(3), number(3), func(client *etcd.Client, _ int) {
 			expect(len(must(client.Get(forever, key(0), etcd.WithRange(key(number(4))))).Kvs), number(4), "pairs")
 		})
+	case "own-puts", "own-gets", "own-events":
+		times = counted(number(3), number(4), number(5), ownKey)
+	case "grants":
+		times = counted(256, 16, number(3), grants)
+	case "renewals":
+		times = counted(256, 16, number(3), renewals)
+	default:
+		log.Fatalf("there is no load %s", load)
 	}
-	slices.Sort(times)
-	fmt.Printf("{\"requests\":%d,\"p99_us\":%d}\n", len(times), times[len(times)*99/100].Microseconds())
+	output := bufio.NewWriter(os.Stdout)
+	for _, took := range times {
+		fmt.Fprintln(output, took.Nanoseconds())
+	}
+	must(0, output.Flush())
 }

@@ -1,4 +1,7 @@
-"""how_fast.py: the measurements for the page "How fast is it?". Started by how_fast.sh.
+"""how_fast.py: measures this server beside etcd, and writes Tutorials/reference/how-fast.md, its plots, and the table in README.md.
+
+    PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py               it needs a quiet machine and 3 GB of disk
+    PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py kubernetes    only prints what the calls of Kubernetes cost
 
     section     servers                              loads (crowd.go), for each point
     one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
@@ -7,140 +10,55 @@
 
 Loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
 """
+import argparse
 import collections
-import json
 import os
-import pathlib
 import resource
-import shutil
-import socket
 import subprocess
-import sys
-import threading
 import time
+from pathlib import Path
 
-import grpc
-
-# It also puts the data of all servers on a real disk.
-from compare import range_request, receives_response
 from how_fast_page import OURS, THEIRS, with_table, write_page
-from harness import results
-from harness.go import go
-from harness.members import Cluster
-from harness.servers import CHECKOUT, PROGRAMS, Server, certificates, work_directory
 
-MODE, = sys.argv[1:] or ["page"]
-SMALL = MODE == "small"
+from harness.bench import Side
+from harness.servers import CHECKOUT, PROGRAMS, scope
+
 KINDS = {THEIRS: "newest", OURS: "ours"}
-CLIENTS = (1, 10) if SMALL else (1, 10, 100, 1_000)
-SIZES = (1_000, 3_000) if SMALL else (10_000, 100_000, 1_000_000, 5_000_000)
-MILLISECONDS = 100 if SMALL else 2_000
 FLAGS = ["--quota-backend-bytes=8000000000"]
-CROWD = os.path.join(work_directory(), "crowd")
-#: For each plot, each server, and each number of clients or keys: the result.
-points = collections.defaultdict(lambda: collections.defaultdict(dict))
+Sizes = collections.namedtuple("Sizes", "clients keys milliseconds")
+PAGE = Sizes(clients=(1, 10, 100, 1_000), keys=(10_000, 100_000, 1_000_000, 5_000_000), milliseconds=2_000)
 
 
-def cpu_seconds(server):
-    """Of all threads, also those that have ended. The number is Linux's clock for a process."""
-    return time.clock_gettime(~server.pid << 3 | 2)
+def crowds(side, sizes):
+    """Yields the name of a plot, and the two coordinates of a point."""
+    side.crowd("fill", 0, sizes.keys[0], 100)
+    for clients in sizes.clients:
+        costs = {load: side.crowd(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
+        for load, cost in costs.items():
+            yield f"{load}-cpu", clients, cost.cpu_per_request
+            yield f"{load}-latency", clients, cost.percentile(99)
+        yield "memory", clients, max(cost.megabytes for cost in costs.values())
 
 
-def megabytes(server):
-    with open(f"/proc/{server.pid}/status") as file:
-        return int(next(line for line in file if line.startswith("RssAnon")).split()[1]) / 1024
+def one(kind, sizes):
+    return crowds(Side(kind, flags=FLAGS).start(), sizes)
 
 
-def load(servers, *words, authority=None):
-    """Runs crowd.go. Returns its result, with the CPU time and the peak of the anonymous memory of all servers together."""
-    peak, is_over = [0], threading.Event()
-
-    def sample():
-        while True:
-            peak[0] = max(peak[0], sum(map(megabytes, servers)))
-            if is_over.wait(0.02):
-                return
-    sampler, before = threading.Thread(target=sample, daemon=True), sum(map(cpu_seconds, servers))
-    sampler.start()
-    output = subprocess.run([CROWD, ",".join(server.address for server in servers), *map(str, words)], stdout=subprocess.PIPE,
-                            check=True, env={**os.environ, "CROWD_CA": authority or ""}).stdout
-    is_over.set()
-    sampler.join()
-    return {**json.loads(output), "cpu": sum(map(cpu_seconds, servers)) - before, "megabytes": peak[0]}
-
-
-def crowds(section, name, servers, authority=None):
-    load(servers, "fill", 0, SIZES[0], 100, authority=authority)
-    for clients in CLIENTS:
-        memory = 0
-        for call in ("puts", "gets"):
-            result = load(servers, call, clients, MILLISECONDS, SIZES[0], authority=authority)
-            points[f"{section}-{call}-cpu"][name][clients] = 1e6 * result["cpu"] / result["requests"]
-            points[f"{section}-{call}-latency"][name][clients] = result["p99_us"] / 1000
-            memory = max(memory, result["megabytes"])
-        points[f"{section}-memory"][name][clients] = memory
-
-
-def one(name):
-    server = Server(KINDS[name], flags=FLAGS).start()
-    crowds("one", name, [server])
-    server.kill()
-
-
-def three(name):
-    folder = certificates()
-    authority = f"{folder}/ca.pem"
-    flags = [f"--{side}{flag}" for side in ("", "peer-") for flag in (f"cert-file={folder}/server.pem", f"key-file={folder}/server.key")]
+def three(kind, sizes):
     # On a busy machine, an election would make requests fail.
-    flags += ["--election-timeout=3000"]
-    with open(authority, "rb") as file:
-        cluster = Cluster([KINDS[name]] * 3, flags=FLAGS + flags + [f"--peer-trusted-ca-file={authority}"],
-                          credentials=grpc.ssl_channel_credentials(file.read())).start()
-    crowds("three", name, cluster.members, authority)
-    cluster.close()
+    return crowds(Side(kind, members=3, flags=[*FLAGS, "--election-timeout=3000"], tls=True).start(), sizes)
 
 
-def restart(server):
-    """Kills the server. Returns the seconds from its next start to its first response to a linearizable get."""
-    server.kill()
-    since = time.perf_counter()
-    server.spawn()
-    while server.process.poll() is None:
-        try:
-            with socket.create_connection(("127.0.0.1", server.client_port), 600) as client:
-                client.sendall(range_request())
-                if receives_response(client):
-                    return time.perf_counter() - since
-        except OSError:
-            time.sleep(0.002)
-    raise RuntimeError(f"{server.label} does not start:\n{server.tail()}")
-
-
-def store(name):
-    server = Server(KINDS[name], flags=FLAGS).start()
-    for before, keys in zip((0,) + SIZES, SIZES):
-        points["store-fill-cpu"][name][keys] = 1e6 * load([server], "fill", before, keys, 100)["cpu"] / (keys - before)
-        points["store-start"][name][keys] = restart(server)
-        gets = load([server], "gets", 16, MILLISECONDS, keys)
-        points["store-gets-latency"][name][keys] = gets["p99_us"] / 1000
-        points["store-memory"][name][keys] = gets["megabytes"]
-        pages = load([server], "pages", 2 * MILLISECONDS, keys, 0)
-        points["store-pages-cpu"][name][keys] = 1e3 * pages["cpu"] / pages["requests"]
-    server.kill()
-    shutil.rmtree(server.directory)
-
-
-def kubernetes(keys=300_000):
-    for name, kind in KINDS.items():
-        server = Server(kind, flags=FLAGS).start()
-        for what, words in (("create them by transactions, 256 writers", ("create", 256, keys, 1000)),
-                            ("list them in pages of 500, while others write", ("pages", 10**9, keys, 2)),
-                            ("count them 20 times", ("counts", 20, keys)), ("40 clients each list 15 MB", ("lists", 40, 15_000))):
-            result = load([server], *words)
-            print(f"{name:12} {what:48} {result['cpu']:6.2f} s of CPU, {result['megabytes']:5.0f} MB", flush=True)
-        restart(server)
-        print(f"{name:12} {'start after kill -9':48} {cpu_seconds(server):6.2f} s of CPU", flush=True)
-        server.kill()
+def store(kind, sizes):
+    side = Side(kind, flags=FLAGS).start()
+    for before, keys in zip((0, *sizes.keys), sizes.keys):
+        yield "fill-cpu", keys, 1e6 * side.crowd("fill", before, keys, 100).cpu / (keys - before)
+        side.server.kill()
+        yield "start", keys, side.timed_start()
+        gets = side.crowd("gets", 16, sizes.milliseconds, keys)
+        yield "gets-latency", keys, gets.percentile(99)
+        yield "memory", keys, gets.megabytes
+        yield "pages-cpu", keys, side.crowd("pages", 2 * sizes.milliseconds, keys, 0).cpu_per_request / 1000
 
 
 def foreign_seconds():
@@ -151,28 +69,48 @@ def foreign_seconds():
     return (user + nice + system + interrupts + soft + stolen) / os.sysconf("SC_CLK_TCK") - own
 
 
-def main():
-    assert MODE in ("page", "small", "kubernetes"), f"unknown mode {MODE}"
-    go("build", "-o", CROWD, os.path.join(CHECKOUT, "Tests/Benchmarks/crowd.go"))
-    if MODE == "kubernetes":
-        return kubernetes()
-    began, busiest = time.monotonic(), 0
-    for section in (one, three, store):
-        for name in KINDS:
+def measure(sizes):
+    """Returns the result for each plot, server, and number of clients or keys; and the largest share of the machine that others used."""
+    points, busiest = collections.defaultdict(lambda: collections.defaultdict(dict)), 0
+    for section in one, three, store:
+        for name, kind in KINDS.items():
             since, foreign = time.monotonic(), foreign_seconds()
-            section(name)
+            with scope():
+                for plot, x, y in section(kind, sizes):
+                    points[f"{section.__name__}-{plot}"][name][x] = y
             seconds = time.monotonic() - since
             busy = (foreign_seconds() - foreign) / seconds / os.cpu_count()
             busiest = max(busiest, busy)
             print(f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True)
-    version = subprocess.run([PROGRAMS["newest"], "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[2]
-    folder = os.path.join(CHECKOUT, ".build/tests/how-fast" if SMALL else "Tutorials/reference")
-    plots = write_page(folder, points, version, busiest, MILLISECONDS / 1000, time.monotonic() - began, draws_all=SMALL)
-    readme = with_table(pathlib.Path(CHECKOUT, "README.md").read_text("utf-8"), points, version)
-    pathlib.Path(folder if SMALL else CHECKOUT, "README.md").write_text(readme, "utf-8")
-    results.check(plots == len(points) or not SMALL, f"{folder}/how-fast.md has {plots} of {len(points)} plots")
-    results.finish()
+    return points, busiest
+
+
+def publish(checkout, points, busy, sizes, duration):
+    version = subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2]
+    write_page(Path(checkout, "Tutorials/reference"), points, version, busy, sizes.milliseconds / 1000, duration)
+    readme = Path(checkout, "README.md")
+    readme.write_text(with_table(readme.read_text("utf-8"), points, version), "utf-8")
+
+
+def kubernetes(keys=300_000):
+    for name, kind in KINDS.items():
+        side = Side(kind, flags=FLAGS).start()
+        for what, words in (("create them by transactions, 256 writers", ("create", 256, keys, 1000)),
+                            ("list them in pages of 500, while others write", ("pages", 10**9, keys, 2)),
+                            ("count them 20 times", ("counts", 20, keys)), ("40 clients each list 15 MB", ("lists", 40, 15_000))):
+            cost = side.crowd(*words)
+            print(f"{name:12} {what:48} {cost.cpu:6.2f} s of CPU, {cost.megabytes:5.0f} MB", flush=True)
+        side.server.kill()
+        side.timed_start()
+        print(f"{name:12} {'start after kill -9':48} {side.cpu_seconds():6.2f} s of CPU", flush=True)
+        side.close()
 
 
 if __name__ == "__main__":
-    main()
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", nargs="?", choices=["page", "kubernetes"], default="page")
+    if parser.parse_args().what == "kubernetes":
+        kubernetes()
+    else:
+        began = time.monotonic()
+        publish(CHECKOUT, *measure(PAGE), PAGE, time.monotonic() - began)

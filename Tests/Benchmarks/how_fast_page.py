@@ -45,7 +45,8 @@ SECTIONS = [
         ("store-fill-cpu", "CPU time per new key, 100 in a transaction", "µs", "A key is a row in an array and a slot in a hash "
          "table. In etcd it is several objects in a B-tree, which every garbage collection visits.", None),
         ("store-pages-cpu", "CPU time per page of a list, 500 keys", "ms", "etcd counts all remaining keys for each page. This server "
-         "does that for the first one, and then subtracts ([PageCounts.swift](../../Sources/StateMachine/MVCC/Ranges/PageCounts.swift)).", None),
+         "does that for the first one, and then subtracts "
+         "([PageCounts.swift](../../Sources/StateMachine/MVCC/Ranges/PageCounts.swift)).", None),
         ("store-gets-latency", "Time of a get, 99th percentile, 16 clients", "ms", QUEUEING, WAITING),
         ("store-memory", "Peak of anonymous memory after a start", "MB", "The index consists of a few large arrays "
          "([KeyIndex.swift](../../Sources/StateMachine/MVCC/Index/KeyIndex.swift)), and there is no garbage that waits to be collected.", None),
@@ -64,8 +65,8 @@ README_ROWS = [
 
 INTRODUCTION = """# How fast is it?
 
-`bash Tests/Benchmarks/how_fast.sh` has measured the numbers on this page and written it. In every plot, lower is better, and both axes
-are logarithmic.
+`PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py` has measured the numbers on this page and written it. In every plot,
+lower is better, and both axes are logarithmic.
 
 ## The conditions
 
@@ -92,9 +93,16 @@ def short(number):
 def svg(title, unit, counted, series):
     xs, ys = sorted(series[OURS]), [y for line in series.values() for y in line.values()]
     low, high = math.floor(math.log10(min(ys))), math.floor(math.log10(max(ys))) + 1
-    across = lambda x: 80 + 380 * math.log(x / xs[0]) / math.log(xs[-1] / xs[0])
-    up = lambda y: 210 - 170 * (math.log10(y) - low) / (high - low)
-    text = lambda x, y, words, anchor="middle", color="#333": f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{color}">{words}</text>'
+
+    def across(x):
+        return 80 + 380 * math.log(x / xs[0]) / math.log(xs[-1] / xs[0])
+
+    def up(y):
+        return 210 - 170 * (math.log10(y) - low) / (high - low)
+
+    def text(x, y, words, anchor="middle", color="#333"):
+        return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{color}">{words}</text>'
+
     parts = ['<svg xmlns="http://www.w3.org/2000/svg" width="560" height="260" viewBox="0 0 560 260" font-family="sans-serif" font-size="13">',
              '<rect width="560" height="260" fill="#fff"/>', text(10, 20, f"{title}, in {unit}", "start"), text(270, 250, counted)]
     for power in range(low, high + 1):
@@ -119,11 +127,12 @@ def verdicts(counted, series, why_ours, why_theirs):
         if won := [x for x in xs if series[loser][x] > NOISE * series[winner][x]]:
             where = "at every point" if won == xs else f"with {' and '.join(f'{x:,}' for x in won)} {counted if won != [1] else 'client'}"
             sentences.append(f"**{'This server' if winner == OURS else winner} is better {where}.** {why or 'We have not found out why.'}")
-    return [textwrap.fill(sentence, 130, break_long_words=False, break_on_hyphens=False) for sentence in sentences or ["There is no clear difference."]]
+    sentences = sentences or ["There is no clear difference."]
+    return [textwrap.fill(sentence, 130, break_long_words=False, break_on_hyphens=False) for sentence in sentences]
 
 
-def write_page(folder, points, version, busy, seconds, duration, draws_all):
-    """`busy` is the share of the machine that others have used. Returns the number of plots."""
+def write_page(folder, points, version, busy, seconds, duration):
+    """`busy` is the share of the machine that others have used."""
     with open("/proc/cpuinfo") as file:
         processor = re.search(r"model name\s*: (.*)|$", file.read())[1] or "unknown processor"
     blocks = [INTRODUCTION.format(date=datetime.date.today(), minutes=duration / 60, cores=os.cpu_count(), processor=processor, busy=busy,
@@ -134,7 +143,7 @@ def write_page(folder, points, version, busy, seconds, duration, draws_all):
     for heading, counted, rows in SECTIONS:
         blocks.append(f"## {heading}")
         for name, title, unit, why_ours, why_theirs in rows:
-            if busy > QUIET and not draws_all and name.endswith(("-latency", "-start")):
+            if busy > QUIET and name.endswith(("-latency", "-start")):
                 continue
             series, xs = points[name], sorted(points[name][OURS])
             with open(os.path.join(plots, name + ".svg"), "w", encoding="utf-8") as file:
@@ -145,7 +154,6 @@ def write_page(folder, points, version, busy, seconds, duration, draws_all):
                        *verdicts(counted, series, why_ours, why_theirs)]
     with open(os.path.join(folder, "how-fast.md"), "w", encoding="utf-8") as file:
         file.write("\n\n".join(blocks) + "\n")
-    return len(os.listdir(plots))
 
 
 def with_table(readme, points, version):

@@ -43,7 +43,7 @@ class Member(Server):
 
     def command(self):
         scheme = self.cluster.scheme
-        return [
+        return self.under + [
             self.program, f"--name={self.name}", f"--data-dir={self.directory}",
             f"--listen-client-urls={scheme}://127.0.0.1:{self.client_port}",
             f"--advertise-client-urls={scheme}://127.0.0.1:{self.client_port}",

@@ -9,12 +9,10 @@
 //
 //     {"requests":100000,"seconds":3.1,"p50_us":700,"p99_us":1800,"failed":0}
 //
-// The keys are those with which compare.py fills a store ("key-" and twelve digits).
+// The keys are those with which harness/bench.py fills a store ("key-" and twelve digits).
 //
 // LEASES. `grants` creates the leases 1 to REQUESTS, which last for an hour. `renewals` renews leases selected randomly
 // from the first KEYS. Like the clients of etcd, it sends all renewals of a lane on one stream, which stays open.
-//
-// SHOWN BY  Tests/Benchmarks/compare.sh
 
 internal import Bytes
 internal import EtcdAPI
