@@ -5,6 +5,7 @@ Each docstring names the flags that its test shows. test_flags.py reads them, to
 import json
 import os
 import re
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -158,20 +159,9 @@ def test_the_database_is_committed_when_a_batch_is_full():
     wait_for(lambda: metric(server, commits) > before, "a commit after five changes")
 
 
-def defragments(server, *flags):
-    server.flags = list(flags)
-    open(server.log, "w").close()
-    server.start()
-    end = time.monotonic() + 5
-    while "finished defragmenting" not in server.tail(1000) and time.monotonic() < end:
-        time.sleep(0.1)
-    server.stop()
-    return "finished defragmenting" in server.tail(1000)
-
-
 def test_a_start_returns_free_pages_to_the_file_system():
     """--bootstrap-defrag-threshold-megabytes"""
-    server = start("--backend-batch-limit=5")
+    server = start("--backend-batch-interval=1h", "--backend-batch-limit=5")
     # Free more than two megabytes.
     for number in range(40):
         put(server, "x" * 100_000, f"large{number}")
@@ -179,5 +169,8 @@ def test_a_start_returns_free_pages_to_the_file_system():
     revision = json.loads(put(server)[1])["header"]["revision"]
     request(server.port, "/v3/kv/compaction", {"revision": revision, "physical": True})
     server.stop()
-    assert not defragments(server)
-    assert defragments(server, "--bootstrap-defrag-threshold-megabytes=1")
+    plain = Server("ours", shutil.copytree(server.directory, f"{work_directory()}/copy")).start()
+    server.flags = ["--bootstrap-defrag-threshold-megabytes=1"]
+    server.start()
+    wait_for(lambda: "finished defragmenting" in server.tail(1000), "the defragmentation")
+    assert "finished defragmenting" not in plain.tail(1000)
