@@ -41,7 +41,7 @@ def command(rule):
 
 
 def search(rule, *options):
-    return subprocess.check_output(["nice", VISUALIZER, *command(rule), *options], text=True)
+    return subprocess.check_output(["nice", "-n", "2", VISUALIZER, *command(rule), *options], text=True)
 
 
 @functools.cache
