@@ -419,17 +419,12 @@ let testPrograms: [Target] = [
         dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"],
         path: "Tests/Benchmarks/MessageBenchmarks"),
     .executableTarget(
-        name: "loader",
-        dependencies: [
-            "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP2Session", "Identifiers", "Protobuf", "RandomGenerator",
-        ], path: "Tests/Benchmarks/loader"),
-    .executableTarget(
         name: "fuzz",
         dependencies: [
             "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers",
             "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace",
             "WriteAheadLog", "YAML", "Zlib",
-        ], path: "Tests/Fuzzing", exclude: ["CLibFuzzer", "fuzz.sh", "replay.sh", "floors.txt"]),
+        ], path: "Tests/Fuzzing/fuzz"),
 ]
 
 let tests: [Target] = [

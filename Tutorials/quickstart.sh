@@ -2,7 +2,7 @@
 # Tutorials/quickstart.sh: builds everything, starts a cluster of three, kills its leader, and draws what happened.
 #
 #     bash Tutorials/quickstart.sh
-#     bash Tutorials/quickstart.sh --archive FILE      builds nothing, and uses the programs of an archive (operations/archive.sh)
+#     bash Tutorials/quickstart.sh --archive FILE      builds nothing, and uses the programs of an archive (project/archive.sh)
 #
 # Each command is printed after a `$` before it runs, so you can also type them yourself. These are the steps:
 #

@@ -16,7 +16,7 @@
 # DOES IT FIND BUGS? Each run begins with decoders that contain planted bugs (PlantedBugs.swift). If the fuzzer does not
 # find them, this is a failure.
 #
-# The last line is the result for Tests/run.sh: `N passed, N failed`. Runs of more than 10 seconds per decoder keep the
+# The last line is the result: `N passed, N failed`. Runs of more than 10 seconds per decoder keep the
 # inputs that reached new code in .build/fuzzing/corpus, and the next long run starts with them.
 #
 # ENVIRONMENT VARIABLE

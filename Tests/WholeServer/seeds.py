@@ -4,6 +4,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 CHECKOUT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+# Without it, the package has no program whole-server.
+os.environ["ETCD_TEST_PROGRAMS"] = "1"
 
 
 class BuildFailure(Exception):

@@ -99,7 +99,6 @@ struct MessageBenchmarks {
             }
         }
         for failure in failures { print("FAILED:", failure) }
-        // Tests/run.sh reads this line.
         print("\(results.count - failures.count) passed, \(failures.count) failed")
         exit(failures.isEmpty ? 0 : 1)
     }

@@ -27,7 +27,8 @@ struct ConformanceTests {
         for kind in ["quorum", "confchange", "interaction"] {
             // A checkout of etcd-io/raft has them in other folders.
             let original = folder.appending(path: kind == "interaction" ? "testdata" : "\(kind)/testdata")
-            let scripts = FileManager.default.fileExists(atPath: original.path) ? original : folder.appending(path: kind)
+            let scripts =
+                FileManager.default.fileExists(atPath: original.path) ? original : folder.appending(path: kind)
             let files = try FileManager.default.contentsOfDirectory(atPath: scripts.path)
             for file in files.sorted() where file.hasSuffix(".txt") {
                 let text = try String(contentsOf: scripts.appending(path: file), encoding: .utf8)
