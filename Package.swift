@@ -457,8 +457,9 @@ let tests: [Target] = [
         path: "Tests/Consensus/RaftTests", exclude: ["Scripts"]),
     .testTarget(
         name: "BoltFileTests",
-        dependencies: ["BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "Work"],
-        path: "Tests/Storage/BoltFileTests"),
+        dependencies: [
+            "BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "RawClient", "Simulation", "Work",
+        ], path: "Tests/Storage/BoltFileTests"),
     .testTarget(
         name: "BackendTests",
         dependencies: [
@@ -503,14 +504,14 @@ let tests: [Target] = [
         name: "MemberTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership",
-            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "Trace", "Watch",
-            "Work",
+            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "RawClient", "StateMachine", "Trace",
+            "Watch", "Work",
         ], path: "Tests/Member/MemberTests"),
     .testTarget(
         name: "SimulationTests",
         dependencies: [
             "Bytes", "Diagrams", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "Trace",
+            "RawClient", "Simulation", "Trace",
         ], path: "Tests/Simulation/SimulationTests", exclude: ["Scenarios"]),
     .testTarget(
         name: "FilesTests", dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "RawClient", "Simulation"],
@@ -572,17 +573,18 @@ let tests: [Target] = [
         name: "TraceModelTests",
         dependencies: [
             "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TLAExport", "Trace", "TraceModel",
+            "RawClient", "Simulation", "TLAExport", "Trace", "TraceModel",
         ], path: "Tests/Visualizer/TraceModelTests"),
     .testTarget(
         name: "DiagramsTests",
         dependencies: [
             "Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "Trace", "TraceModel",
+            "RawClient", "Simulation", "Trace", "TraceModel",
         ], path: "Tests/Visualizer/DiagramsTests", exclude: ["Golden"]),
     .testTarget(
-        name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox"], path: "Tests/Visualizer/SandboxTests"),
-    .testTarget(name: "ArchitectureTests", path: "Tests/Architecture"),
+        name: "SandboxTests", dependencies: ["RandomGenerator", "RawClient", "Sandbox"],
+        path: "Tests/Visualizer/SandboxTests"),
+    .testTarget(name: "ArchitectureTests", dependencies: ["RawClient"], path: "Tests/Architecture"),
     .testTarget(name: "MessageGeneratorTests", dependencies: ["RawClient"], path: "Tests/Tools/MessageGeneratorTests"),
     .testTarget(
         name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests"),

@@ -55,7 +55,7 @@ summary=()
 left() { echo $((deadline - SECONDS)); }
 includes() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 
-# part NAME COMMAND...: runs a command, prints its output, and remembers its last line.
+# part NAME COMMAND...: runs a command, prints its output, and records its last line.
 part() {
     local name=$1 since=$SECONDS verdict=passed
     shift

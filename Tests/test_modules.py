@@ -1,6 +1,6 @@
 """test_modules.py: runs the Swift tests of the release build, with one process for each module.
 
-`swift test` runs the same tests in a debug build. Here they have more seeds, and share the cores with the tests of processes.
+`swift test` makes a debug build, and leaves out the slow ones. Here all of them run, and share the cores with the tests of processes.
 """
 import pytest
 

@@ -1,7 +1,6 @@
 """test_modules_with_programs.py: the Swift tests that `swift test` leaves out, because they need other programs, or take long."""
 import os
 import re
-from pathlib import Path
 
 import pytest
 
@@ -22,4 +21,5 @@ def test_the_swift_tests_with_other_programs_pass(module):
 
 
 def test_simulated_clusters_keep_their_guarantees_with_a_thousand_seeds():
-    run_swift_tests(r"^SimulationTests\.(RandomFaultTests/(rules|versions)\(|DamagedLogTests)", ETCD_TEST_SEEDS=os.environ.get("ETCD_TEST_SEEDS", "1000"))
+    seeds = os.environ.get("ETCD_TEST_SEEDS", "1000")
+    run_swift_tests(r"^SimulationTests\.(RandomFaultTests/(rules|versions)\(|DamagedLogTests)", ETCD_TEST_SEEDS=seeds)

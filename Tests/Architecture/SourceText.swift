@@ -42,7 +42,7 @@ struct SourceText {
     var name: String { path.split(separator: "/").last.map(String.init) ?? path }
 
     var isGenerated: Bool {
-        lines.prefix(12).contains { $0.hasPrefix("// Made by MessageGenerator") }
+        lines.prefix(12).contains { $0.hasPrefix("// Made by ") }
     }
 
     /// The identifiers and keywords of a line, in order.

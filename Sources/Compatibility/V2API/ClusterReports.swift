@@ -6,7 +6,7 @@
 //     /v2/stats/self     its role, its leader, and the Append messages that it has sent and received
 //     /v2/stats/leader   for each follower, the Append messages and the round-trip time
 //
-// READ NEXT  EtcdServer/V2/V2Service.swift
+// READ NEXT  V2Server.swift
 
 package import Bytes
 package import EtcdAPI

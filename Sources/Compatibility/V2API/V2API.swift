@@ -15,7 +15,7 @@
 // If another client has changed the nodes between steps 2 and 4, the guard fails, nothing is written, and the server
 // repeats the steps. This is optimistic concurrency control: no lock is held while a request travels through Raft.
 //
-// This module only computes. EtcdServer/V2/V2Service.swift makes the calls.
+// This module only computes. V2Server.swift makes the calls.
 //
 // READ NEXT  NodePath.swift
 // SHOWN BY   Tests/Compatibility/test_v2_api.py, which compares the responses with those of etcd 3.4

@@ -81,7 +81,7 @@ extension Raft {
             progress = configuration.allMembers.map { Progress(member: $0, next: next, inflights: noInflights) }
         }
 
-        /// The place of a member in `progress`.
+        /// The position of a member in `progress`.
         @inline(__always)
         func position(of member: MemberID) -> Int? {
             for position in progress.indices where progress[position].member == member { return position }

@@ -49,7 +49,7 @@ struct Calls {
         return UInt64(slots[Int(position)].generation) << 32 | UInt64(position)
     }
 
-    /// The place of the call with this number; nil if the call has ended.
+    /// The position of the call with this number; nil if the call has ended.
     private func position(of id: RequestID) -> Int? {
         let position = Int(UInt32(truncatingIfNeeded: id.rawValue))
         return position < slots.count && slots[position].generation == UInt32(id.rawValue >> 32) ? position : nil

@@ -5,6 +5,7 @@ import EtcdAPI
 import Identifiers
 import Member
 import Protobuf
+import RawClient
 import StateMachine
 import Testing
 import Watch
@@ -340,6 +341,7 @@ struct CallerTests {
 
     @Test(
         "at most 1,000 passwords, or 16 MiB, are in progress, although all their logins had to wait for a ReadIndex",
+        .needsOptimizer,
         arguments: [(1000, 8), (16, 1 << 20)])
     func passwordLimit(limit: Int, length: Int) throws {
         let shell = try Self.guarded().crashed()

@@ -9,6 +9,7 @@ import Identifiers
 import MVCC
 import Member
 import Protobuf
+import RawClient
 import Testing
 import Work
 
@@ -64,7 +65,7 @@ struct CancellingTests {
         try #require(shell.output.effects.isEmpty, "a request did not have to wait")
     }
 
-    @Test("costs the same as cancelling ten, from both ends of the queue", arguments: Kind.allCases)
+    @Test("costs the same as cancelling ten, from both ends of the queue", .needsOptimizer, arguments: Kind.allCases)
     func cancel(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)
@@ -90,7 +91,9 @@ struct CancellingTests {
         #expect(Array(shell.errors.values) == Array(repeating: .tooManyRequests, count: 44))
     }
 
-    @Test("they expire a slice at a time, and each one costs the same, too", arguments: [Kind.put, .lease, .promotion])
+    @Test(
+        "they expire a slice at a time, and each one costs the same, too", .needsOptimizer,
+        arguments: [Kind.put, .lease, .promotion])
     func expire(_ kind: Kind) throws {
         let shell = try leaderless()
         try send(kind, to: shell)

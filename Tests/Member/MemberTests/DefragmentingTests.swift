@@ -8,6 +8,7 @@ import Identifiers
 import MVCC
 import Member
 import MemoryShell
+import RawClient
 import Testing
 
 @Suite("Making the database file smaller")
@@ -69,7 +70,7 @@ struct DefragmentingTests {
         #expect(shell.responses().contains("#\(request.rawValue) done"))
     }
 
-    @Test("a compaction is followed by a defragmentation if enough space is free")
+    @Test("a compaction is followed by a defragmentation if enough space is free", .needsOptimizer)
     func background() throws {
         for (threshold, isExpected) in [(1 << 20, true), (100 << 20, false), (0, false)] {
             var options = TestShell.options

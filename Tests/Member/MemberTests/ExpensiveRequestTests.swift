@@ -28,6 +28,7 @@ import MemoryShell
 import Protobuf
 import Raft
 import RandomGenerator
+import RawClient
 import StateMachine
 import Testing
 import Watch
@@ -415,7 +416,8 @@ struct ExpensiveRequestTests {
         ("list all leases", [13]),
     ]
 
-    @Test("the most expensive requests that are known make no turn too long", arguments: [false, true])
+    @Test(
+        "the most expensive requests that are known make no turn too long", .needsOptimizer, arguments: [false, true])
     func knownRequests(withUsers: Bool) throws {
         let searched = try Searched(keys: Self.keys, withUsers: withUsers)
         for (name, numbers) in Self.known {
@@ -429,7 +431,7 @@ struct ExpensiveRequestTests {
         }
     }
 
-    @Test("no request is found that makes a turn too long", arguments: [false, true])
+    @Test("no request is found that makes a turn too long", .needsOptimizer, arguments: [false, true])
     func search(withUsers: Bool) throws {
         let searched = try Searched(keys: Self.keys, withUsers: withUsers)
         var worst: [Found] = []

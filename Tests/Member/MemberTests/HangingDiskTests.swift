@@ -4,6 +4,7 @@ import Bytes
 import Identifiers
 import Member
 import Raft
+import RawClient
 import Testing
 
 @Suite("Hanging disks")
@@ -28,7 +29,9 @@ struct HangingDiskTests {
         #expect(leader.member.revision == next.member.revision && next.isLeader)
     }
 
-    @Test("a follower whose disk hangs for an hour keeps one acknowledgement, not one for each heartbeat")
+    @Test(
+        "a follower whose disk hangs for an hour keeps one acknowledgement, not one for each heartbeat", .needsOptimizer
+    )
     func follower() throws {
         let (group, leader, follower) = try ReadTests.three()
         follower.diskHangs = true

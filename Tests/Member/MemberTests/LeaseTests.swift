@@ -7,6 +7,7 @@ import MVCC
 import Member
 import MemoryShell
 import RaftMessages
+import RawClient
 import StateMachine
 import Testing
 import Work
@@ -277,7 +278,7 @@ struct LeaseTests {
         #expect(last(old) == "renewed, 60 s")
     }
 
-    @Test("a new leader continues from the last checkpoint, which a renewal deletes")
+    @Test("a new leader continues from the last checkpoint, which a renewal deletes", .needsOptimizer)
     func checkpoints() throws {
         var options = TestShell.options
         options.checkpointsLeases = true

@@ -6,6 +6,7 @@ import Identifiers
 import Member
 import MemoryShell
 import Protobuf
+import RawClient
 import StateMachine
 import Testing
 import Work
@@ -157,7 +158,7 @@ struct LeasesInJobsTests {
         #expect(leader.member.leaseIDs == [1])
     }
 
-    @Test("a token that is used only during a job stays valid")
+    @Test("a token that is used only during a job stays valid", .needsOptimizer)
     func token() throws {
         let alice = try logIn()
         try beginJob(at: leader)

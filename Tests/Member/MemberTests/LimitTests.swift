@@ -12,6 +12,7 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
+import RawClient
 import StateMachine
 import Testing
 import Watch
@@ -335,7 +336,7 @@ struct PlumbingTests {
         #expect(shell.member.raft.log.entries.isEmpty)
     }
 
-    @Test("while clients write, a long compaction is slow; otherwise it is fast")
+    @Test("while clients write, a long compaction is slow; otherwise it is fast", .needsOptimizer)
     func compactionPace() throws {
         let shell = try FirstStepsTests.ready()
         for number in 0..<20_000 {

@@ -6,6 +6,7 @@
 import Foundation
 import Member
 import Raft
+import RawClient
 import Simulation
 import Testing
 
@@ -79,7 +80,7 @@ struct RandomFaultTests {
     }
 
     @Test(
-        "a deliberate bug in the shell is found, with the rule that it violates",
+        "a deliberate bug in the shell is found, with the rule that it violates", .needsOptimizer,
         // ReopenedDatabaseTests finds the other one, for which random runs need a thousand seeds.
         arguments: SimulatedMember.Flaws.all.indices.filter {
             SimulatedMember.Flaws.all[$0].flaw != .reopensDatabaseUnsynced
@@ -89,7 +90,9 @@ struct RandomFaultTests {
         await expectCaught(name, by: rule) { Chaos(seed: $0, flaws: flaw) }
     }
 
-    @Test("a deliberate bug in Raft is found, with the rule that it violates", arguments: Raft.Flaws.all.indices)
+    @Test(
+        "a deliberate bug in Raft is found, with the rule that it violates", .needsOptimizer,
+        arguments: Raft.Flaws.all.indices)
     func raftFlaws(index: Int) async {
         let (flaw, name) = Raft.Flaws.all[index]
         await expectCaught(name) { Chaos(seed: $0, raftFlaws: flaw) }
@@ -111,7 +114,7 @@ struct RandomFaultTests {
         #expect(sum[.downgrades] > 2 * Int(runs) && sum[.cancelledDowngrades] > 0)
     }
 
-    @Test("a deliberate bug with versions is found by the rule that it violates")
+    @Test("a deliberate bug with versions is found by the rule that it violates", .needsOptimizer)
     func versionFlaws() {
         let bugs: [(Member.Flaws, RuleViolation.Rule)] = [
             (.upgradesUnasked, .versionsRiseOnRequest), (.reportsStorageEarly, .storageVersionsAreTrue),
@@ -140,7 +143,7 @@ struct RandomFaultTests {
         print("planted: \(name), caught at seed \(first.seed) by \(first.violation)")
     }
 
-    @Test("equal seeds lead to equal runs")
+    @Test("equal seeds lead to equal runs", .needsOptimizer)
     func repeats() {
         let runs = (1...2).map { _ in
             let chaos = Chaos(seed: 7)

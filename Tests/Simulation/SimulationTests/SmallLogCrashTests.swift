@@ -8,6 +8,7 @@
 import Bytes
 import Disk
 import RandomGenerator
+import RawClient
 import Simulation
 import Testing
 
@@ -103,7 +104,7 @@ struct SmallLogCrashTests {
         #expect(report.crashPoints[.write] < 12, "the log continued after a failed sync")
     }
 
-    @Test("if any step is left out, the test finds an error", arguments: LeftOut.allCases)
+    @Test("if any step is left out, the test finds an error", .needsOptimizer, arguments: LeftOut.allCases)
     func leavingOutIsCaught(step: LeftOut) {
         // A single seed may not show the bug, but one of six must.
         let losses = (0..<6).flatMap { seed in

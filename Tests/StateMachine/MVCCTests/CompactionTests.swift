@@ -7,6 +7,7 @@ import Identifiers
 import MVCC
 import Protobuf
 import RandomGenerator
+import RawClient
 import Testing
 import Work
 
@@ -182,7 +183,7 @@ struct CompactionTests {
         #expect(pieces.last?.header == whole.header && pieces.last?.count == 25 && pieces.last?.more == true)
     }
 
-    @Test("after many insertions and deletions, order and history are still correct")
+    @Test("after many insertions and deletions, order and history are still correct", .needsOptimizer)
     func many() throws {
         let fixture = try Fixture(MemoryFile(capacity: 512 << 20))
         var random = RandomGenerator(seed: 11)

@@ -3,6 +3,7 @@
 // In etcd's issue 20271, both meta pages of a database referred to a page that did not exist.
 
 import BoltFile
+import RawClient
 import Simulation
 import Testing
 
@@ -30,7 +31,7 @@ struct CrashTests {
         #expect(forward > 0 && defragmentations > 0 && shortened > 0)
     }
 
-    @Test("each planted bug is detected", arguments: PlantedBug.allCases)
+    @Test("each planted bug is detected", .needsOptimizer, arguments: PlantedBug.allCases)
     func planted(bug: PlantedBug) {
         var detected: (seed: UInt64, error: any Error)?
         for seed in 1...60 as ClosedRange<UInt64> where detected == nil {

@@ -5,6 +5,7 @@
 import BoltFile
 import Bytes
 import RandomGenerator
+import RawClient
 import Simulation
 import Testing
 import Work
@@ -87,7 +88,9 @@ struct DefragmentationTests {
         #expect(free <= all / 12)
     }
 
-    @Test("half-empty leaves are packed, and the file never needs much more space", arguments: [2, 3, 30])
+    @Test(
+        "half-empty leaves are packed, and the file never needs much more space", .needsOptimizer,
+        arguments: [2, 3, 30])
     func packing(step: Int) throws {
         let disk = MemoryFile()
         var file = try disk.open()

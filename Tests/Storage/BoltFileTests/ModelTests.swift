@@ -8,6 +8,7 @@
 import BoltFile
 import Bytes
 import RandomGenerator
+import RawClient
 import Simulation
 import Testing
 
@@ -93,7 +94,9 @@ struct ModelTests {
         }
     }
 
-    @Test("the tree has the same content as a dictionary after every commit", arguments: Shape.all.indices)
+    @Test(
+        "the tree has the same content as a dictionary after every commit", .needsOptimizer,
+        arguments: Shape.all.indices)
     func dictionary(shape: Int) throws {
         try Seeds.each(6) { seed in try run(Shape.all[shape], seed) }
     }

@@ -20,6 +20,7 @@ import Foundation
 import Identifiers
 import RaftMessages
 import RandomGenerator
+import RawClient
 import Simulation
 import Testing
 import WriteAheadLog
@@ -349,7 +350,7 @@ struct CrashTests {
         return (disk.crashPoints, checker.value.checked)
     }
 
-    @Test("a crash at any write, sync or rename loses no acknowledged record")
+    @Test("a crash at any write, sync or rename loses no acknowledged record", .needsOptimizer)
     func everywhere() {
         var points = Counts<DiskOperation>()
         var checked = 0

@@ -60,7 +60,9 @@ struct GoldenLogTests {
         }
     }
 
-    @Test("logs of 3.4, 3.5 and 3.6 are read completely", arguments: ["single", "single-3.4", "single-3.6"])
+    @Test(
+        "logs of 3.4, 3.5 and 3.6 are read completely", .needsOptimizer,
+        arguments: ["single", "single-3.4", "single-3.6"])
     func single(folder: String) throws {
         let disk = try LogFixture.disk()
         try place(try Golden.bytes("\(folder)/log.bytes"), length: 64_000_000, on: disk)
@@ -146,7 +148,7 @@ struct GoldenLogTests {
 
     /// Ten logs, intact and damaged, with the result of starting etcd 3.5.1 on each.
     @Test(
-        "a damaged log is accepted, repaired or rejected, as by a real etcd",
+        "a damaged log is accepted, repaired or rejected, as by a real etcd", .needsOptimizer,
         arguments: try! Golden.table("damaged/verdicts.txt"))
     func damaged(row: [String]) throws {
         let length = try #require(Int(row[1]))
@@ -185,7 +187,7 @@ struct GoldenLogTests {
     }
 
     @Test(
-        "a lost sector in a log of etcd is damage if a later write shows that it had been synced",
+        "a lost sector in a log of etcd is damage if a later write shows that it had been synced", .needsOptimizer,
         arguments: ["single", "single-3.4", "single-3.6"])
     func lostSector(folder: String) throws {
         let golden = try Golden.bytes("\(folder)/log.bytes").array

@@ -10,6 +10,7 @@ import Foundation
 import Identifiers
 import Raft
 import RandomGenerator
+import RawClient
 import Simulation
 import Testing
 import Trace
@@ -19,7 +20,7 @@ import TraceModel
 struct ClaimTests {
     private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 5
 
-    @Test("every statement of every picture of a random run is true", arguments: 1...seeds)
+    @Test("every statement of every picture of a random run is true", .needsOptimizer, arguments: 1...seeds)
     func random(seed: UInt64) throws {
         let run = ObservedRun(seed: seed)
         var counts: [String: Int] = [:]

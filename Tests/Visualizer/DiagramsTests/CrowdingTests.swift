@@ -5,6 +5,7 @@
 
 import Diagrams
 import Identifiers
+import RawClient
 import Simulation
 import Testing
 import Trace
@@ -19,7 +20,7 @@ struct CrowdingTests {
         "follower-repair": 41, "joint-consensus": 70, "split-vote": 88, "vote-survives-crash": 80,
     ]
 
-    @Test("text covers nothing, and messages are not steep", arguments: KnownScenario.all.map(\.name))
+    @Test("text covers nothing, and messages are not steep", .needsOptimizer, arguments: KnownScenario.all.map(\.name))
     func election(name: String) throws {
         let picture = try Played.picture(name, .election)
         let crowding = Crowding(picture.canvas.dot)
@@ -43,7 +44,7 @@ struct CrowdingTests {
         "plain-election": 1, "replication": 9, "snapshot": 6,
     ]
 
-    @Test("with --all, too, except in busy scenarios", arguments: KnownScenario.all.map(\.name))
+    @Test("with --all, too, except in busy scenarios", .needsOptimizer, arguments: KnownScenario.all.map(\.name))
     func everything(name: String) throws {
         var request = PictureRequest(Played.history(try Played.records(name)))
         request.filter.showsAll = true
@@ -62,7 +63,7 @@ struct CrowdingTests {
         #expect(crowding.onTallies == [])
     }
 
-    @Test("text covers nothing with other seeds either", arguments: KnownScenario.all.map(\.name))
+    @Test("text covers nothing with other seeds either", .needsOptimizer, arguments: KnownScenario.all.map(\.name))
     func seeds(name: String) throws {
         for seed in UInt64(2)...6 {
             // With some seeds, the scenario does not play out as its script expects, so there is no picture.
@@ -74,7 +75,9 @@ struct CrowdingTests {
         }
     }
 
-    @Test("labels in pictures of writes and reads cover nothing", arguments: KnownScenario.all.map(\.name))
+    @Test(
+        "labels in pictures of writes and reads cover nothing", .needsOptimizer,
+        arguments: KnownScenario.all.map(\.name))
     func requests(name: String) throws {
         var drawn: [PictureKind] = []
         defer {

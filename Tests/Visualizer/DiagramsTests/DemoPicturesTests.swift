@@ -9,6 +9,7 @@ import Foundation
 import FoundationXML
 import Graphviz
 import Identifiers
+import RawClient
 import Simulation
 import Testing
 import Trace
@@ -76,7 +77,7 @@ struct DemoPicturesTests {
         }
     }
 
-    @Test("every picture matches its golden files, also when drawn twice", arguments: names)
+    @Test("every picture matches its golden files, also when drawn twice", .needsOptimizer, arguments: names)
     func goldens(name: String) throws {
         let picture = try Played.picture(name)
         try Played.expectGolden(picture.canvas.dot, "\(name).dot")
@@ -85,7 +86,9 @@ struct DemoPicturesTests {
         #expect(again.canvas.dot == picture.canvas.dot && again.text == picture.text)
     }
 
-    @Test("the text form has the numbered events in order, and shows a candidate only from its own line on")
+    @Test(
+        "the text form has the numbered events in order, and shows a candidate only from its own line on",
+        .needsOptimizer)
     func textOrder() throws {
         for name in Self.names {
             let lines = try Played.picture(name, .election).text.plain.split(separator: "\n")
@@ -201,7 +204,7 @@ struct DemoPicturesTests {
     }
 
     // The picture once showed the wrong previous term if the voter had been a candidate itself.
-    @Test("a vote shows the term that its voter was in before", arguments: names)
+    @Test("a vote shows the term that its voter was in before", .needsOptimizer, arguments: names)
     func rises(name: String) throws {
         var reported: [MemberID: [Term]] = [:]
         for record in try Played.records(name) {
@@ -223,7 +226,9 @@ struct DemoPicturesTests {
         }
     }
 
-    @Test("every picture of every scenario can be drawn in every width, and no line is too long", arguments: names)
+    @Test(
+        "every picture of every scenario can be drawn in every width, and no line is too long", .needsOptimizer,
+        arguments: names)
     func widths(name: String) throws {
         for kind in [PictureKind.election, .replication, .timeline] {
             for width in [60, 100, 160] {
@@ -237,7 +242,9 @@ struct DemoPicturesTests {
         }
     }
 
-    @Test("an SVG is well-formed, has a role, a title and a description, and one title per group", arguments: names)
+    @Test(
+        "an SVG is well-formed, has a role, a title and a description, and one title per group", .needsOptimizer,
+        arguments: names)
     func svg(name: String) throws {
         let page = try Played.svg(try Played.picture(name).canvas)
         let parser = XMLParser(data: Data(page.utf8))
@@ -255,7 +262,7 @@ struct DemoPicturesTests {
         #expect(try Played.svg(try Played.picture(name).canvas) == page)
     }
 
-    @Test("the PNG of every scenario is not blank", arguments: names)
+    @Test("the PNG of every scenario is not blank", .needsOptimizer, arguments: names)
     func pixels(name: String) throws {
         for kind in [PictureKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
             let canvas = try Played.picture(name, kind).canvas
@@ -265,7 +272,7 @@ struct DemoPicturesTests {
         }
     }
 
-    @Test("a page without a drawing counts as blank, even if it has a headline")
+    @Test("a page without a drawing counts as blank, even if it has a headline", .needsOptimizer)
     func blank() throws {
         let empty = Canvas(title: "A headline of some length", subtitle: "and what it means", about: "")
         var large = empty
@@ -295,7 +302,7 @@ struct DemoPicturesTests {
         "leader-dies", "follower-repair", "snapshot", "joint-consensus", "read-index", "transfer", "minority-leader",
     ]
 
-    @Test("if a kind of event is removed, the missing numbers are reported")
+    @Test("if a kind of event is removed, the missing numbers are reported", .needsOptimizer)
     func gaps() throws {
         let records = try Played.records("leader-dies")
         for kind in Set(records.map { "\(type(of: $0.event.payload).kind.name)" }).sorted() {
@@ -335,7 +342,7 @@ struct DemoPicturesTests {
     ]
 
     @Test(
-        "each picture depends on exactly the kinds of events listed for it"
+        "each picture depends on exactly the kinds of events listed for it", .needsOptimizer
     )
     func classes() throws {
         var seen: Set<String> = []

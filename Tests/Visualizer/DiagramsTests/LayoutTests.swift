@@ -6,6 +6,7 @@ import Foundation
 import FoundationXML
 import Graphviz
 import Identifiers
+import RawClient
 import Simulation
 import Testing
 import Trace
@@ -32,7 +33,7 @@ struct LayoutTests {
     }
 
     @Test(
-        "long names, markup, quotes, other scripts and control characters do not break a picture",
+        "long names, markup, quotes, other scripts and control characters do not break a picture", .needsOptimizer,
         arguments: [
             String(repeating: "a-very-long-name-", count: 20), "<B>&amp;\"'</TABLE>", "\\N\\G\\l\\", "ключ 鍵 🗝",
             "\u{0}\u{1}\u{7F}\r\n\t",
@@ -79,7 +80,7 @@ struct LayoutTests {
         #expect(commands > 10)
     }
 
-    @Test("one request out of many is found without following them all, and an old one by its index")
+    @Test("one request out of many is found without following them all, and an old one by its index", .needsOptimizer)
     func many() throws {
         let node = RecordedNode(0x8e9e_05c5_2164_694d, name: "n1", clock: .init())
         for number in 0..<20_000 { node.write(.put, [("x", "\(number)")]) }
@@ -171,7 +172,9 @@ struct LayoutTests {
         #expect(some.text.plain.contains("Not drawn here:"))
     }
 
-    @Test("a few folded events do not get a line of their own in a timeline", arguments: KnownScenario.all.map(\.name))
+    @Test(
+        "a few folded events do not get a line of their own in a timeline", .needsOptimizer,
+        arguments: KnownScenario.all.map(\.name))
     func folds(name: String) throws {
         let lines = try Played.picture(name, .timeline, width: 160).text.plain.split(separator: "\n")
         let folds = lines.filter { $0.contains("  ..  ") }
@@ -382,7 +385,7 @@ struct LayoutTests {
         return canvas
     }
 
-    @Test("bench: 200 messages in under 0.2 s, 5,000 in under 1 s, as SVG")
+    @Test("bench: 200 messages in under 0.2 s, 5,000 in under 1 s, as SVG", .needsOptimizer)
     func rendering() throws {
         let clock = ContinuousClock()
         _ = try Played.svg(exchange(2))

@@ -7,6 +7,7 @@ import Diagrams
 import Foundation
 import Graphviz
 import Identifiers
+import RawClient
 import Simulation
 import Testing
 import Trace
@@ -121,7 +122,7 @@ struct NodePicturesTests {
         }
     }
 
-    @Test("the PNG of every picture is not blank", arguments: Kind.allCases)
+    @Test("the PNG of every picture is not blank", .needsOptimizer, arguments: Kind.allCases)
     func pixels(kind: Kind) throws {
         let png = try Played.rendered(try kind.draw().canvas, .png)
         let pixels = try Pixels(png: png.view)

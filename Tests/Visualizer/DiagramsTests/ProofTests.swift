@@ -15,6 +15,7 @@ import Bytes
 import Diagrams
 import Foundation
 import Identifiers
+import RawClient
 import Testing
 import Trace
 import TraceModel
@@ -24,7 +25,7 @@ struct ProofTests {
     typealias Kind = NodePicturesTests.Kind
 
     @Test(
-        "a picture changes if events listed for it are replaced, and only then",
+        "a picture changes if events listed for it are replaced, and only then", .needsOptimizer,
         arguments: Kind.allCases)
     func inPlace(kind: Kind) throws {
         let sample = try kind.sample()
@@ -233,7 +234,9 @@ struct ProofTests {
 
     // MARK: - Gone
 
-    @Test("without all events of one kind, every picture reports that events are missing", arguments: Kind.allCases)
+    @Test(
+        "without all events of one kind, every picture reports that events are missing", .needsOptimizer,
+        arguments: Kind.allCases)
     func gone(kind: Kind) throws {
         let sample = try kind.sample()
         let records = (0..<sample.count).map { sample.record(at: $0) }
@@ -288,7 +291,7 @@ struct ProofTests {
 
     // MARK: - Torn
 
-    @Test("if scattered events are missing, the picture reports it", arguments: Kind.allCases)
+    @Test("if scattered events are missing, the picture reports it", .needsOptimizer, arguments: Kind.allCases)
     func losses(kind: Kind) throws {
         var rejections: [Int: String] = [:]
         for phase in 0..<5 {

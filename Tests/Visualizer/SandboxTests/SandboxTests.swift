@@ -4,6 +4,7 @@
 
 import Foundation
 import RandomGenerator
+import RawClient
 import Sandbox
 import Testing
 
@@ -99,7 +100,9 @@ struct SandboxTests {
         return first..<first + (setting("ETCD_TEST_SEEDS") ?? 20)
     }
 
-    @Test("random commands never crash the sandbox, and no sentence contradicts the picture", arguments: seeds)
+    @Test(
+        "random commands never crash the sandbox, and no sentence contradicts the picture", .needsOptimizer,
+        arguments: seeds)
     func randomSession(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let size = random.pick([1, 2, 3, 3, 3, 4, 5, 7])

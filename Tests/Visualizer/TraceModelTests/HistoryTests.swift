@@ -9,6 +9,7 @@ import Member
 import Raft
 import RaftMessages
 import RandomGenerator
+import RawClient
 import Simulation
 import TLAExport
 import Testing
@@ -321,7 +322,8 @@ struct InferredMemberTests {
     }
 
     @Test(
-        "the role, term and log of any member follow from the traces of the others", arguments: [1, 2, 3] as [MemberID])
+        "the role, term and log of any member follow from the traces of the others", .needsOptimizer,
+        arguments: [1, 2, 3] as [MemberID])
     func inferred(member: MemberID) throws {
         for seed in 1...5 {
             let traced = TracedCluster(seed: UInt64(seed))

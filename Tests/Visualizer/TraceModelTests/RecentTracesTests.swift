@@ -5,6 +5,7 @@ import Disk
 import Files
 import Foundation
 import Identifiers
+import RawClient
 import Simulation
 import Testing
 import Trace
@@ -42,6 +43,7 @@ struct RecentTracesTests {
 
     @Test(
         "the part with a repair also has the entries of all members, from where the logs began to differ",
+        .needsOptimizer,
         arguments: [false, true])
     func repair(afterRestart: Bool) throws {
         let traced = TracedCluster(seed: 9)
@@ -68,7 +70,7 @@ struct RecentTracesTests {
         #expect(terms.count == 3 && terms.allSatisfy { $1 != nil && ($1 == terms[old]!) == ($0 == old) }, "\(terms)")
     }
 
-    @Test("the last election, write and key are found, and most events are not read")
+    @Test("the last election, write and key are found, and most events are not read", .needsOptimizer)
     func parts() throws {
         let (directory, whole) = try Self.files()
         defer { try? FileManager.default.removeItem(atPath: directory) }

@@ -8,6 +8,7 @@ import JSON
 import Member
 import Raft
 import RaftMessages
+import RawClient
 import Simulation
 import TLAExport
 import Testing
@@ -185,7 +186,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     }
 
     @Test(
-        "every scenario satisfies the specification, except joint consensus", arguments: KnownScenario.all.map(\.name))
+        "every scenario satisfies the specification, except joint consensus", .needsOptimizer,
+        arguments: KnownScenario.all.map(\.name))
     func scenarios(name: String) throws {
         let export = TLAExport(try TracedCluster.history(of: name))
         if name == "joint-consensus" {
@@ -221,7 +223,9 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         #expect(remarks.count == 1 && remarks[0].hasPrefix("member 1 learned term 9 from a message"), "\(remarks)")
     }
 
-    @Test("random runs with lost messages, crashes and elections pass the checker unless a remark was made")
+    @Test(
+        "random runs with lost messages, crashes and elections pass the checker unless a remark was made",
+        .needsOptimizer)
     func seeds() throws {
         let environment = ProcessInfo.processInfo.environment
         let first = Int(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
@@ -281,7 +285,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         "forgotten commit": "the commit index is",
     ]
 
-    @Test("the checker detects a wrong trace", arguments: flaws.keys.sorted())
+    @Test("the checker detects a wrong trace", .needsOptimizer, arguments: flaws.keys.sorted())
     func planted(_ flaw: String) throws {
         let scenarios = [
             "pre-candidate": "prevote", "steps down twice": "prevote", "snapshot": "snapshot",

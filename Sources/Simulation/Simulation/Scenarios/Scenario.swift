@@ -4,11 +4,11 @@
 // shows what Raft really did, and not what the author of the scenario expected. The beginning of one, shortened:
 //
 //     > elect n1
-//          0  n1 requests pre-votes for term 2
-//          2  n2 would vote for n1
-//          4  n1 campaigns in term 2
-//          7  n2 votes for n1 in term 2
-//         10  n1 leads term 2
+//          0  n1 becomes pre-candidate, still in term 1
+//          2  n2 grants n1 its pre-vote
+//          4  n1 becomes candidate in term 2 and votes for itself
+//          7  n2 grants n1 its vote
+//         10  n1 becomes leader in term 2
 //
 // The numbers are simulated milliseconds. The transcript contains only changes, so heartbeats that change nothing do
 // not appear. The trace contains every event, and diagrams are drawn from it.

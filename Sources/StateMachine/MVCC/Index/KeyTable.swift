@@ -45,7 +45,7 @@ struct KeyRow: BitwiseCopyable {
     var older: UInt32
 }
 
-/// The place of a change within its revision (the sub revision, 30 bits) and two flags, in four bytes.
+/// The sub revision of a change (30 bits) and two flags, in four bytes.
 struct ChangeDetail: BitwiseCopyable {
     private var bits: UInt32
 

@@ -45,7 +45,7 @@ private struct SortWord {
 /// Keys in the order of the response.
 struct SortedRun {
     fileprivate let keys: [FoundChange]
-    /// The place of the next one to write.
+    /// The position of the next one to write.
     fileprivate var next = 0
 
     fileprivate var first: FoundChange? { next < keys.count ? keys[next] : nil }

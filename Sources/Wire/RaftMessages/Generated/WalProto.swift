@@ -18,7 +18,7 @@ package enum RecordType: WireEnum {
     case entry
     /// A `raftpb.HardState`. The last one in the log is valid.
     case state
-    /// The first record of a file. It has no data. `crc` is the checksum at the end of the previous file.
+    /// The first record of a file, whose `crc` is the checksum at the end of the previous one. With data, a sync mark.
     case crc
     /// A `Snapshot` message: a snapshot file exists for this position, so reading may start there.
     case snapshot

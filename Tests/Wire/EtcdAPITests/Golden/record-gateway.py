@@ -7,7 +7,13 @@ There are three kinds of requests: valid ones, invalid ones (invalid JSON, or va
 unusual ones whose result is hard to predict. The tests compare the responses, including the error messages. IDs and
 revisions depend on the run.
 """
-import json, subprocess, sys, tempfile, time, urllib.error, urllib.request
+import json
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.error
+import urllib.request
 
 CLIENT, PEER = "http://127.0.0.1:31479", "http://127.0.0.1:31480"
 R, T, P, U, W = "/v3/kv/range", "/v3/kv/txn", "/v3/kv/put", "/v3/auth/user/add", "/v3/watch"
@@ -96,7 +102,8 @@ REQUESTS = [
         'tru', '}', '{"a" 1}', '{"a":1 "b"}', '[1 2]', '[1,]', '[', '[1', '{"a":nul}', '{"a":1.}', '{"a":1e}', '{"a":1e+}',
         '{"a":-}', '{"a":-a}', '{"a":+1}', '{"a":00}', '{"a":1.2.3}', "{'a':1}", '{"a":1,"a"}', '{"a":[1,]}', '{,}', '{"a":}',
         '{"a":,}', '{"a":"\\x"}', '{"a":"\\u12g4"}', '{"a":"\\u12', '{"a":"\\', '{"a":"\x01"}', '{"a":\x01}', '{"a":\x7f}', '{"a":\\}',
-        '{"a":\x0b}', '{"a":\x07}', '{"a":\x08}', '{"a":\x0c}', '-', '1.', '1e', '"', '\u00e9', '{"a":\u00e9}', '{"a":\u00a0}', '/', "'", '{"a":1/2}')],
+        '{"a":\x0b}', '{"a":\x07}', '{"a":\x08}', '{"a":\x0c}',
+        '-', '1.', '1e', '"', '\u00e9', '{"a":\u00e9}', '{"a":\u00a0}', '/', "'", '{"a":1/2}')],
     *[(R, n) for n in (b'{"a":\x80}', b'{"a":\xad}', b'{"a":\xa0}', b'{"a":\xa1}', b'{"a":\xff}', b'{"a":"\x80"}', b'\xef\xbb\xbf{}')],
     (R, '{"a":"\n"}'), (R, '{"a":"\t"}'),
     (R, '{"a":' + '[' * 9999 + ']' * 9999 + ',"key":"YQ=="}'), (R, '{"a":' + '[' * 10000 + ']' * 10000 + '}'),
