@@ -625,11 +625,12 @@ let linking =
     isSanitized
     ? ["-Xlinker", "--export-dynamic"] : ["-static-stdlib", "-L\(Context.packageDirectory)/Sources/System/Static"]
 
+/// Tests that compute much themselves. All others mostly call the code that they test, and need no optimizer.
+let busyTests = ["ArchitectureTests", "DiagramsTests", "LogBenchmarks", "StoreBenchmarks"]
 let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "SystemCalls"]
 for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
     var settings = strict + (target.swiftSettings ?? [])
-    // The tests of Diagrams examine every pixel of 600 images.
-    if target.type == .test, target.name != "DiagramsTests" { settings += unoptimized }
+    if target.type == .test, !busyTests.contains(target.name) { settings += unoptimized }
     // Debug information costs a seventh of the time of a release build. Backtraces still name the functions.
     if !isSanitized { settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], .when(configuration: .release))) }
     if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }

@@ -1,14 +1,14 @@
 """test_modules.py: runs the Swift tests of the release build, with one process for each module.
 
-`swift test` makes a debug build, and leaves out the slow ones. Here all of them run, and share the cores with the tests of processes.
+`swift test` makes a debug build, and leaves out the slow ones. Here they run, except the slowest (test_modules_in_depth.py).
 """
 import pytest
 
-from harness.swift_tests import MODULES, run_swift_tests
+from harness.swift_tests import LONG, MODULES, run_swift_tests
 
 pytestmark = [pytest.mark.essential, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("module", MODULES)
 def test_the_swift_tests_pass(module):
-    run_swift_tests(rf"^{module}\.")
+    run_swift_tests(rf"^{module}\.", *(["--skip", rf"^{module}\.{LONG[module]}"] if module in LONG else []))

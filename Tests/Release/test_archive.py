@@ -175,6 +175,7 @@ def test_a_development_container_and_its_lessons_use_the_programs_of_the_release
 
 
 def test_without_a_release_a_development_container_begins_a_build():
+    Path(work_directory(), "Package.swift").touch()
     assert prepare_container(f"{serve_folder(work_directory())}/owner/another.git").returncode == 77
 
 

@@ -399,7 +399,7 @@ def random_run(seed, members):
             raise AssertionError(f"after {prompt.history()}:\n{error}") from error
 
 
-@pytest.mark.parametrize("members", [pytest.param(3, marks=pytest.mark.essential), 5])
+@pytest.mark.parametrize("members", [3, 5])
 def test_pictures_of_random_faults_claim_nothing_false(members):
     count, first = wanted_seeds(1, 100)
     for number in range(first, first + count):

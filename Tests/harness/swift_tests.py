@@ -10,12 +10,18 @@ from harness.servers import CHECKOUT, program
 MODULES = {
     name: Path(CHECKOUT, folder)
     for name, folder in re.findall(r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text())}
+#: The slowest tests of three modules, which only `Tests/run.sh all` runs.
+LONG = {
+    "DiagramsTests": r"(CrowdingTests|ClaimTests/random\(|DemoPicturesTests/(pixels|gaps|widths)\()",
+    "MemberTests": r"(ExpensiveRequestTests|CancellingTests|LargeAuthTests)",
+    "SimulationTests": r"RandomFaultTests/(shell|raft|version)Flaws\(",
+}
 
 
-def run_swift_tests(pattern, **variables):
+def run_swift_tests(pattern, *options, **variables):
     """Runs the tests whose IDs match, and returns their output."""
-    done = subprocess.run([program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern], cwd=CHECKOUT,
-                          env=os.environ | variables | {"NO_COLOR": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+    done = subprocess.run([program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern, *options],
+                          cwd=CHECKOUT, env=os.environ | variables | {"NO_COLOR": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, errors="replace")
     print(*(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)), sep="\n")
     assert done.returncode == 0, f"`swift test -c release --filter '{pattern}'` repeats this"

@@ -1,6 +1,6 @@
 // TestConditions.swift: marks the tests that `swift test` leaves out, so that it passes in a new clone, and in minutes.
 //
-// READ NEXT  Tests/test_modules.py and Tests/test_modules_with_programs.py, which run them.
+// READ NEXT  Tests/test_modules.py and Tests/test_modules_in_depth.py, which run them.
 
 internal import Foundation
 package import Testing
@@ -12,7 +12,7 @@ extension Trait where Self == ConditionTrait {
         .enabled(if: ProcessInfo.processInfo.environment["ETCD_OTHER_PROGRAMS"] != nil, "runs in `Tests/run.sh all`")
     }
 
-    /// It takes more than three seconds in a debug build. `Tests/run.sh` and `swift test -c release` run it.
+    /// It takes more than three seconds in a debug build. `Tests/run.sh all` and `swift test -c release` run it.
     package static var needsOptimizer: Self {
         #if DEBUG
             .enabled(if: false, "runs in a release build")
