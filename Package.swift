@@ -254,7 +254,7 @@ let compatibility: [Target] = [
             "Bytes", "Containers", "Crypt", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP",
             "HTTP2Session", "Identifiers", "JSON", "MVCC", "Member", "Membership", "Peers", "Protobuf",
             "ServerSettings", "TLS", "V2API", "Watch",
-        ], path: "Sources/Compatibility/V2Server", swiftSettings: unoptimized),
+        ], path: "Sources/Compatibility/V2Server", swiftSettings: small),
     .target(
         name: "GRPCProxy",
         dependencies: [
@@ -273,7 +273,7 @@ let compatibility: [Target] = [
         dependencies: [
             "Bytes", "EtcdAPI", "EtcdCaller", "EtcdServer", "EventLoop", "Files", "GoText", "HTTP", "ServerSettings",
             "TLS",
-        ], path: "Sources/Compatibility/Gateway", swiftSettings: unoptimized),
+        ], path: "Sources/Compatibility/Gateway", swiftSettings: small),
 ]
 
 let visualizer: [Target] = [

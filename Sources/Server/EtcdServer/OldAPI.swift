@@ -48,8 +48,8 @@ package struct OldAPIMetrics {
     package var expiries = 0
     package var watchRequests = 0
     package var watchers = 0
-    package var reads: [(action: String, count: Int)] = []
-    package var writes: [(action: String, count: Int)] = []
+    package var reads: [(action: String, count: Int)] = [("getRecursive", 0)]
+    package var writes: [(action: String, count: Int)] = [("set", 0), ("create", 0)]
 
     package init() {}
 }

@@ -1,6 +1,6 @@
 // MessageBenchmarks.swift: the cost of encoding and decoding the messages of a put and a range.
 //
-//     ETCD_BENCH=1 swift run -c release MessageBenchmarks
+//     ETCD_BENCH=1 ETCD_TEST_PROGRAMS=1 swift run -c release MessageBenchmarks
 //
 // Without ETCD_BENCH it runs a few rounds and only checks that it works. In both cases it fails if an operation
 // allocates memory that should not. The time limits apply only in a full run, because other load on the machine must

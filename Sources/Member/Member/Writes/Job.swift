@@ -143,8 +143,7 @@ extension Member {
         precondition(isAway, "no job is in progress")
         inbox.summary = nil
         servingUnlessAway = job.serving.take()
-        var leases = standIn.take()
-        leases?.giveBack(to: &serving)
+        if var leases = standIn.take() { leases.giveBack(to: &serving) }
         servingUnlessAway?.report(to: trace)
         guard !hasFailed else { return }
         trace.cause = job.entry?.cause ?? .none

@@ -96,10 +96,8 @@ final class ClientPages: HTTPService {
 
     private func serveV2(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
-        let isServed =
-            Self.cleaned(path) == path
-            && server.oldAPI?.serve(exchange, of: server, fields: crossOrigin(exchange)) == true
-        if !isServed { missing(exchange) }
+        if server.settings.hasV2, Self.cleaned(path) != path { return missing(exchange) }
+        if server.oldAPI?.serve(exchange, of: server, fields: crossOrigin(exchange)) != true { missing(exchange) }
     }
 
     private func openSocket(_ exchange: HTTPExchange, for call: CallSchema) {
