@@ -239,36 +239,36 @@ public struct RecordCursor {
 }
 
 extension ByteView {
-    /// Reads a number written by `RecordCursor` and moves `pointer` past it. Nil if there is no complete number at
-    /// `pointer`.
+    /// Reads a number written by `RecordCursor` and moves `offset` past it. Nil if there is no complete number at
+    /// `offset`.
     @inlinable @inline(__always)
-    public func number(at pointer: inout Int) -> UInt64? {
+    public func number(at offset: inout Int) -> UInt64? {
         // If at least nine bytes remain, which is nearly always true, read eight bytes after the length and mask the
         // unused ones.
-        guard pointer >= 0, count - pointer >= 9 else { return lastNumber(at: &pointer) }
-        let length = self[pointer]
+        guard offset >= 0, count - offset >= 9 else { return lastNumber(at: &offset) }
+        let length = self[offset]
         guard length <= 8 else { return nil }
-        let number: UInt64 = littleEndian(at: pointer + 1)
-        pointer += 1 + Int(length)
+        let number: UInt64 = littleEndian(at: offset + 1)
+        offset += 1 + Int(length)
         return length == 0 ? 0 : number & (.max &>> (64 &- UInt64(length) &* 8))
     }
 
     /// The same near the end of the view. It reads the last eight bytes up to the end of the number and shifts out
     /// those in front of it. If there are fewer than eight, it reads byte by byte.
     @usableFromInline @inline(never)
-    func lastNumber(at pointer: inout Int) -> UInt64? {
-        guard pointer >= 0, pointer < count else { return nil }
-        let length = Int(self[pointer])
-        let end = pointer + 1 + length
+    func lastNumber(at offset: inout Int) -> UInt64? {
+        guard offset >= 0, offset < count else { return nil }
+        let length = Int(self[offset])
+        let end = offset + 1 + length
         guard length <= 8, end <= count else { return nil }
         var number: UInt64 = 0
         if end >= 8 {
             let eight: UInt64 = littleEndian(at: end - 8)
             number = length == 0 ? 0 : eight &>> (64 &- UInt64(length) &* 8)
         } else {
-            for byte in 0..<length { number |= UInt64(self[pointer + 1 + byte]) << UInt64(byte * 8) }
+            for byte in 0..<length { number |= UInt64(self[offset + 1 + byte]) << UInt64(byte * 8) }
         }
-        pointer = end
+        offset = end
         return number
     }
 }

@@ -5,8 +5,8 @@
 // kilobytes to read one number. Worse, the compiler checks every copied property in every block of every function,
 // which took minutes for the module Member.
 //
-//     struct Raft { id, log, ... }                  raft.isLeader     copies id, log, ...
-//     struct Raft { PassedByAddress, id, ... }      raft.isLeader     passes the address of the struct
+//     struct Raft { id, log, ... }                              raft.isLeader     copies id, log, ...
+//     struct Raft { let marker = PassedByAddress(), id, ... }   raft.isLeader     passes the address of the struct
 //
 // This works because the compiler cannot know the type of the value in an `any Sendable`. It passes such a property by
 // address, and also every struct that contains one.

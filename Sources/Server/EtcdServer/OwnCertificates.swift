@@ -68,9 +68,9 @@ extension SelfSigned {
         try write(
             certificate: new.certificate, key: new.key, hosts: hosts,
             now: Int(EventLoop.calendarSeconds), validityYears: years)
-        for (name, position) in [(new.key, files.key), (new.certificate, files.certificate)] {
+        for (name, path) in [(new.key, files.key), (new.certificate, files.certificate)] {
             try disk.open(name, .writing).sync()
-            try disk.rename(name, to: position)
+            try disk.rename(name, to: path)
             try disk.syncDirectory(folder)
         }
         log.warn("automatically generate certificates") { $0.text("path", files.certificate) }

@@ -150,22 +150,22 @@ extension Settings {
         }
         named.insert(flag.name)
         switch flag.value {
-        case .string(let position):
+        case .string(let keyPath):
             if flag.name == "initial-cluster-state", !["new", "existing"].contains(text) {
                 throw SettingsError("invalid value")
             }
             if flag.name == "v2-deprecation", !Self.deprecationStages.contains(text) {
                 throw SettingsError("invalid value \"\(text)\"")
             }
-            self[keyPath: position] = text
-        case .integer(let position): self[keyPath: position] = try need(GoValues.integer(text))
-        case .unsigned(let position): self[keyPath: position] = try need(GoValues.unsigned(text))
-        case .boolean(let position): self[keyPath: position] = try need(GoValues.boolean(text))
-        case .duration(let position): self[keyPath: position] = try need(GoValues.duration(text))
-        case .urls(let position):
-            self[keyPath: position] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
-        case .list(let position):
-            self[keyPath: position] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
+            self[keyPath: keyPath] = text
+        case .integer(let keyPath): self[keyPath: keyPath] = try need(GoValues.integer(text))
+        case .unsigned(let keyPath): self[keyPath: keyPath] = try need(GoValues.unsigned(text))
+        case .boolean(let keyPath): self[keyPath: keyPath] = try need(GoValues.boolean(text))
+        case .duration(let keyPath): self[keyPath: keyPath] = try need(GoValues.duration(text))
+        case .urls(let keyPath):
+            self[keyPath: keyPath] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
+        case .list(let keyPath):
+            self[keyPath: keyPath] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
         case .gates: try setGates(text)
         case .gate(let gate): gates[gate] = try need(GoValues.boolean(text))
         case .anyString: unusedValues[flag.name] = text

@@ -114,7 +114,7 @@ package struct WatchHub: ~Copyable {
     /// All streams. Free rows are reused.
     var streams: [WatchStream] = []
     var freeStreams: [UInt32] = []
-    var streamPlaces = GradualDictionary<WatchStreamID, UInt32>()
+    var streamRows = GradualDictionary<WatchStreamID, UInt32>()
     /// The streams that have lagging watchers and are not blocked, in the order in which they are served.
     var waiting = Queue<UInt32>()
     /// The clients with open streams, by their connections.
@@ -139,7 +139,7 @@ package struct WatchHub: ~Copyable {
     package internal(set) var sentEvents = 0
     /// How many of them the clients have not taken yet.
     package internal(set) var pendingEvents = 0
-    package var streamCount: Int { streamPlaces.count }
+    package var streamCount: Int { streamRows.count }
 
     /// The memory allocated for watchers and ranges. The system may not have provided all of it yet.
     package var memoryBytes: Int {
@@ -171,22 +171,22 @@ package struct WatchHub: ~Copyable {
 
     /// Call this when a client opens a watch stream.
     package mutating func open(_ name: WatchStreamID, over connection: UInt64, nowMilliseconds: Int64) {
-        precondition(streamPlaces[name] == nil, "stream \(name.rawValue) is open already")
+        precondition(streamRows[name] == nil, "stream \(name.rawValue) is open already")
         now = max(now, nowMilliseconds)
         let stream = WatchStream(name: name, of: join(connection))
-        if let position = freeStreams.popLast() {
-            streams[position] = stream
-            streamPlaces[name] = position
+        if let streamRow = freeStreams.popLast() {
+            streams[streamRow] = stream
+            streamRows[name] = streamRow
         } else {
-            streamPlaces[name] = UInt32(streams.count)
+            streamRows[name] = UInt32(streams.count)
             streams.append(stream)
         }
     }
 
     /// Removes the watchers of a stream that has ended for any reason. Call it again until it returns `.finished`.
     package mutating func close(_ name: WatchStreamID, _ budget: inout Budget) -> Completion {
-        guard let position = streamPlaces[name] else { return .finished }
-        while case let slot = streams[position].newest, slot != WatchList.none {
+        guard let streamRow = streamRows[name] else { return .finished }
+        while case let slot = streams[streamRow].newest, slot != WatchList.none {
             if budget.isSpent { return .unfinished }
             budget.spend(2)
             if watchers[slot].state != .ended {
@@ -196,12 +196,12 @@ package struct WatchHub: ~Copyable {
             }
             remove(slot)
         }
-        streamPlaces[name] = nil
-        streams[position].isOpen = false
-        releaseResponses(of: position)
-        leave(streams[position].client)
+        streamRows[name] = nil
+        streams[streamRow].isOpen = false
+        releaseResponses(of: streamRow)
+        leave(streams[streamRow].client)
         // If the stream is still in the queue, `gatherReaders` removes it there and then frees its row.
-        if !streams[position].isWaiting { freeStreams.append(position) }
+        if !streams[streamRow].isWaiting { freeStreams.append(streamRow) }
         return .finished
     }
 
@@ -212,20 +212,20 @@ package struct WatchHub: ~Copyable {
     /// the missed events from the history. Responses to requests are always sent; the server stops reading requests
     /// from a client that does not read responses.
     package mutating func drained(_ name: WatchStreamID) {
-        guard let position = streamPlaces[name] else { return }
-        if streams[position].outstandingBytes > limits.streamBytes {
+        guard let streamRow = streamRows[name] else { return }
+        if streams[streamRow].outstandingBytes > limits.streamBytes {
             trace.emit(WatchStreamDrained(stream: name.rawValue))
         }
-        releaseResponses(of: position)
-        wait(position)
+        releaseResponses(of: streamRow)
+        wait(streamRow)
     }
 
     /// Adds a stream to the queue if it has lagging watchers and is not blocked.
-    mutating func wait(_ position: UInt32) {
-        guard streams[position].lagging.first != WatchList.none, !streams[position].isWaiting else { return }
-        guard streams[position].outstandingBytes <= limits.streamBytes else { return }
-        streams[position].isWaiting = true
-        waiting.append(position)
+    mutating func wait(_ streamRow: UInt32) {
+        guard streams[streamRow].lagging.first != WatchList.none, !streams[streamRow].isWaiting else { return }
+        guard streams[streamRow].outstandingBytes <= limits.streamBytes else { return }
+        streams[streamRow].isWaiting = true
+        waiting.append(streamRow)
     }
 
     // MARK: Time

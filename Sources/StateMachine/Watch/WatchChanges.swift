@@ -37,11 +37,11 @@ struct WatchChange {
 
     /// The change that `history` is at.
     init(_ history: History) throws(StoreError) {
-        let position = history.stored
+        let stored = history.stored
         let pair = try history.pair()
-        revision = position.revision.main
-        isDelete = position.isTombstone
-        isCreation = !position.isTombstone && pair.createRevision == pair.modRevision
+        revision = stored.revision.main
+        isDelete = stored.isTombstone
+        isCreation = !stored.isTombstone && pair.createRevision == pair.modRevision
         key = pair.key
         value = history.value
     }

@@ -59,17 +59,17 @@ extension WatchHub {
     // MARK: Events
 
     /// Whether events may be sent to a stream.
-    func hasCapacity(_ position: UInt32) -> Bool {
-        streams[position].outstandingBytes <= limits.streamBytes && eventBytes <= limits.totalBytes
-            && (isHalfEmpty || hasReadItsEvents(streams[position].client))
+    func hasCapacity(_ streamRow: UInt32) -> Bool {
+        streams[streamRow].outstandingBytes <= limits.streamBytes && eventBytes <= limits.totalBytes
+            && (isHalfEmpty || hasReadItsEvents(streams[streamRow].client))
     }
 
     /// Whether new events are so short that a client that reads gets them even if the limit is exceeded by half.
-    func isLittle(_ hits: Range<Int>, of batch: EventBatch, for position: UInt32) -> Bool {
-        guard streams[position].outstandingBytes <= limits.streamBytes, eventBytes / 3 <= limits.totalBytes / 2 else {
+    func isLittle(_ hits: Range<Int>, of batch: EventBatch, for streamRow: UInt32) -> Bool {
+        guard streams[streamRow].outstandingBytes <= limits.streamBytes, eventBytes / 3 <= limits.totalBytes / 2 else {
             return false
         }
-        var left = limits.streamBytes / 16 - streams[position].client.eventBytes
+        var left = limits.streamBytes / 16 - streams[streamRow].client.eventBytes
         return batch.hits[hits].allSatisfy { hit in
             left -= batch.changes[EventBatch.change(hit)].byteCount
             return left >= 0
@@ -84,19 +84,19 @@ extension WatchHub {
     private func hasReadItsEvents(_ client: WatchClient) -> Bool { client.eventBytes <= limits.streamBytes }
 
     /// Keeps a stream out of the queue while its client gets no events. Returns false if the client may get some.
-    mutating func blockWithClient(_ position: UInt32) -> Bool {
-        let client = streams[position].client
+    mutating func blockWithClient(_ streamRow: UInt32) -> Bool {
+        let client = streams[streamRow].client
         if isHalfEmpty || hasReadItsEvents(client) { return false }
-        client.blockedStreams.append(position)
+        client.blockedStreams.append(streamRow)
         if !exchange(&client.isListed, with: true) { blockedClients.append(client) }
         return true
     }
 
     /// Forgets the responses that were sent to a stream, because they were read or the stream is closed.
-    mutating func releaseResponses(of position: UInt32) {
-        let (client, bytes) = (streams[position].client, exchange(&streams[position].eventBytes, with: 0))
-        streams[position].outstandingBytes = 0
-        pendingEvents -= exchange(&streams[position].outstandingEvents, with: 0)
+    mutating func releaseResponses(of streamRow: UInt32) {
+        let (client, bytes) = (streams[streamRow].client, exchange(&streams[streamRow].eventBytes, with: 0))
+        streams[streamRow].outstandingBytes = 0
+        pendingEvents -= exchange(&streams[streamRow].outstandingEvents, with: 0)
         eventBytes -= bytes
         client.eventBytes -= bytes
         guard !blockedClients.isEmpty else { return }
@@ -109,15 +109,15 @@ extension WatchHub {
     }
 
     private mutating func unblock(_ client: WatchClient) {
-        for position in exchange(&client.blockedStreams, with: []) { waiting.append(position) }
+        for streamRow in exchange(&client.blockedStreams, with: []) { waiting.append(streamRow) }
     }
 
     // MARK: Watchers
 
     /// Whether a stream may have a further watcher of this size. A single client gets at most half of the memory.
-    func mayAddWatcher(ofBytes bytes: Int, to position: UInt32) -> Bool {
+    func mayAddWatcher(ofBytes bytes: Int, to streamRow: UInt32) -> Bool {
         let equalShare = limits.watcherBytes / (clients.count + 1)
-        return streams[position].client.watcherBytes + bytes <= max(limits.watcherBytes - watcherBytes, equalShare)
+        return streams[streamRow].client.watcherBytes + bytes <= max(limits.watcherBytes - watcherBytes, equalShare)
     }
 
     /// The watchers that must end because the limit is exceeded: the newest ones of the client that has the most.

@@ -116,13 +116,13 @@ extension WatchHub {
             progress?.slot = watchers[slot].older
             return sendProgress(to: slot, header)
         }
-        guard let position = progress?.streams.popFirst() else { return progress = nil }
-        guard streams[position].isOpen, streams[position].progressCount > 0 else { return }
-        if streams[position].nextProgress <= now {
-            progress?.slot = streams[position].newest
-            schedule(UInt32(position))
+        guard let streamRow = progress?.streams.popFirst() else { return progress = nil }
+        guard streams[streamRow].isOpen, streams[streamRow].progressCount > 0 else { return }
+        if streams[streamRow].nextProgress <= now {
+            progress?.slot = streams[streamRow].newest
+            schedule(UInt32(streamRow))
         } else {
-            nextProgress = min(nextProgress ?? .max, streams[position].nextProgress)
+            nextProgress = min(nextProgress ?? .max, streams[streamRow].nextProgress)
         }
     }
 

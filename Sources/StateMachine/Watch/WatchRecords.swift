@@ -10,7 +10,7 @@
 //     stream 7: lagging  --> w9 <-> w1                 list: the lagging watchers of a stream, in order
 //
 // A watcher is either synced or lagging (Watch-W3), so one pair of links is enough for both kinds of lists. In the
-// code, `slot` is the row of a watcher and `place` the row of a stream.
+// code, `slot` is the row of a watcher and `streamRow` the row of a stream.
 //
 // CANCELLED BY A COMPACTION. If a compaction cancels a watcher, its ID remains in use until the client cancels the
 // watcher too or closes the stream, as in etcd. The client's cancel request thus still gets a response, and no new

@@ -35,15 +35,15 @@ extension WatchHub {
         _ message: ByteView, on stream: WatchStreamID, unless error: APIError? = nil, _ store: borrowing Store,
         _ header: HeaderFields, _ budget: inout Budget
     ) throws(WireError) {
-        guard let position = streamPlaces[stream] else { return }
+        guard let streamRow = streamRows[stream] else { return }
         switch try WatchRequest(decoding: message).requestUnion {
         case .createRequest(let request):
-            if let error { return refuse(error.watchText, on: position, store, header) }
-            create(request, on: position, store, header)
+            if let error { return refuse(error.watchText, on: streamRow, store, header) }
+            create(request, on: streamRow, store, header)
             for slot in excessWatchers(&budget) { cancel(slot, because: .noMemory, store, header) }
         case .cancelRequest(let request):
-            if let slot = watcher(request.watchID, on: position) { cancel(slot, because: nil, store, header) }
-        case .progressRequest: sendProgress(on: position, header, &budget)
+            if let slot = watcher(request.watchID, on: streamRow) { cancel(slot, because: nil, store, header) }
+        case .progressRequest: sendProgress(on: streamRow, header, &budget)
         case nil: break
         }
     }
@@ -80,7 +80,7 @@ extension WatchHub {
         watcher.next = isSynced ? max(request.startRevision, store.revision.next) : request.startRevision
         if request.startRevision > store.revision { watcher.options.insert(.startsInFuture) }
         withExtendedLifetime(request) {}
-        position(watcher, isSynced: isSynced)
+        insert(watcher, isSynced: isSynced)
         trace.emit(
             WatcherCreated(
                 stream: streams[stream].name.rawValue, watcher: Int(response.watchID),
@@ -135,7 +135,7 @@ extension WatchHub {
     }
 
     /// Adds a new watcher, as synced or lagging.
-    private mutating func position(_ watcher: Watcher, isSynced: Bool) {
+    private mutating func insert(_ watcher: Watcher, isSynced: Bool) {
         let slot = makeWatcher(watcher)
         if watcher.options.contains(.progress) { expectProgress(on: watcher.stream) }
         if isSynced { becomeSynced(slot) } else { becomeLagging(slot) }

@@ -132,28 +132,28 @@ package final class HeaderList {
     /// The size of all fields in this buffer, in bytes.
     var usedBytes: Int { used }
 
-    /// If the field at offset `pointer` has this name and value, returns the offset of the next field; otherwise nil.
-    func nextOffset(after pointer: Int, ifFieldIs name: ByteView, _ value: ByteView) -> Int? {
-        guard pointer < used else { return nil }
-        // SAFETY: a field begins at `pointer`, which is 0 or a result of this method. `append` has written two lengths
+    /// If the field at offset `offset` has this name and value, returns the offset of the next field; otherwise nil.
+    func nextOffset(after offset: Int, ifFieldIs name: ByteView, _ value: ByteView) -> Int? {
+        guard offset < used else { return nil }
+        // SAFETY: a field begins at `offset`, which is 0 or a result of this method. `append` has written two lengths
         // there, followed by as many bytes as they specify.
-        let here = unsafe UnsafeRawPointer(base) + pointer
+        let here = unsafe UnsafeRawPointer(base) + offset
         guard unsafe Int(here.loadUnaligned(as: UInt32.self)) == name.count,
             unsafe Int(here.loadUnaligned(fromByteOffset: 4, as: UInt32.self)) == value.count,
             unsafe ByteView(unsafeStart: here + 8, count: name.count) == name,
             unsafe ByteView(unsafeStart: here + 8 + name.count, count: value.count) == value
         else { return nil }
-        return pointer + 8 + name.count + value.count
+        return offset + 8 + name.count + value.count
     }
 
-    /// Whether both lists are equal up to offset `pointer`, and this one continues with a field of this name and value.
-    func continues(like other: HeaderList, to pointer: Int, with name: ByteView, _ value: ByteView) -> Bool {
-        guard pointer <= used, pointer <= other.used else { return false }
-        // SAFETY: both lists contain at least `pointer` bytes, as checked above.
+    /// Whether both lists are equal up to offset `offset`, and this one continues with a field of this name and value.
+    func continues(like other: HeaderList, to offset: Int, with name: ByteView, _ value: ByteView) -> Bool {
+        guard offset <= used, offset <= other.used else { return false }
+        // SAFETY: both lists contain at least `offset` bytes, as checked above.
         let (mine, others) = unsafe (
-            ByteView(unsafeStart: base, count: pointer), ByteView(unsafeStart: other.base, count: pointer)
+            ByteView(unsafeStart: base, count: offset), ByteView(unsafeStart: other.base, count: offset)
         )
-        return mine == others && nextOffset(after: pointer, ifFieldIs: name, value) != nil
+        return mine == others && nextOffset(after: offset, ifFieldIs: name, value) != nil
     }
 
     // MARK: Reading

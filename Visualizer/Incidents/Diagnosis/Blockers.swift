@@ -138,10 +138,10 @@ extension Diagnosis {
     }
 
     private func describe(heavy fact: Fact, isRead: Bool, on members: String) -> (String, String, String) {
-        let (request, position, time) = (fact["request"] ?? "", prefix(of: fact), fact.seconds.asDuration)
+        let (request, keys, time) = (fact["request"] ?? "", prefix(of: fact), fact.seconds.asDuration)
         if isRead {
             return (
-                "Large range reads of \(position) slow down \(members)",
+                "Large range reads of \(keys) slow down \(members)",
                 "Clients read \(describe(read: fact)), which took up to \(time). Such reads take the processor and "
                     + "memory from all other requests.",
                 "Let these clients read in pages (--limit), or read once and then watch."
@@ -150,9 +150,9 @@ extension Diagnosis {
         let operations = request.occurrences(of: "request_")
         if request.has("delete_range:"), operations < 5 {
             return (
-                "One large deletion under \(position) blocked \(members)",
+                "One large deletion under \(keys) blocked \(members)",
                 "At \(fact.clock), one request deleted \(deletedKeys(fact).map { "\($0) " } ?? "all ")keys under "
-                    + "\(position). Every member executes it in one piece, which took \(time), and applies nothing else "
+                    + "\(keys). Every member executes it in one piece, which took \(time), and applies nothing else "
                     + "meanwhile.",
                 "Delete in small ranges with pauses, or attach such keys to leases."
             )
@@ -161,7 +161,7 @@ extension Diagnosis {
             request.has("sort_target:") ? "sorted reads" : request.has("request_range:") ? "range reads" : "writes"
         return (
             "A large transaction with many \(kind) blocked \(members)",
-            "A transaction of \(operations) operations, with \(kind) under \(position), took \(time). "
+            "A transaction of \(operations) operations, with \(kind) under \(keys), took \(time). "
                 + (request.has("request_put:")
                     ? "It writes, so it runs in the order of the log, and nothing else is applied meanwhile." : ""),
             "Change that client: read outside the transaction and without sorting, and send fewer operations "

@@ -134,7 +134,7 @@ package struct KeyHistory {
 
     /// Writes nothing. The user must be allowed to read all keys.
     package init(asking settings: ClientSettings, around wanted: ClosedRange<Int>?) throws(StoryError) {
-        let position = settings.endpoints.joined(separator: ",")
+        let endpoints = settings.endpoints.joined(separator: ",")
         do {
             let client = try EtcdCaller(settings)
             defer { client.close() }
@@ -151,8 +151,8 @@ package struct KeyHistory {
                 byteCount = 0
             }
         } catch let status as GRPCStatus {
-            throw StoryError("cannot read the history from \(position): \(status.message)")
-        } catch { throw StoryError("cannot read the history from \(position): \(error)") }
+            throw StoryError("cannot read the history from \(endpoints): \(status.message)")
+        } catch { throw StoryError("cannot read the history from \(endpoints): \(error)") }
     }
 
     /// Returns the revision of the compaction that has ended the watch, or nil after the last change.

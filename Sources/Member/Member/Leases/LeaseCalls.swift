@@ -198,8 +198,8 @@ struct LeaseCalls {
 
     private mutating func add(_ call: LeaseCall, at now: Int64) {
         calls[call.request.rawValue] = call
-        let position = (call.request, now + options.requestMilliseconds)
-        if oldest == nil { oldest = position } else { younger.append(position) }
+        let expiry = (call.request, now + options.requestMilliseconds)
+        if oldest == nil { oldest = expiry } else { younger.append(expiry) }
     }
 
     private enum Progress { case finished, forwarded, blocked }

@@ -57,7 +57,7 @@ final class GatewayCall: HTTPReceiver {
     private var output: GatewayOutput!
     private var call: LocalCall?
     /// Its place in `Handlers.gatewayCalls`.
-    private var position: ObjectIdentifier?
+    private var handlerKey: ObjectIdentifier?
     /// Whether further messages of a WebSocket are ignored.
     private var hasAllMessages = false
     var isStream: Bool { schema.kind != .unary }
@@ -148,7 +148,7 @@ final class GatewayCall: HTTPReceiver {
         guard !exchange.isEnded else { return call }
         self.call = call
         if let inner = call.exchange {
-            position = ObjectIdentifier(inner)
+            handlerKey = ObjectIdentifier(inner)
             server.handlers.gatewayCalls[ObjectIdentifier(inner)] = self
         }
         return call
@@ -224,8 +224,8 @@ final class GatewayCall: HTTPReceiver {
 
     /// Call this when the gRPC call ends, because another one may get the address of its exchange.
     private func leaveServer() {
-        if let position { server.handlers.gatewayCalls[position] = nil }
-        position = nil
+        if let handlerKey { server.handlers.gatewayCalls[handlerKey] = nil }
+        handlerKey = nil
     }
 
     private func end(_ status: GRPCStatus) {

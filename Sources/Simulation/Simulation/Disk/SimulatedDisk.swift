@@ -190,7 +190,7 @@ package final class SimulatedDisk: Disk {
     }
 
     /// The parent directory of a path, and the last name in the path.
-    private func position(_ path: String, _ call: DiskError.Call) throws(DiskError) -> (DirectoryNode, String) {
+    private func locate(_ path: String, _ call: DiskError.Call) throws(DiskError) -> (DirectoryNode, String) {
         let parts = try parts(path, call)
         guard let last = parts.last else { throw DiskError(call, path, .alreadyExists) }
         let parent = try find(parts.dropLast().joined(separator: "/"), call)
@@ -199,7 +199,7 @@ package final class SimulatedDisk: Disk {
 
     package func open(_ path: String, _ how: OpenMode) throws(DiskError) -> SimulatedFile {
         try begin(.open, path, .open)
-        let (directory, name) = try position(path, .open)
+        let (directory, name) = try locate(path, .open)
         let image: FileImage
         switch directory.entries[name] {
         case .some where how.creation == .mustCreate: throw DiskError(.open, path, .alreadyExists)
@@ -217,7 +217,7 @@ package final class SimulatedDisk: Disk {
 
     package func createDirectory(_ path: String, permissions: FilePermissions) throws(DiskError) {
         try begin(.create, path, .mkdir)
-        let (directory, name) = try position(path, .mkdir)
+        let (directory, name) = try locate(path, .mkdir)
         guard directory.entries[name] == nil else { throw DiskError(.mkdir, path, .alreadyExists) }
         let new = DirectoryNode(permissions: permissions)
         try change([.init(directory, name, .directory(new))], .create, path, .mkdir)
@@ -249,8 +249,8 @@ package final class SimulatedDisk: Disk {
     /// Renames a file or directory. Like Linux, this replaces a file, or an empty directory by a directory.
     package func rename(_ old: String, to new: String) throws(DiskError) {
         try begin(.rename, old, .rename)
-        let (source, oldName) = try position(old, .rename)
-        let (target, newName) = try position(new, .rename)
+        let (source, oldName) = try locate(old, .rename)
+        let (target, newName) = try locate(new, .rename)
         guard let node = source.entries[oldName] else { throw DiskError(.rename, old, .notFound) }
         // Like Linux, first reject renames that would move a directory into itself or replace a parent directory, and
         // only then those between a file and a directory.
@@ -272,7 +272,7 @@ package final class SimulatedDisk: Disk {
 
     package func remove(_ path: String) throws(DiskError) {
         try begin(.remove, path, .unlink)
-        let (directory, name) = try position(path, .unlink)
+        let (directory, name) = try locate(path, .unlink)
         switch directory.entries[name] {
         case .file: break
         case .directory: throw DiskError(.unlink, path, .isADirectory)
@@ -283,7 +283,7 @@ package final class SimulatedDisk: Disk {
 
     package func removeDirectory(_ path: String) throws(DiskError) {
         try begin(.remove, path, .rmdir)
-        let (parent, name) = try position(path, .rmdir)
+        let (parent, name) = try locate(path, .rmdir)
         let removed = try directory(parent.entries[name], path, .rmdir)
         guard removed.entries.isEmpty else { throw DiskError(.rmdir, path, .notEmpty) }
         try change([.init(parent, name, nil)], .remove, path, .rmdir)

@@ -62,13 +62,13 @@ extension ReplicationScene {
     func entryStatus(
         _ index: UInt64, _ entry: TraceEntry, _ replica: Replica, _ lane: Int, _ number: Int
     ) -> EntryStatus {
-        let location = LogIndex(rawValue: index)
-        if let leader = frames[number].leader, replica.conflicts(at: location, with: leader) { return .conflicting }
+        let logIndex = LogIndex(rawValue: index)
+        if let leader = frames[number].leader, replica.conflicts(at: logIndex, with: leader) { return .conflicting }
         if number > 0, let before = frames[number - 1].replicas[lane] {
-            let had = before.term(at: location)
-            if had != entry.term, location >= before.first { return location <= replica.commit ? .fresh : .freshOpen }
+            let had = before.term(at: logIndex)
+            if had != entry.term, logIndex >= before.first { return logIndex <= replica.commit ? .fresh : .freshOpen }
         }
-        return location <= replica.commit ? .committed : .open
+        return logIndex <= replica.commit ? .committed : .open
     }
 
     /// All states that appear in any frame.
@@ -95,10 +95,10 @@ extension ReplicationScene {
                 guard let replica else { continue }
                 for index in columns {
                     guard let entry = entry(index, replica) else { continue }
-                    let location = LogIndex(rawValue: index)
+                    let logIndex = LogIndex(rawValue: index)
                     switch entryStatus(index, entry, replica, lane, number) {
-                    case .committed, .fresh: claims.append(.known(location, entry.term, by: replica.member))
-                    case .conflicting: claims.append(.conflicting(location, entry.term, on: replica.member))
+                    case .committed, .fresh: claims.append(.known(logIndex, entry.term, by: replica.member))
+                    case .conflicting: claims.append(.conflicting(logIndex, entry.term, on: replica.member))
                     case .open, .freshOpen: break
                     }
                 }
@@ -199,8 +199,8 @@ extension ReplicationScene {
         for (column, index) in columns.enumerated() {
             guard let entry = entry(index, replica) else {
                 if index < replica.first.rawValue, index <= replica.commit.rawValue {
-                    let location = replica.isWhole ? "in the\nsnapshot" : "not\nrecorded"
-                    let words = Words(location, size: 7, color: Palette.faint)
+                    let remark = replica.isWhole ? "in the\nsnapshot" : "not\nrecorded"
+                    let words = Words(remark, size: 7, color: Palette.faint)
                     sheet.cell(column + 1, row, words, BoxLook(fill: Palette.shade))
                 }
                 continue
@@ -221,11 +221,11 @@ extension ReplicationScene {
             (replica.commit, before?.commit), (replica.durable, before?.durable), (replica.applied, before?.applied),
         ]
         // An inferred member has not reported what is durable or applied.
-        for (location, (now, then)) in numbers.prefix(history.isInferred(replica.member) ? 1 : 3).enumerated()
+        for (column, (now, then)) in numbers.prefix(history.isInferred(replica.member) ? 1 : 3).enumerated()
         where replica.isWhole || now > .zero {
-            let isBold = location == 0 || (then != nil && then != now)
-            let color = location == 0 ? Palette.successInk : Palette.entry
-            sheet.cell(columns.count + 1 + location, lane + 1, Words("\(now)", size: 10, color: color, isBold: isBold))
+            let isBold = column == 0 || (then != nil && then != now)
+            let color = column == 0 ? Palette.successInk : Palette.entry
+            sheet.cell(columns.count + 1 + column, lane + 1, Words("\(now)", size: 10, color: color, isBold: isBold))
         }
     }
 
@@ -244,8 +244,8 @@ extension ReplicationScene {
     }
 
     private func entry(_ index: UInt64, _ replica: Replica) -> TraceEntry? {
-        let location = index &- replica.first.rawValue
-        return location < UInt64(replica.entries.count) ? replica.entries[Int(location)] : nil
+        let offset = index &- replica.first.rawValue
+        return offset < UInt64(replica.entries.count) ? replica.entries[Int(offset)] : nil
     }
 
     // MARK: - Text

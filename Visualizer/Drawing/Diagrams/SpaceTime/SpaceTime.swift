@@ -160,11 +160,11 @@ package struct SpaceTime: Sendable {
         groups.append(Group(lanes: lanes, from: from, to: to, look: look, reach: reach, fits: fits))
     }
 
-    /// A copy with all elements at new heights. `point` maps a lane and an old height to the new height. An infinite
+    /// A copy with all elements at new heights. `newHeight` maps a lane and an old height to the new height. An infinite
     /// height becomes `bottom`.
-    func moved(bottom: Double, _ point: (Int, Double) -> Double) -> SpaceTime {
+    func moved(bottom: Double, _ newHeight: (Int, Double) -> Double) -> SpaceTime {
         var moved = self
-        func height(_ lane: Int, _ y: Double) -> Double { y.isInfinite ? bottom : point(lane, y) }
+        func height(_ lane: Int, _ y: Double) -> Double { y.isInfinite ? bottom : newHeight(lane, y) }
         for number in bars.indices {
             moved.bars[number].from = height(bars[number].lane, bars[number].from)
             moved.bars[number].to = height(bars[number].lane, bars[number].to)

@@ -219,8 +219,8 @@ struct LongTrace: Sendable {
                 let offset = rest.lowerBound - file.bytes.lowerBound
                 let count = (try? handle.read(min(size, rest.count), at: offset, into: &text)) ?? 0
                 let lines = Self.wholeLines(text.view, isStart: true)
-                for sample in patterns.flatMap({ $0.places(in: lines) }).sorted() {
-                    found(Self.line(around: sample, in: lines))
+                for hit in patterns.flatMap({ $0.places(in: lines) }).sorted() {
+                    found(Self.line(around: hit, in: lines))
                 }
                 if count < size { break }
                 if lines.isEmpty { size *= 2 }
@@ -229,8 +229,8 @@ struct LongTrace: Sendable {
         }
     }
 
-    private static func line(around sample: Int, in text: ByteView) -> ByteView {
-        var (first, end) = (sample, sample)
+    private static func line(around offset: Int, in text: ByteView) -> ByteView {
+        var (first, end) = (offset, offset)
         while first > 0, text[first - 1] != UInt8(ascii: "\n") { first -= 1 }
         while end < text.count, text[end] != UInt8(ascii: "\n") { end += 1 }
         return text[first..<end]
@@ -254,7 +254,7 @@ struct BytePattern {
     init(_ text: String) {
         pattern = ByteSlice(utf8: text)
         steps = Array(repeating: pattern.count, count: 256)
-        for sample in 0..<(pattern.count - 1) { steps[Int(pattern.view[sample])] = pattern.count - 1 - sample }
+        for offset in 0..<(pattern.count - 1) { steps[Int(pattern.view[offset])] = pattern.count - 1 - offset }
     }
 
     func occurs(in text: ByteView) -> Bool { !places(in: text).isEmpty }
