@@ -6,7 +6,7 @@ import pytest
 
 from harness.swift_tests import LONG, MODULES, run_swift_tests
 
-pytestmark = [pytest.mark.essential, pytest.mark.slow]
+pytestmark = [pytest.mark.essential, pytest.mark.benchmark, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("module", MODULES)

@@ -31,7 +31,8 @@ jobs:
             .build/long
           include-hidden-files: true
 
-  all:
+  # Together with the first job, this is `Tests/run.sh all`.
+  rest:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
     timeout-minutes: 120
@@ -41,11 +42,11 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
-      - run: bash Tests/run.sh all
+      - run: bash Tests/run.sh rest
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: results-all
+          name: results-rest
           path: |
             .build/tests
             .build/long

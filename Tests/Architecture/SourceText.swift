@@ -13,7 +13,7 @@
 // nested.
 //
 // LIMIT  Regular expression literals such as /a/ are not recognized. We write them with #'s.
-// READ NEXT  ModuleTable.swift: the module table of Tutorials/source/modules.md.
+// READ NEXT  ModuleTable.swift: which module may import which.
 
 struct SourceText {
     /// Relative to the root folder of the checkout.

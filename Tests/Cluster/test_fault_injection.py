@@ -141,6 +141,7 @@ def test_a_member_logs_which_others_are_paused(cluster, load):
     load.wait_for_replies(SOME)
 
 
+@pytest.mark.benchmark
 def test_a_leader_whose_disk_hangs_is_replaced(cluster, load):
     old, duration = replaced(cluster, load, "hang-disk")
     heal(old)

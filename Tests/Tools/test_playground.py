@@ -176,6 +176,7 @@ def test_an_idle_cluster_takes_little_space(desk):
     desk.run("clean")
 
 
+@pytest.mark.benchmark
 def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(desk):
     output = desk.run("--tls", script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election\ndraw write\ndraw read\ndraw mvcc\n"
                       "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")

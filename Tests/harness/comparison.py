@@ -27,7 +27,7 @@ from harness.idle import wait_idle
 from harness.servers import Server, at_end
 from harness.workload import BARRIER, BARRIER_ID, Call, Check, Close, Open, Pause, Send, Settle, Workload
 
-PATIENCE = float(os.environ.get("ETCD_INTEROP_PATIENCE", "60"))
+PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
 #: etcd serves watchers that start in the past in a loop with this interval (100 ms, plus a margin).
 PAST = 0.13
 

@@ -13,7 +13,7 @@ from harness import servers
 
 @functools.cache
 def programs():
-    """The folder with the programs of Kubernetes. Tests/run.sh installs them."""
+    """The folder with the programs of Kubernetes. `Tests/run.sh all` installs them."""
     return subprocess.check_output(["bash", os.path.join(servers.CHECKOUT, "Tutorials/scripts/kubernetes.sh")], stdin=subprocess.DEVNULL,
                                    text=True).strip()
 

@@ -24,6 +24,7 @@ def run_swift_tests(pattern, *options, **variables):
                           cwd=CHECKOUT, env=os.environ | variables | {"NO_COLOR": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, errors="replace")
     print(*(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)), sep="\n")
-    assert done.returncode == 0, f"`swift test -c release --filter '{pattern}'` repeats this"
+    settings = " ".join(f"{name}={value}" for name, value in {"ETCD_TEST_PROGRAMS": 1, **variables}.items())
+    assert done.returncode == 0, f"`{settings} swift test -c release --filter '{pattern}'` repeats this"
     assert re.search(r"Test run with [1-9]\d* test", done.stdout), "no test ran"
     return done.stdout

@@ -87,7 +87,7 @@ extension ByteBuffer {
         tail += digits
     }
 
-    /// Copies eight bytes from `place + offset` to `offset` bytes after the end of the readable bytes.
+    /// Copies eight bytes from `position + offset` to `offset` bytes after the end of the readable bytes.
     @inline(__always) @unsafe
     private mutating func move(from position: Int, at offset: Int) {
         // SAFETY: the caller has reserved both ranges.

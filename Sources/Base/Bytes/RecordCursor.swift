@@ -8,14 +8,14 @@
 //     block    +--------------------------------------------------+----------------+
 //              | field | field | field |                          |  slack         |
 //              +--------------------------------------------------+----------------+
-//                                      ^ place                     ^ limit          ^ end of the block
+//                                      ^ pointer                   ^ limit          ^ end of the block
 //
-//     cursor   two addresses, place and limit, which stay in registers while a record is written
+//     cursor   two addresses, pointer and limit, which stay in registers while a record is written
 //
 // A number is stored only if `pointer` is not past `limit`, and no number is longer than the slack, so one comparison is
 // enough to keep the store inside the block. A view can have any length, so its bytes must not extend past `limit`.
 //
-// RULES    Bytes-R1  A store begins at a place <= limit. It is at most `slackBytes` long, or does not extend past the
+// RULES    Bytes-R1  A store begins at a pointer <= limit. It is at most `slackBytes` long, or does not extend past the
 //              limit. The memory extends `slackBytes` past the limit.
 //          Bytes-R2  A cursor is valid only until its block begins another record or is freed. The code that writes a
 //              record therefore owns the block, or keeps the owner of the memory alive.

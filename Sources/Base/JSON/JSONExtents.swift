@@ -17,7 +17,7 @@ package struct JSONExtents: Sendable {
     private static let shortest = 64
 
     private var known: [Range<Int>] = []
-    /// The places in `known` of those whose end was not read yet, outermost first.
+    /// The positions in `known` of those whose end was not read yet, outermost first.
     private var open: [Int] = []
 
     package init() {}

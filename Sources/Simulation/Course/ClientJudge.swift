@@ -37,7 +37,7 @@ final class ClientJudge {
         var applied = 0
     }
 
-    /// The id of a request is its place here, counted from 1.
+    /// The id of a request is its position here, counted from 1.
     private(set) var requests: [Request] = []
     /// The committed puts. As in etcd, the first one has revision 2.
     private var puts: [(revision: Int, key: String, value: String)] = []

@@ -43,7 +43,7 @@ package final class StudentCluster {
     /// The term in which a wait has sent its last request.
     var probedTerm = 0
     private let programs: Programs
-    /// The process of each member. The spare one is at place 0.
+    /// The process of each member. The spare one is at position 0.
     private var processes: [Int]
 
     init(_ exam: Exam, seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil) {

@@ -14,7 +14,7 @@ import Trace
 package final class StudentTrace {
     private var records: [TraceRecord] = []
     private var positions: [Int: (epoch: UInt64, sequence: UInt64)] = [:]
-    /// The name of each message, by its place in `StudentCluster.sent`.
+    /// The name of each message, by its position in `StudentCluster.sent`.
     private var names: [Int: MessageName] = [:]
     private var requests: [Int: EventSequence] = [:]
     private var shownVoters: [Int: [Int]] = [:]

@@ -27,7 +27,7 @@ struct Records<Record: AuthRecord> {
     private var chunks: [[Record]] = []
     private(set) var count = 0
 
-    /// The place of the record with this name, or the place at which to insert it. There must be a chunk.
+    /// The position of the record with this name, or the position at which to insert it. There must be a chunk.
     private func position(for name: ByteView) -> Position {
         let chunk = max(0, chunks.countLeading { $0[0].name.view <= name } - 1)
         return Position(chunk: chunk, index: chunks[chunk].countLeading { $0.name.view < name })

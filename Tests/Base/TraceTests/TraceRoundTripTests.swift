@@ -229,7 +229,7 @@ struct TraceRoundTripTests {
     }
 
     @Test(
-        "the fast and the general writer write the same lines, and both readers return the same records",
+        "the fast and the general writer write the same lines",
         arguments: 0..<50)
     func quickAndStrict(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)

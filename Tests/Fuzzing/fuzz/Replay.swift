@@ -1,6 +1,6 @@
 // Replay.swift: runs every decoder with golden bytes and damaged copies of them, without a fuzzer.
 //
-// Tests/run.sh uses the ordinary build, because libFuzzer needs an instrumented build of the whole project, which takes
+// test_decoders.py uses the ordinary build, because libFuzzer needs an instrumented build of the whole project, which takes
 // longer than most tests. It runs the same decoders with the same seeds, and with damaged copies of each seed:
 //
 //     seed --> unchanged

@@ -108,7 +108,7 @@ struct LeaseCalls {
     private var checkpointed: Set<LeaseID> = []
     /// The renewals by this member as leader.
     private(set) var renewedCount = 0
-    /// How many places were visited to remove calls (`Member.queueSteps`).
+    /// How many positions were visited to remove calls (`Member.queueSteps`).
     private(set) var steps = 0
 
     private static let retryMilliseconds: Int64 = 50

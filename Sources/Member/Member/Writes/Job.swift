@@ -143,7 +143,8 @@ extension Member {
         precondition(isAway, "no job is in progress")
         inbox.summary = nil
         servingUnlessAway = job.serving.take()
-        if var leases = standIn.take() { leases.giveBack(to: &serving) }
+        standIn?.giveBack(to: &servingUnlessAway!)
+        standIn = nil
         servingUnlessAway?.report(to: trace)
         guard !hasFailed else { return }
         trace.cause = job.entry?.cause ?? .none

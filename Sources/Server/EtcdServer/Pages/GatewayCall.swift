@@ -56,7 +56,7 @@ final class GatewayCall: HTTPReceiver {
     private var longReply: (parts: Handover<ReplyParts>, bytes: Int)?
     private var output: GatewayOutput!
     private var call: LocalCall?
-    /// Its place in `Handlers.gatewayCalls`.
+    /// Its position in `Handlers.gatewayCalls`.
     private var handlerKey: ObjectIdentifier?
     /// Whether further messages of a WebSocket are ignored.
     private var hasAllMessages = false

@@ -3,7 +3,7 @@
 // A client expects one message, and its length comes first, as does that of each response within a transaction. But the
 // store keeps the revision of a read, so it can read the same pairs twice:
 //
-//     1  measure    step, step, step ...     looks up each pair, and only adds up the sizes
+//     1  measure    runSlice, again ...      looks up each pair, and only adds up the sizes
 //     2  lay out    beginSending             encodes the few bytes between the ranges, with all lengths
 //     3  send       send, send, send ...     reads the pairs again, one piece whenever the client is ready for it
 //
