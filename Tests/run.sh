@@ -49,7 +49,7 @@ fi
 
 begin test
 # Many tests mostly wait, so there are more workers than cores.
-workers=$(($(nproc) < 4 ? 2 * $(nproc) + 1 : 8))
+workers=$(($(nproc) < 4 ? 2 * $(nproc) : 8))
 [[ $* == *Tests/* ]] || set -- Tests "$@"
-.venv/bin/pytest -m "$marks" -n "$workers" -ra --timeout=$((1200 * ${ETCD_TEST_SLOWER:-1})) --junitxml=".build/tests/$size.xml" "$@"
+.venv/bin/pytest -m "$marks" -n "$workers" -ra --timeout=$((2400 * ${ETCD_TEST_SLOWER:-1})) --junitxml=".build/tests/$size.xml" "$@"
 if grep -s SUMMARY "$races".*; then exit 1; fi

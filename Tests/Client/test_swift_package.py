@@ -43,7 +43,7 @@ def run(*command, **variables):
 def built(package):
     sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
     # Otherwise the package manager would reuse the plan of the package that it has built before.
-    run("nice", "swift", "build", "-c", MODE, "--package-path", package, "--scratch-path", SCRATCH, "--disable-build-manifest-caching",
+    run("nice", "-n2", "swift", "build", "-c", MODE, "--package-path", package, "--scratch-path", SCRATCH, "--disable-build-manifest-caching",
         "--disable-index-store", *sanitizer)
     return SCRATCH / MODE / package.name
 
@@ -119,7 +119,7 @@ def test_a_service_survives_the_death_of_the_clusters_leader_and_then_of_its_own
 
 
 def test_raft_nodes_agree_through_crashes_snapshots_and_reads():
-    print(run("nice", built(TRIALS), "nodes"))
+    print(run("nice", "-n2", built(TRIALS), "nodes"))
 
 
 @with_both_servers
@@ -248,7 +248,7 @@ def test_docc_has_no_warnings_and_the_public_api_is_the_recorded_one():
     built(TRIALS)
     usual = {"ETCD_IS_BUILT": "1"} if MODE == "debug" and not SANITIZE else {}
     for _ in range(2):
-        run("nice", EXAMPLES / "document", f"{work_directory()}/site", **usual)
+        run("nice", "-n2", EXAMPLES / "document", f"{work_directory()}/site", **usual)
     site = serve_folder(f"{work_directory()}/site")
     for module, article in ("EtcdClient", "firststeps"), ("Raft", "replicating"):
         for page in "", f"{article}/":

@@ -19,7 +19,7 @@ COPIES = 20 if IS_LONG else 10
 
 
 def fuzz(*words):
-    return subprocess.run(["nice", program("fuzz"), *map(str, words)], cwd=work_directory(), env=os.environ | {"SWIFT_BACKTRACE": "enable=no"},
+    return subprocess.run(["nice", "-n2", program("fuzz"), *map(str, words)], cwd=work_directory(), env=os.environ | {"SWIFT_BACKTRACE": "enable=no"},
                           capture_output=True, text=True, errors="replace")
 
 

@@ -67,7 +67,7 @@ class GitHub:
 
 @pytest.fixture(scope="module")
 def archive():
-    return Path(CHECKOUT, output("nice", "bash", "Tutorials/project/archive.sh", cwd=CHECKOUT, env={**os.environ, "PROGRAMS": BUILT}))
+    return Path(CHECKOUT, output("nice", "-n2", "bash", "Tutorials/project/archive.sh", cwd=CHECKOUT, env={**os.environ, "PROGRAMS": BUILT}))
 
 
 @pytest.fixture

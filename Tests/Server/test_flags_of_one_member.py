@@ -150,7 +150,7 @@ def test_the_database_is_committed_when_a_batch_is_full():
     """--backend-batch-interval --backend-batch-limit"""
     server = start("--backend-batch-interval=1h", "--backend-batch-limit=5")
     commits = "etcd_disk_backend_commit_duration_seconds_count"
-    before = metric(server, commits)
+    before = wait_for(lambda: metric(server, commits), "the commit at the start")
     put(server)
     time.sleep(1)
     assert metric(server, commits) == before

@@ -66,7 +66,7 @@ class Store:
 
     def bounded(self, *arguments):
         """What a command prints, which must need little memory. Work in the square of a value's size exceeds the limit of CPU time."""
-        with subprocess.Popen(["nice", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        with subprocess.Popen(["nice", "-n2", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
             resource.prlimit(process.pid, resource.RLIMIT_CPU, (CPU_SECONDS, CPU_SECONDS))
             if not servers.SANITIZE:
                 resource.prlimit(process.pid, resource.RLIMIT_DATA, (1 << 30, 1 << 30))

@@ -38,4 +38,4 @@ def run(*command, text=None):
 
 def examine(folder, *options):
     """The report of the examiner. It waits longer than usual for an answer, because other tests take the processors first."""
-    return run("nice", program("examiner"), folder, "--patience", 120, *options)
+    return run("nice", "-n2", program("examiner"), folder, "--patience", 120, *options)

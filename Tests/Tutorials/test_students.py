@@ -144,7 +144,7 @@ def test_a_template_reads_and_writes_all_inputs_and_fails_only_because_it_elects
     if language in ECHOES:
         name, echo = ECHOES[language]
         (folder / name).write_text(re.sub(r"(#|//) Continue here\.", echo, (folder / name).read_text()))
-        answers = run("nice", folder / "run-raft", text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs))
+        answers = run("nice", "-n2", folder / "run-raft", text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs))
         assert answers.startswith("{"), answers[:2000]
         expected = [{"role": "follower", "term": 0, "effects": [] if message["type"] == "start" else [message]} for message in inputs]
         assert [json.loads(line) for line in answers.splitlines()] == expected

@@ -145,6 +145,6 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     says(text, f"database of {leader.name} is damaged ... snapshot save ... member remove {identity:x}", "a healthy majority")
     assert not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority"
     others[0].kill()
-    wait_for(lambda: others[1].status().leader == 0, "the last member has no leader")
+    wait_for(lambda: others[1].ask("Status").leader == 0, "the last member has no leader")
     text = explain(endpoints)
     assert f"{others[1].name} cannot reach a majority" in text.splitlines()[0] and not harm(text), text

@@ -27,7 +27,7 @@ TRAFFICS = ["EtcdHighTraffic", "EtcdTrafficDeleteLeases", "KubernetesHighTraffic
 def run(*arguments):
     """Returns the lines of the result: how often each event happened, and a digest of all system calls."""
     words = [str(word) for word in arguments]
-    done = subprocess.run(["nice", program("whole-server"), *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=600)
+    done = subprocess.run(["nice", "-n2", program("whole-server"), *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=600)
     if done.returncode != 0:
         raise AssertionError(f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}")
     return done.stdout.splitlines()

@@ -176,7 +176,7 @@ class Cluster:
 
     def move_leader(self, to):
         """Makes this member the leader. Returns when it is."""
-        target = to.status().header.member_id
+        target = wait_for(to.status, f"the status of {to.name}").header.member_id
 
         def move():
             leader = self.leader()
