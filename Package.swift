@@ -631,7 +631,7 @@ let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "S
 for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
     var settings = strict + (target.swiftSettings ?? [])
     if target.type == .test, !busyTests.contains(target.name) { settings += unoptimized }
-    // Debug information costs a seventh of the time of a release build. Backtraces still name the functions.
+    // Debug information costs up to a seventh of the time of a release build. Backtraces still name functions.
     if !isSanitized { settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], .when(configuration: .release))) }
     if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }
     target.swiftSettings = settings
