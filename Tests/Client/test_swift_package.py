@@ -55,7 +55,7 @@ def modules(package):
 
 
 class Program:
-    """A process that runs beside the test, and is killed at its end."""
+    """A process that runs during the test, and is killed at its end."""
 
     def __init__(self, *command, folder=None):
         self.log = Path(work_directory(), f"{time.monotonic_ns()}.txt")

@@ -44,7 +44,7 @@ def server():
 
 @contextlib.contextmanager
 def growing_less(server, limit):
-    """The peak of the server's anonymous memory in this block is less than `limit` bytes above what it had before."""
+    """The peak of the server's anonymous memory in this block is less than `limit` bytes above its size before."""
     before = anonymous_memory(server)
     with repeating(lambda: anonymous_memory(server), pause=0.01) as samples:
         yield

@@ -112,7 +112,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     picture = "[document.querySelector('.ring-members').textContent, document.querySelector('main #output').textContent]"
     before = browser.evaluate(picture)
     browser.load_at(browser.wait_for("location.hash === site.sandbox.link && location.hash")[1:])
-    assert browser.evaluate(picture) == before, "the run behind the link"
+    assert browser.evaluate(picture) == before, "the run that the link opens"
     browser.wait(1000 - browser.evaluate("site.sandbox.time") + 100)
     browser.click('.member[data-name="n1"] .body')
     browser.press("Enter")

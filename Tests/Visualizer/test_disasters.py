@@ -104,7 +104,7 @@ def test_the_same_steps_deceive_the_client_only_without_the_rule(rule):
     assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
     points = re.findall(r"(?m)^==> (.*)", text)
     assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}"
-    assert points[1] != "NEVER TOLD OK" or confirmations(correct) < confirmations(flawed), f"with {rule}, the client is told OK:\n{text}"
+    assert points[1] != "NEVER TOLD OK" or confirmations(correct) < confirmations(flawed), f"with {rule}, the client receives OK:\n{text}"
     fork = int(re.search(r"from step (\d+)", text)[1]) - 1
     assert flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}"
 

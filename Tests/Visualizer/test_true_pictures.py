@@ -248,7 +248,7 @@ def test_all_sentences_of_all_demos_explain_something():
         page = printed("demo", demo, "--format", "html")
         poor = poor_sentences(Facts(page)["steps"])
         assert not poor, f"{demo} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10])
-        assert "show%20no%20cause" not in page and "show no cause" not in page, "without a cause, the page should say nothing"
+        assert "show%20no%20cause" not in page and "show no cause" not in page, "the page remarks on a missing cause"
 
 
 # ---- Random commands
