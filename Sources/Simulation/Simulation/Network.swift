@@ -18,7 +18,7 @@
 // RULES    Simulation-W1  under reliable conditions, no message is lost unless its link is cut, and every delay is in
 //              `reliable.delay`. A cluster can be expected to recover only when the network works again
 //              (RandomFaults.swift).
-// READ NEXT  MemberShell.swift
+// READ NEXT  SimulatedMember.swift
 
 package import Identifiers
 package import RandomGenerator

@@ -13,7 +13,7 @@
 // seed, a failing run can be repeated exactly. CHECKS run after every turn (ClusterChecks.swift), and every response
 // that a client receives is compared with what really happened (Truth.swift). The first violation ends the run.
 //
-//     the cluster    EventQueue, RandomGenerator, Network, MemberShell, Processes
+//     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, VersionChanges, Counts
 //     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults
@@ -61,8 +61,8 @@ package final class Cluster {
         package var announces = true
         /// Whether members are restarted with other versions (VersionChanges.swift).
         var changesVersions = false
-        /// Deliberate bugs in the code around every member (MemberShell.swift), to test the checks. Those of Raft are
-        /// in `member.raft.flaws`.
+        /// Deliberate bugs in the code around every member (SimulatedMember.swift), to test the checks. Those of Raft
+        /// are in `member.raft.flaws`.
         package var flaws: SimulatedMember.Flaws = []
         /// Whether the first violation of a rule ends the run. Without the checks, its consequences can be watched.
         package var checksRules = true

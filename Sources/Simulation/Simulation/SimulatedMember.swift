@@ -1,4 +1,4 @@
-// MemberShell.swift: the code around one simulated member, with its log and its database on a simulated disk.
+// SimulatedMember.swift: the shell around one member, with its log and its database on a simulated disk.
 //
 // The member is the same value as in the server: keys, watchers, transactions, compaction, Raft. Its shell is the code
 // that executes its effects. The server's shell uses threads and sockets; this one uses an event queue and a simulated
