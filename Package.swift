@@ -139,8 +139,8 @@ let simulation: [Target] = [
     .target(
         name: "Disasters",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Member", "Membership", "MemoryShell",
-            "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
+            "Backend", "Bytes", "EtcdAPI", "Identifiers", "Member", "Membership", "MemoryShell", "Protobuf", "Raft",
+            "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace", "Watch",
         ], path: "Sources/Simulation/Disasters", swiftSettings: small),
 ]
 

@@ -6,11 +6,9 @@
 // READ NEXT  TrustingClient.swift
 
 import Backend
-import BoltFile
 import Bytes
 import EtcdAPI
 import Identifiers
-import MVCC
 import Member
 import Membership
 import MemoryShell
@@ -35,14 +33,12 @@ final class BareMember {
     let id: MemberID
     /// Nil when the member has stopped for good.
     private var shell: MemoryShell?
+    let disks: MemoryDisks
     var diskHangs = false
     /// The messages that the cluster has not taken yet.
     var outbox: [Envelope] = []
-    /// The database that came with the last snapshot from a leader.
-    var receivedDatabase: ByteSlice?
     private var wasRemoved = false
     private var starts: UInt64 = 0
-    private let disks = MemoryDisks(database: BoltFile.newFile(pageSize: 1024), capacity: 64 << 10)
     private let options: Member.Options
     private let limits: Backend.Limits
     private let client: TrustingClient
@@ -53,8 +49,7 @@ final class BareMember {
         trace: ClusterTrace?
     ) {
         id = bootstrap.membership.ownID
-        disks.hardState = bootstrap.hardState
-        disks.entries = bootstrap.entries
+        disks = MemoryDisks(bootstrap, pageSize: 1024, capacity: 64 << 10)
         self.options = options
         self.limits = limits
         self.client = client
@@ -80,7 +75,8 @@ final class BareMember {
     func state(after start: LogIndex) -> MemberState {
         guard let raft = shell?.member.raft else { return MemberState(wasRemoved: wasRemoved) }
         let isCongested = shell?.member.state.backend.isCongested ?? false
-        let keys = raft.log.base.index > start ? shell?.member.keys ?? [] : []
+        // A member that saves snapshots here saves one after each entry, so its snapshot has all of its keys.
+        let keys = raft.log.base.index > start ? shell?.member.storedWrites.map(\.key) ?? [] : []
         let saved = shell?.member.durableApplied ?? .zero
         return MemberState(
             role: raft.role, term: raft.term, vote: raft.vote, base: raft.log.base.index, snapshotKeys: keys,
@@ -118,7 +114,6 @@ final class BareMember {
         shell.member.advance(toMilliseconds: Int64(now), into: &shell.output)
         input(&shell.member, &shell.output)
         finishTurn(of: shell)
-        shell.receivedDatabase = receivedDatabase
         while self.shell != nil, !diskHangs, !shell.backlog.isEmpty {
             do { try shell.finish([shell.backlog.removeFirst()]) } catch {
                 preconditionFailure("member \(id): \(error)")
@@ -148,20 +143,5 @@ final class BareMember {
         if wasRemoved { shell.member.trace.emit(MemberStopped(reason: "removed from the cluster")) }
         if wasRemoved || shell.member.hasFailed { return self.shell = nil }
         if shell.member.hasWork || shell.job != nil || !offers.isEmpty { finishTurn(of: shell) }
-    }
-}
-
-extension Member {
-    /// All keys that were ever written. A member that saves snapshots here saves one after each entry.
-    fileprivate var keys: [String] {
-        var keys: [String] = []
-        do {
-            var history = try History(of: state.backend, from: KeyRevision(main: .zero, sub: 0))
-            while history.isValid {
-                keys.append(try history.pair().key.lossyText)
-                try history.next()
-            }
-        } catch { preconditionFailure("the keys of member \(id) cannot be read: \(error)") }
-        return keys
     }
 }

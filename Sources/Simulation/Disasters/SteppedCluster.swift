@@ -179,7 +179,7 @@ final class SteppedCluster {
     private func deliver(_ envelope: Envelope) -> Bool {
         let (message, receiver) = (envelope.message, self[envelope.message.to])
         guard receiver.accepts(message) else { return false }
-        if let database = envelope.database { (receiver.receivedDatabase, lastSnapshot) = (database, envelope) }
+        if let database = envelope.database { (receiver.disks.receivedDatabase, lastSnapshot) = (database, envelope) }
         result.arrived = message
         trace?.arriving = envelope.name
         turn(receiver) { $0.received(message, into: &$1) }

@@ -6,20 +6,26 @@
 package import Backend
 package import BoltFile
 package import Bytes
+package import Membership
 package import Raft
 package import RaftMessages
 
 package final class MemoryDisks {
-    package var hardState = HardState()
+    package var hardState: HardState
     package var snapshot = Snapshot()
-    package var entries: [Entry] = []
+    package var entries: [Entry]
 
     /// The database file is the first `length` bytes of `image`.
     package private(set) var image: StableBytes
     package private(set) var length: Int
+    /// The database that came with the last snapshot from a leader.
+    package var receivedDatabase: ByteSlice?
 
-    /// The database can grow up to `capacity` bytes.
-    package init(database: ByteSlice, capacity: Int) {
+    /// The disks of a member that has never run. Its database can grow up to `capacity` bytes.
+    package init(_ bootstrap: Bootstrap, pageSize: Int, capacity: Int) {
+        let database = BoltFile.newFile(pageSize: pageSize)
+        hardState = bootstrap.hardState
+        entries = bootstrap.entries
         image = StableBytes(zeros: capacity)
         length = database.count
         image.write(database.view, at: 0)

@@ -7,7 +7,8 @@
 //                                 +---> all other effects go to the owner
 //
 // The tests of `Member` use it, and so does the search for disasters, which starts thousands of clusters per second.
-// The simulator is slower and closer to the server: it writes etcd's files to a disk with faults.
+// The simulator is slower and closer to the server: it writes etcd's files to a disk with faults
+// (SimulatedMember.swift).
 //
 // READ NEXT  MemoryDisks.swift
 
@@ -28,7 +29,7 @@ package final class MemoryShell {
         case pages(PageBatch)
         /// Stores the member's own snapshot.
         case save(Snapshot)
-        /// Replaces the database by `receivedDatabase`.
+        /// Replaces the database by `MemoryDisks.receivedDatabase`.
         case restore(Snapshot)
     }
 
@@ -41,8 +42,6 @@ package final class MemoryShell {
     package var backlog: [DiskWork] = []
     /// The job that has not run yet.
     package private(set) var job: Job?
-    /// The database that came with the last snapshot from a leader.
-    package var receivedDatabase: ByteSlice?
     private let limits: Backend.Limits
 
     /// Restores a member from the disks. Call its `start` next. `prepare` may change the members that it finds.
@@ -93,7 +92,7 @@ package final class MemoryShell {
                 disks.snapshot = snapshot
                 member.snapshotStored(snapshot.metadata.index, into: &output)
             case .restore(let snapshot):
-                guard let file = receivedDatabase else { continue }
+                guard let file = disks.receivedDatabase else { continue }
                 let old = disks.replaceDatabase(by: file)
                 let state = try member.restorer.restore(disks.openDatabase(limits), snapshot)
                 member.adopt(state, keeping: Retained(old), into: &output)

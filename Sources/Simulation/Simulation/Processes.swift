@@ -74,11 +74,8 @@ extension Cluster {
         if let setting = versions.settings[id] { options.version = setting }
         options.clientURLs = settings.announces ? ["http://10.0.0.\(id):2379"] : []
         let isRestart = member.generation > 0
-        var trace = Tracer.off
-        if let traceSink {
-            let epoch = BootEpoch(rawValue: UInt64(member.generation + 1))
-            trace = Tracer(to: TraceRecorder(TraceOrigin(member: id, epoch: epoch), sink: traceSink))
-        }
+        let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: UInt64(member.generation + 1)))
+        let trace = traceSink.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off
         do throws(StorageStop) {
             try member.startProcess(options, requestSeed: UInt64(now) + 1_700_000_000_000, trace: trace)
         } catch { return error }

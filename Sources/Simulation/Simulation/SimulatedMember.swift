@@ -25,7 +25,7 @@ import Disk
 import EtcdAPI
 package import Identifiers
 import MVCC
-import Member
+package import Member
 import MemberStorage
 import Membership
 package import Raft
@@ -158,7 +158,9 @@ package final class SimulatedMember {
     package var role: Raft.Role? { member?.raft.role }
     /// The keys and values of this member, which may lag behind the others. Empty while the process is down. Do not
     /// ask during a job.
-    package var values: [String: String] { member?.values ?? [:] }
+    package var values: [String: String] {
+        (member?.storedWrites ?? []).reduce(into: [:]) { $0[$1.key] = $1.value }
+    }
     /// The revision of this member's keys; 0 while the process is down.
     var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
 
@@ -332,16 +334,17 @@ package final class SimulatedMember {
 }
 
 extension Member {
-    fileprivate var values: [String: String] {
-        var values: [String: String] = [:]
+    /// The writes in the database, oldest first. A deletion has no value.
+    package var storedWrites: [(key: String, value: String?)] {
+        var writes: [(key: String, value: String?)] = []
         do {
             var history = try History(of: state.backend, from: KeyRevision(main: .zero, sub: 0))
             while history.isValid {
                 let pair = try history.pair()
-                values[pair.key.lossyText] = history.stored.isTombstone ? nil : pair.value.lossyText
+                writes.append((pair.key.lossyText, history.stored.isTombstone ? nil : pair.value.lossyText))
                 try history.next()
             }
         } catch { preconditionFailure("the keys of member \(id) cannot be read: \(error)") }
-        return values
+        return writes
     }
 }

@@ -22,20 +22,12 @@ import Trace
 import Watch
 
 extension MemoryDisks {
-    convenience init(databaseLimit: Int = 64 << 20) {
-        self.init(database: BoltFile.newFile(pageSize: 4096), capacity: databaseLimit)
-    }
-
-    /// The disks of a new member in a cluster of the members 1, 2, ... `count`.
-    convenience init(initialMembers count: Int, databaseLimit: Int = 64 << 20) {
-        self.init(databaseLimit: databaseLimit)
-        entries = (1...UInt64(count)).map { number in
-            let peer = ClusterPeer(
-                id: MemberID(rawValue: number), name: "m\(number)", peerURLs: ["http://127.0.0.1:\(2380 + number)"])
-            let change = ConfChange(type: .addNode, nodeID: peer.id, context: peer.json)
-            return Entry(type: .confChange, term: 1, index: LogIndex(rawValue: number), data: change.encoded())
+    /// The disks of a new member in a cluster of the members 1, 2, ... `count`. Without them, it joins a cluster.
+    convenience init(initialMembers count: Int = 0, databaseLimit: Int = 64 << 20) {
+        let peers = (1..<UInt64(count + 1)).map {
+            ClusterPeer(id: MemberID(rawValue: $0), name: "m\($0)", peerURLs: ["http://127.0.0.1:\(2380 + $0)"])
         }
-        hardState = HardState(term: 1, vote: .none, commit: LogIndex(rawValue: UInt64(count)))
+        self.init(Bootstrap(own: .none, of: MemoryShell.cluster, peers: peers), pageSize: 4096, capacity: databaseLimit)
     }
 
     /// Changes the database of a member that does not run.
@@ -238,7 +230,7 @@ final class TestShell {
     func adopt(_ database: ByteSlice, _ snapshot: Snapshot) {
         shell.backlog.removeAll { if case .pages = $0 { true } else if case .restore = $0 { true } else { false } }
         shell.backlog.append(.restore(snapshot))
-        shell.receivedDatabase = database
+        disks.receivedDatabase = database
         finishDiskWork { if case .restore = $0 { true } else { false } }
     }
 
