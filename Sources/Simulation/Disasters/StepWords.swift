@@ -4,6 +4,10 @@
 //     what the member does          "n2 confirms without waiting for its disk."
 //     what the client receives      "Client gets OK for x"
 //
+// The timeline supplies the words for elections, heartbeats and faults (EventWords.swift). This file adds what no
+// event says: what a member does not do, and how it differs from the others. It also describes entries, because these
+// pictures name an entry by its key, and show no index.
+//
 // This is the last file of the module. DisasterPicture.swift draws the rows.
 
 import Bytes
@@ -12,6 +16,7 @@ import Identifiers
 import Protobuf
 import Raft
 import RaftMessages
+import Trace
 
 struct StepWords {
     let result: StepResult
@@ -19,9 +24,17 @@ struct StepWords {
     let before: [MemberState]
     /// The earlier steps.
     let history: ArraySlice<StepResult>
+    /// What the members have recorded during the step.
+    let events: ArraySlice<TraceRecord>
+    let wording: Story.Wording
 
     private var step: RunStep { result.step }
     private var isRepeated: Bool { history.contains { $0.step == step } }
+
+    /// The words for the last event of this kind at a member. Empty without such an event.
+    private func told(_ kind: EventKind, at member: MemberID) -> [String] {
+        events.last { $0.member == member && $0.event.kind.number == kind.number }.map { [wording($0)] } ?? []
+    }
 
     /// Nil if the step concerns all members, or is impossible.
     var acting: MemberID? {
@@ -37,7 +50,7 @@ struct StepWords {
         guard result.happened else { return impossibility }
         guard let acting else { return passage }
         let (old, new) = (before[acting.column], result.members[acting.column])
-        let effects = changes(from: old, to: new) + reactions(from: old, to: new)
+        let effects = changes(at: acting, from: old, to: new) + reactions(from: old, to: new)
         let (cause, remark) = (cause(at: acting, old), remark(about: acting, from: old, to: new))
         let subject = cause.hasPrefix(acting.name) ? "It" : acting.name
         return cause + (effects.isEmpty ? "" : " \(subject) \(effects.listed).") + (remark.map { " \($0)." } ?? "")
@@ -87,16 +100,17 @@ struct StepWords {
         }
         text += result.arrivals == 0 ? "." : ". \(result.arrivals) messages arrive."
         for (column, (old, new)) in zip(before, result.members).enumerated() {
+            let member = MemberID(rawValue: UInt64(column + 1))
             var effects = removedEntries(from: old, to: new)
-            if new.role == .leader, old.role != .leader || old.term != new.term { effects.append("is elected") }
+            if new.role == .leader { effects += told(RoleChanged.kind, at: member) }
             if new.diskHangs, new.role == .leader { effects.append("still leads") }
             if new.isCongested, new.role == .leader {
                 effects.append("cannot apply entries: its memory is full of unsaved changes")
             }
             // With several members, this would be in most rows, and explain nothing.
             if before.count == 1, step != .end, new.saved > old.saved { effects.append("writes its database to disk") }
-            if new.role == nil, old.role != nil { effects = [new.wasRemoved ? "leaves" : "stops with an error"] }
-            if !effects.isEmpty { text += " n\(column + 1) \(effects.listed)." }
+            if new.role == nil, old.role != nil { effects = stopping(member) }
+            if !effects.isEmpty { text += " \(member.name) \(effects.listed)." }
         }
         return text
     }
@@ -105,7 +119,7 @@ struct StepWords {
         switch step {
         case .timeout: "\(acting.name) times out."
         case .heartbeat: "\(acting.name) sends heartbeats."
-        case .hang: "The disk of \(acting.name) hangs."
+        case .hang: "\(acting.name) \(told(FaultInjected.kind, at: acting).listed)."
         case .crash: "\(acting.name) crashes and restarts."
         case .repeatSnapshot: "The earlier snapshot arrives again."
         case .request(.put, _): "Client: put \(result.key)."
@@ -124,12 +138,9 @@ struct StepWords {
     private func arrival(of message: Message, at receiver: MemberState) -> String {
         let sender = message.from.name
         switch message.type {
-        case .vote: return "\(sender) asks for a vote in term \(message.term)."
-        case .voteResp: return message.reject ? "\(sender) has refused its vote." : "The vote of \(sender) arrives."
         case .app where message.entries.isEmpty: return "\(sender) sends its commit index."
         case .app: return "\(sender) sends \(message.entries.names)."
-        case .appResp where message.term > receiver.term, .heartbeatResp where message.term > receiver.term:
-            return "\(sender) replies from term \(message.term)."
+        case .appResp where message.term > receiver.term: return "\(sender) replies from term \(message.term)."
         case .appResp where message.reject: return "\(sender) asks for earlier entries."
         case .appResp:
             let (ours, theirs) = (
@@ -140,11 +151,9 @@ struct StepWords {
                     "\(sender) confirmed \(theirs.words.name). That reply arrives now, and counts for \(ours.words.name)."
             }
             return "The reply of \(sender) about \((theirs ?? ours)?.words.name ?? "its log") arrives."
-        case .heartbeat: return "A heartbeat of \(sender), term \(message.term)."
-        case .heartbeatResp: return "\(sender) answers the heartbeat."
         case .snap: return "\(sender) sends a snapshot."
         case .prop: return "\(sender) forwards \(message.entries.names)."
-        default: return "A message from \(sender) arrives."
+        default: return "\(sender) \(told(RaftMessageReceived.kind, at: message.to).listed)."
         }
     }
 
@@ -156,14 +165,16 @@ struct StepWords {
         return gone.isEmpty ? [] : ["\(verb) \(gone.names)"]
     }
 
-    private func changes(from old: MemberState, to new: MemberState) -> [String] {
-        guard new.role != nil else { return [new.wasRemoved ? "leaves the cluster" : "stops with an error"] }
+    /// A member that fails records no event.
+    private func stopping(_ member: MemberID) -> [String] {
+        [told(MemberStopped.kind, at: member).first ?? "stops with an error"]
+    }
+
+    private func changes(at acting: MemberID, from old: MemberState, to new: MemberState) -> [String] {
+        guard new.role != nil else { return stopping(acting) }
         var effects = removedEntries(from: old, to: new)
         if case .crash = step { return effects + restart(from: old, to: new) }
-        let isNewTerm = new.term != old.term
-        if new.role == .candidate, isNewTerm { effects.append("campaigns in term \(new.term)") }
-        if old.role == .leader, new.role == .follower { effects.append("steps down") }
-        if new.role == .leader, old.role != .leader { effects.append("leads term \(new.term)") }
+        if old.role == .leader || new.role != .follower { effects += told(RoleChanged.kind, at: acting) }
         let committed = (old.entries + new.entries.filter { !old.entries.contains($0) }).filter {
             $0.index > old.committed && $0.index <= new.committed && ($0.index <= new.base || new.entries.contains($0))
         }
@@ -185,6 +196,9 @@ struct StepWords {
             if request.logTerm > last.term {
                 return "The log of \(request.from.name) ends in a later term than its own"
             }
+        }
+        if case .timeout = step, new.diskHangs {
+            return result.sent.isEmpty ? "It waits for its disk" : "It asks for votes without waiting for its disk"
         }
         if case .crash = step, history.contains(where: { $0.step == .request(.watch, at: acting) }) {
             return "The watch breaks off"
@@ -241,8 +255,6 @@ struct StepWords {
         }
         let early = new.diskHangs ? " without waiting for its disk" : ""
         switch step {
-        case .timeout where new.diskHangs:
-            return [result.sent.isEmpty ? "waits for its disk" : "asks for votes" + early]
         case .request(.get, _):
             return [result.replies.isEmpty ? "first asks the others whether it still leads" : "answers at once"]
         case .request(.remove, _), .request(.removeOthers, _):
@@ -258,12 +270,17 @@ struct StepWords {
         guard let message = result.arrived, new.role != nil else { return [] }
         if message.term < new.term, message.type != .prop { return ["is already in term \(new.term)"] }
         let reply = result.sent.first { $0.to == message.from && [.appResp, .voteResp].contains($0.type) }
+        let decision = told(VoteDecided.kind, at: message.to)
         switch message.type {
         case .vote where new.vote == message.from && isOlder(message, than: new):
-            return ["grants it, although its own log is more recent"]
-        case .vote where new.vote == message.from: return [reply == nil ? "waits for its disk" : "grants it" + early]
-        case .vote where new.vote != .none: return ["refuses: it has voted for \(new.vote.name)"]
-        case .vote: return ["refuses" + (isOlder(message, than: new) ? ": its own log is more recent" : "")]
+            return decision.map { $0 + ", although its own log is more recent" }
+        case .vote where new.vote == message.from:
+            return reply == nil ? ["waits for its disk"] : decision.map { $0 + early }
+        case .vote where new.vote != .none: return decision
+        case .vote:
+            return [
+                "rejects \(message.from.name)" + (isOlder(message, than: new) ? ": its own log is more recent" : "")
+            ]
         case .app where reply == nil: return ["waits for its disk"]
         case .app where reply?.reject == true: return ["lacks the entry before"]
         case .app where !message.entries.isEmpty:

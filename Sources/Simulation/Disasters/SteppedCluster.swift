@@ -95,7 +95,7 @@ final class SteppedCluster {
     /// The last entry before the first step: one for each member, and the first leader's empty one.
     var start: LogIndex { LogIndex(rawValue: UInt64(members.count + 1)) }
 
-    private var states: [MemberState] { members.map { $0.state(after: start) } }
+    var states: [MemberState] { members.map { $0.state(after: start) } }
 
     /// Whether a member became a leader in the last step.
     var hasJustElected: Bool {

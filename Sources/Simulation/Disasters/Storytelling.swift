@@ -8,9 +8,14 @@
 import Identifiers
 import Raft
 import RaftMessages
+import Simulation
+package import Trace
 
 /// Both futures of a disaster.
 package struct Story {
+    /// The words for an event, without their subject. The visualizer has them, and this layer cannot import it.
+    package typealias Wording = (TraceRecord) -> String
+
     /// An entry, or a snapshot that has replaced entries.
     package struct Box {
         /// The key, a short form of another command, nothing for an empty entry, or the keys in a snapshot.
@@ -69,13 +74,35 @@ package struct Story {
 }
 
 extension Disaster {
-    package var story: Story {
+    package func story(_ wording: @escaping Story.Wording) -> Story {
         let flawed = SteppedCluster(rule, isKept: false, size: size, after: steps)
         let correct = SteppedCluster(rule, isKept: true, size: size, after: steps)
         return Story(
-            beginning: flawed.beginning.map { Story.Card($0, start: flawed.start) }, withoutRule: flawed.rows,
-            withRule: correct.rows, belief: belief, truth: truth(in: flawed), rescue: rescue(in: correct),
-            point: point(flawed, correct), provenAt: harm.provenAt)
+            beginning: flawed.beginning.map { Story.Card($0, start: flawed.start) },
+            withoutRule: rows(keepingRule: false, wording), withRule: rows(keepingRule: true, wording),
+            belief: belief, truth: truth(in: flawed), rescue: rescue(in: correct), point: point(flawed, correct),
+            provenAt: harm.provenAt)
+    }
+
+    private func rows(keepingRule: Bool, _ wording: @escaping Story.Wording) -> [Story.Row] {
+        let trace = ClusterTrace()
+        let cluster = SteppedCluster(rule, isKept: keepingRule, size: size, after: [], tracingTo: trace)
+        return steps.enumerated().map { position, step in
+            let (before, firstEvent) = (cluster.states, trace.records.count)
+            cluster.perform(step)
+            let result = cluster.results[position]
+            let words = StepWords(
+                result: result, before: before, history: cluster.results[..<position],
+                events: trace.records[firstEvent...], wording: wording)
+            var row = Story.Row(isFault: step.isFault, happened: result.happened, text: words.text)
+            row.replies = words.replies
+            row.cards = result.members.map { Story.Card($0, start: cluster.start) }
+            row.acting = words.acting?.column
+            if row.acting != nil, let message = result.arrived {
+                (row.sender, row.isAboutVotes) = (message.from.column, [.vote, .voteResp].contains(message.type))
+            }
+            return row
+        }
     }
 
     private var belief: String {
@@ -140,23 +167,6 @@ extension SteppedCluster {
     fileprivate func holders(of key: String) -> [MemberID] {
         (results.last?.replies ?? []).compactMap { reply in
             if case .found(let keys) = reply.content, keys[key] != nil { reply.member } else { nil }
-        }
-    }
-
-    fileprivate var rows: [Story.Row] {
-        results.indices.map { position in
-            let result = results[position]
-            let words = StepWords(
-                result: result, before: position == 0 ? beginning : results[position - 1].members,
-                history: results[..<position])
-            var row = Story.Row(happened: result.happened, text: words.text, replies: words.replies)
-            row.cards = result.members.map { Story.Card($0, start: start) }
-            row.acting = words.acting?.column
-            if row.acting != nil, let message = result.arrived {
-                (row.sender, row.isAboutVotes) = (message.from.column, [.vote, .voteResp].contains(message.type))
-            }
-            row.isFault = result.step.isFault
-            return row
         }
     }
 }

@@ -10,7 +10,9 @@ import Bytes
 import Diagrams
 import Disasters
 import Files
+import Identifiers
 import Simulation
+import Trace
 
 extension Visualizer {
     static func listRules() {
@@ -44,6 +46,11 @@ extension Visualizer {
 
 extension Disaster {
     var title: String { "The rule: \(rule.sentence)" }
+
+    var story: Story {
+        let names = (1...UInt64(size)).map { (MemberID(rawValue: $0), "n\($0)") }
+        return story { $0.words(naming: Dictionary(uniqueKeysWithValues: names)) }
+    }
 
     var summary: String {
         "\(stepCount) steps with \(size == 1 ? "one member" : "\(size) members"). "

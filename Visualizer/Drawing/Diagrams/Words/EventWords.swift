@@ -361,4 +361,11 @@ extension TraceRecord {
         let sentence = words.sentence(self)
         return sentence.isMajor ? "\(words.names[member]) \(sentence.words)" : nil
     }
+
+    /// The same for any event, and without the subject. That of a received message is its sender.
+    package func words(naming names: [MemberID: String]) -> String {
+        let names = MemberNames(names)
+        if case .raftMessageReceived(let received) = event { return ReasonWords.purpose(of: received.message, names) }
+        return EventWords(names: names).sentence(self).words
+    }
 }

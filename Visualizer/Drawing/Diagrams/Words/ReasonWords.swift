@@ -106,7 +106,7 @@ struct ReasonWords {
         case .commitAdvanced(let advanced): "\(name) knows that its log is committed up to entry \(advanced.commit)"
         case .requestProposed(let proposed): "\(name) has proposed request \(proposed.request.rawValue)"
         case .raftMessageReceived(let received):
-            "\(names[received.message.from]) \(purpose(of: received.message, to: name))"
+            "\(names[received.message.from]) \(Self.purpose(of: received.message, names))"
         default: "\(name) \(EventWords(names: names).sentence(record).words)"
         }
     }
@@ -133,8 +133,9 @@ struct ReasonWords {
     }
 
     /// What the sender of a message wants from its receiver.
-    private func purpose(of message: TraceMessage, to name: String) -> String {
-        switch message.type {
+    static func purpose(of message: TraceMessage, _ names: MemberNames) -> String {
+        let name = names[message.to]
+        return switch message.type {
         case .preVote: "asks whether \(name) would vote for it in term \(message.term)"
         case .preVoteResp: "would \(message.reject ? "not " : "")vote for \(name)"
         case .vote: "asks \(name) for its vote in term \(message.term)"
