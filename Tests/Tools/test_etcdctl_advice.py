@@ -67,6 +67,14 @@ def test_what_guides_write_is_accepted(shell):
     shell.prints("etcdctl endpoint status -w fields | grep -c RaftTerm", "^1\n$")
 
 
+@pytest.mark.etcd
+def test_a_client_at_the_peer_port_is_told_so():
+    shell = OurShell(PEER=f"127.0.0.1:{Server('ours').start().peer_port}")
+    for command in ("etcdctl --endpoints=$PEER get a", "etcdctl --endpoints=$PEER watch a", "etcdctl --endpoints=$PEER endpoint health",
+                    f"{ETCDCTL} --endpoints=$PEER put a 1", "curl -s $PEER/v3/kv/range -d {}"):
+        shell.prints(command, "this is the peer port.*--listen-client-urls", status=None)
+
+
 def test_an_error_says_what_to_type_instead(shell):
     shell.prints("etcdctl get", "get command needs one argument.*Example: etcdctl get color", status=128)
     shell.prints("etcdctl get --prefix", "Example: etcdctl get color\nAll keys: etcdctl get '' --prefix --keys-only\n$", status=128)

@@ -12,7 +12,7 @@
 //     POST /leases                  renew a lease; only the leader counts its time
 //     POST /leases/internal         the remaining time of a lease
 //
-// SHOWN BY  CheckTests
+// SHOWN BY  CheckTests, test_etcdctl_advice.py
 
 package import Bytes
 internal import EventLoop
@@ -93,8 +93,22 @@ extension Peers {
                 return exchange.fail(404, "member \(text) not found in cluster", [clusterField])
             }
             pass(.promote(MemberID(rawValue: id)), exchange)
-        default: exchange.fail(404, "404 page not found")
+        default: rejectUnknown(exchange, path)
         }
+    }
+
+    /// Tells a client that has confused the two ports of a member. Members never send these requests.
+    private func rejectUnknown(_ exchange: HTTPExchange, _ path: String) {
+        let advice =
+            "this is the peer port, which serves only other members. "
+            + "Clients need an address in --listen-client-urls, usually with port 2379"
+        if exchange.head.text("content-type")?.hasPrefix("application/grpc") == true {
+            // 12 is Unimplemented, as which a client of gRPC reports a 404. It does not repeat such a call.
+            let status = [("content-type", "application/grpc"), ("grpc-status", "12"), ("grpc-message", advice)]
+            return exchange.respond(200, status)
+        }
+        let isForAPI = path.hasPrefix("/v3") || path.hasPrefix("/v2")
+        exchange.fail(404, "404 page not found" + (isForAPI ? "\n" + advice : ""))
     }
 
     private func pass(_ call: PeerCall, _ exchange: HTTPExchange) {
