@@ -301,7 +301,7 @@ let visualizer: [Target] = [
         dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"],
         path: "Visualizer/Page/Replay", swiftSettings: small),
     .target(
-        name: "Prompts", dependencies: ["Diagrams", "Identifiers", "Trace", "TraceModel"],
+        name: "Prompts", dependencies: ["Bytes", "Diagrams", "Identifiers", "Trace", "TraceModel"],
         path: "Visualizer/Page/Prompts", swiftSettings: unoptimized),
     .target(
         name: "Sandbox",
@@ -365,7 +365,7 @@ let tools: [Target] = [
         dependencies: [
             "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
             "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Kubernetes", "KubernetesStory", "OptionReader",
-            "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl",
+            "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl", "etcdutl",
         ], path: "Sources/Tools/playground", swiftSettings: unoptimized),
     .executableTarget(
         name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],

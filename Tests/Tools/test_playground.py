@@ -127,6 +127,22 @@ def test_members_are_added_removed_and_started_by_hand(desk):
     desk.run("clean")
 
 
+def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(desk):
+    backup = f"{desk.directory}.db"
+    script = f"""put color blue
+        etcdctl get c --prefix
+        etcdctl endpoint status --endpoints n1
+        etcdctl --endpoints=n1 snapshot save {backup}
+        etcdutl snapshot restore {backup} --name n1 --initial-cluster n1=http://localhost:2380 --data-dir {backup}.etcd
+        stop
+        etcdutl db keys n1/member/snap/db key
+        etcdutl defrag --data-dir=n1"""
+    output = desk.run("--tls --members 1", script=script)
+    assert "\ncolor\nblue\n" in output and re.search(r"\nhttps://127.0.0.1:\d+, ", output), f"etcdctl should reach n1:\n{output}"
+    assert "color" in output.split("etcdutl db keys")[1], f"etcdutl should read the database of n1:\n{output}"
+    assert "etcdctl has ended with code 128" in desk.run("--members 1", script="etcdctl get", status=1), "a failure should be noticed"
+
+
 def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
     line = desk.run("start --tag broken --tls")
     for command in ["isolate leader", "pause leader", "hang-disk leader"]:

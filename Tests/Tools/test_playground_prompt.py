@@ -26,7 +26,7 @@ def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
         ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5. `heal`"),
                               ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
         ("heal", "All faults"), ("del /pets/*", "1 key deleted", "watch: /pets/cat was deleted"), ("get /pets/cat", "no such key"),
-        ("partition n1|n1", "only one group"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have ended"),
+        ("partition n1|n1", "each member only once"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have ended"),
         ("stauts", "did you mean `status`?"), ("draw elction", "did you mean `election`?"), ("kill leeder", "did you mean `leader`?"),
     ]:
         terminal.type(command + "\r")
@@ -73,7 +73,8 @@ def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
 TYPED = [
     ("status", "leader"), ("put color blue", "ok, revision 2"), ("get color", "color = blue"), ("data config", "keys were written"),
     ("watch pet", "Watching pet"), ("put pet Tom", "watch: pet = Tom"), ("del pet", "1 key deleted"), ("watch stop", "All watches have ended"),
-    ("load 1", "confirmed writes are there"), ("load -1", "is not a number of seconds"),
+    ("load 1", "confirmed writes are there"), ("load -1", "`-1` is not a number"),
+    ("etcdctl member list", "started, n3"), ("etcdutl wal dump n1", "color"), ("help get", "example: get"),
     ("kubectl get pods", "`playground --kubernetes` starts it"), ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
     ("draw write", "what the request waited for"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
     ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
@@ -87,7 +88,7 @@ TYPED = [
 @pytest.mark.etcd
 def test_each_command_works_at_the_prompt(desk):
     listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
-    assert listed <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}"
+    assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}"
     terminal = Terminal(desk)
     wait_for(lambda: terminal.read() or "get color" in terminal.output, "the command for etcdctl")
     line = terminal.output

@@ -179,15 +179,7 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
     assert watched == "PUT\nab\n1\nDELETE\nab\n"
 
 
-def test_the_prompt_accepts_the_examples_of_the_playground(browser):
-    """It also draws pictures, and a load notices a lost write."""
-    table = open(f"{CHECKOUT}/Sources/Tools/playground/Commands/Commands.swift").read()
-    # Kubernetes does not run in a browser.
-    examples = re.findall(r'"([^"]+)",\s+Session\.(?!kubectl)', table)
-    assert len(examples) > 20, f"the playground has only the examples {examples}"
-    for example in examples:
-        film = browser.run([example], rest=500)
-        assert not any(output["isError"] for output in film["lines"][1]["outputs"]), f"`{example}` prints {outputs(film)[0]}"
+def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
     film = browser.run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual")
     assert film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}"
@@ -231,10 +223,8 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
                            ("sandbox&do=x", "an action looks"), ("sandbox&at=99999999999", "not a time"), ("sandbox&style=a+b", "wrong value")]:
         browser.visit(address)
         assert words in browser.text("#problem:not([hidden])"), f"#{address}: {browser.text('#problem')}"
-    lines = ["x", "put", "put a", "put a 1 --x", "get a b c", "get a --rev=x", "kill", "kill n9", "cut n1 n1", "partition", "slow-disk n1 0",
-             "put 'a", "lease", "lease grant 99999999999", "lease revoke last", "lease revoke zz", "txn", "txn a then", "txn x() = 1 then",
-             "txn then kill n1", "drop n1 n2 99999999999", "draw x", "draw key", "data x", "load 0", "load stop", "logs n9", "heal n1", "''",
-             "put '' 1"]
+    # SandboxTests has more wrong lines. These numbers do not fit into the 32 bits of an `Int` in a browser.
+    lines = ["x", "lease grant 99999999999", "slow-disk n1 99999999999", "drop n1 n2 99999999999"]
     for line in browser.run(lines, gap=10)["lines"][1:]:
         assert line["outputs"] and line["outputs"][0]["isError"], f"`{line['text']}` prints {line['outputs']}"
     browser.visit("sandbox&do=0:timeout+n1&at=1000")

@@ -91,12 +91,7 @@ final class Session {
             guard let follower = others.first else { throw Problem("no follower is running") }
             return follower.member
         }
-        let members = cluster.members
-        guard let member = members.first(where: { $0.name == word }) else {
-            let names = (members.map(\.name) + ["leader", "follower"]).joined(separator: ", ")
-            let question = Command.suggestion(for: word, among: ["leader", "follower"])
-            throw Problem("there is no member `\(word)`; \(question)use one of \(names)")
-        }
+        guard let member = cluster[word] else { throw Problem("there is no member `\(word)`") }
         return member
     }
 }

@@ -23,6 +23,7 @@
 
 import EtcdCaller
 import Files
+import Prompts
 
 @main
 enum Playground {
@@ -45,7 +46,8 @@ enum Playground {
         case nil: return try openPrompt(arguments)
         case "help":
             let name = arguments.words.dropFirst().first
-            StandardStream.output.write((name == nil ? Arguments.usage : "") + Command.help(name) + "\n")
+            StandardStream.output.write(
+                (name == nil ? Arguments.usage : "") + Grammar(of: .playground).help(name) + "\n")
         case "clean":
             let cluster = try existing(arguments.tag)
             try cluster.remove()
@@ -61,8 +63,7 @@ enum Playground {
                 session.introduce()
             }
         default:
-            let session = try Session(try existing(arguments.tag))
-            try Command.run(arguments.words, in: session)
+            try Session(try existing(arguments.tag)).run(arguments.words)
         }
         return true
     }

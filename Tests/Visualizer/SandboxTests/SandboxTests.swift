@@ -10,6 +10,43 @@ import Testing
 
 @Suite("The sandbox", .serialized)
 struct SandboxTests {
+    @Test("each example in the help works")
+    func examples() throws {
+        let rows = try ShownFilm(["help"]).outputs[1].split(separator: "\n").filter { $0.hasPrefix("  ") }
+        #expect(rows.count > 30)
+        for row in rows {
+            let film = try ShownFilm([String(row.split(separator: "  ")[0])], rest: 500)
+            #expect(!film.failures[1], "\(row): \(film.outputs[1])")
+        }
+    }
+
+    @Test("a wrong line gets an error")
+    func mistakes() throws {
+        let lines = """
+            x, put, put a, put a 1 --x, get a b c, get a* b, get a --rev=x, get a --rev, get a --consistency=x, kill, \
+            kill n9, get a --endpoints=n9, cut n1 leader, partition, partition n1 n2 n3, partition n1|leader, \
+            slow-disk n1 0, put 'a, lease, lease grant, lease grant 99999999999, lease revoke last, lease revoke zz, \
+            txn, txn a then, txn x() = 1 then, txn then kill n1, txn then put a, drop n1 n2 99999999999, draw x, \
+            draw key, draw election x.svg, data x, load 0, load stop, logs n9, logs n1 n2, heal n1, '', put '' 1, \
+            kubectl get pods
+            """.split(separator: ", ").map(String.init)
+        let film = try ShownFilm(lines, gap: 10)
+        #expect(zip(lines, film.failures.dropFirst()).filter { !$1 }.map(\.0) == [])
+    }
+
+    @Test("flags, prefixes and ranges select the keys")
+    func keys() throws {
+        let reads = [
+            "get a*", "get a --prefix --limit 1", "get ab c --keys-only", "etcdctl get a --rev=2 --endpoints=follower",
+            "get *", "txn value(a) = 3 then del a --prefix else put c 1",
+        ]
+        let film = try ShownFilm(["put a 1", "put ab 2", "put a 3", "put b two words"] + reads)
+        #expect(
+            film.outputs[5...] == [
+                "a\n3\nab\n2", "a\n3", "ab\n\nb\n", "a\n1", "a\n3\nab\n2\nb\ntwo words", "SUCCESS\n\n2",
+            ])
+    }
+
     @Test("`logs` shows the last events of a member that does nothing", arguments: ["kill", "stop", "pause"])
     func quietMember(command: String) throws {
         let film = try ShownFilm(["\(command) n1", "logs n1"], gap: 3000)

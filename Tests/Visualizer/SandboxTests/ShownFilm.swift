@@ -15,6 +15,8 @@ struct Fact {
 struct ShownFilm {
     /// What each line of the prompt has printed.
     let outputs: [String]
+    /// Whether each line has printed an error.
+    let failures: [Bool]
     private let names: [String]
     private var tables: [String: [Fact]] = [:]
 
@@ -33,9 +35,9 @@ struct ShownFilm {
     init(_ sandbox: Sandbox) throws {
         let json = try JSONSerialization.jsonObject(with: Data(sandbox.film.utf8))
         let film = try #require(json as? [String: Any])
-        outputs = try #require(film["lines"] as? [[String: Any]]).map { line in
-            (line["outputs"] as? [[String: Any]] ?? []).compactMap { $0["text"] as? String }.joined(separator: "\n")
-        }
+        let printed = try #require(film["lines"] as? [[String: Any]]).map { $0["outputs"] as? [[String: Any]] ?? [] }
+        outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
+        failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
         let replay = try #require(film["replay"] as? [[String: Any]])
         names = try #require((replay[0]["futures"] as? [[String: Any]])?.first?["members"] as? [String])
         let texts = try #require(replay[1]["texts"] as? [String])

@@ -7,8 +7,7 @@
 
 package enum ExampleData {
     /// The keys and values of `data config` or `data kubernetes`, and what to say when they are written.
-    package static func named(_ name: String) -> (entries: [(String, String)], summary: String)? {
-        guard name == "config" || name == "kubernetes" else { return nil }
+    package static func named(_ name: String) -> (entries: [(String, String)], summary: String) {
         let (entries, prefix) = name == "config" ? (config, "/config") : (kubernetes, "/registry")
         return (entries, "\(entries.count) keys were written. `get \(prefix)/*` shows them.")
     }

@@ -1,6 +1,6 @@
 // Prompts.swift: what the prompt of `playground` shares with the one in a browser tab. START HERE.
 //
-// One controls real processes and the other a simulated cluster, but both split lines in the same way, draw the same
+// One controls real processes and the other a simulated cluster, but both have the same grammar and help, draw the same
 // pictures, write the same example keys, and report a load in the same words.
 //
 // `draw write` and `draw read` show the last request, `draw replication` how a log was last repaired, and `draw mvcc`

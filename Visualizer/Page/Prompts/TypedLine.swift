@@ -1,8 +1,10 @@
-// TypedLine.swift: splits what a user has typed at a prompt into words.
+// TypedLine.swift: what a user has typed at a prompt, as words and as a command.
 //
 // Quotes keep spaces in a word, and `#` before a word begins a comment.
 //
-// READ NEXT  LastElection.swift
+// READ NEXT  CommandTable.swift
+
+package import Bytes
 
 package struct TypedLine {
     package private(set) var words: [String] = []
@@ -28,5 +30,24 @@ package struct TypedLine {
         }
         if let word { words.append(word) }
         hasOpenQuote = quote != nil
+    }
+}
+
+/// A line that `Grammar` has accepted.
+package struct TypedCommand {
+    package let name: String
+    package var words: [String]
+    /// A flag without a value has an empty one.
+    package var flags: [String: String] = [:]
+
+    var isPrefix: Bool { flags["--prefix"] != nil || words[0].hasSuffix("*") }
+
+    /// For `get`, `del` and `watch`: one key, the keys from one word to the other, or a prefix such as `a*`.
+    package var keys: (key: ByteSlice, end: ByteSlice) {
+        guard isPrefix else { return (ByteSlice(utf8: words[0]), ByteSlice(utf8: words.count > 1 ? words[1] : "")) }
+        let key = Array(words[0].utf8.dropLast(flags["--prefix"] == nil ? 1 : 0))
+        guard let last = key.last else { return (ByteSlice([0]), ByteSlice([0])) }
+        // UTF-8 does not contain the byte 255.
+        return (ByteSlice(key), ByteSlice(Array(key.dropLast()) + [last + 1]))
     }
 }

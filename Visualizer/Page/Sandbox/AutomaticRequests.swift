@@ -31,15 +31,14 @@ extension Sandbox {
     private static let loadInterval = 500
 
     /// `load` and `load stop`, or `load 10` for ten seconds.
-    func changeLoad(_ words: inout Words) throws(Mistake) {
-        if words.rest == ["stop"] {
+    func changeLoad(_ word: String?) throws(Mistake) {
+        if word == "stop" {
             guard let load else { throw Mistake("no load is running") }
             (load.line, load.end) = (lines.count - 1, cluster.now)
             return
         }
         guard load == nil else { throw Mistake("a load is running already; `load stop` ends it") }
-        let seconds = try Words.number(words.rest.isEmpty ? "60" : words.take("seconds"), in: 1...60)
-        try words.end()
+        let seconds = try Grammar.number(word ?? "60", in: 1...60)
         try checkLimit(for: 1)
         print("2 writes and 2 reads per second, for \(seconds) s. `load stop` ends them and shows the result.")
         let load = Load(line: lines.count - 1, end: cluster.now + 1000 * Int(seconds))
@@ -85,10 +84,8 @@ extension Sandbox {
     }
 
     /// `data config` or `data kubernetes`.
-    func writeExamples(_ words: inout Words) throws(Mistake) {
-        guard let (entries, summary) = ExampleData.named(words.rest.joined(separator: " ")) else {
-            throw Mistake("after `data` comes kubernetes or config")
-        }
+    func writeExamples(_ name: String) throws(Mistake) {
+        let (entries, summary) = ExampleData.named(name)
         try checkLimit(for: entries.count)
         automaticWrites += entries.count
         let line = lines.count - 1

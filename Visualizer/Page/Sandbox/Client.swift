@@ -8,26 +8,19 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import Prompts
 import Protobuf
 import Raft
 import Simulation
 import Watch
 
 extension Sandbox {
-    /// Returns false if the command is not one of etcdctl.
-    func request(_ command: String, _ words: inout Words) throws(Mistake) -> Bool {
-        guard ["put", "get", "del", "txn", "compact", "lease", "watch"].contains(command) else { return false }
-        var id = usualEndpoint
-        if let name = words.value("--endpoints") { id = try member(named: name) }
-        guard command != "watch" else {
-            try watch(&words, at: id)
-            return true
-        }
-        let call = try Call(command, &words, lastLease: lastLease)
+    func request(_ command: TypedCommand) throws(Mistake) {
+        let id = members(in: [command.flags["--endpoints"] ?? ""]).first ?? usualEndpoint
+        if command.name == "watch" { return try watch(command, at: id) }
+        let call = try Call(command, lastLease: lastLease)
         // The simulator cannot forward this call.
-        if call.method == .leaseTimeToLive { id = try member(named: "leader") }
-        send(call, to: id)
-        return true
+        send(call, to: call.method == .leaseTimeToLive ? try member(inRole: "leader") : id)
     }
 
     private var usualEndpoint: MemberID {
@@ -36,8 +29,9 @@ extension Sandbox {
 
     /// Sends a `put` or a `get` for `load` or `data`. `done` receives its output, or nil after an error.
     func sendAutomatic(_ parts: [String], done: @escaping (String?) -> Void) {
-        var words = Words(parts.dropFirst())
-        guard let call = try? Call(parts[0], &words, lastLease: .none) else { preconditionFailure("a wrong request") }
+        guard let call = try? Call(grammar.parse(parts), lastLease: .none) else {
+            preconditionFailure("a wrong request")
+        }
         lines.append(Line(text: parts.joined(separator: " "), time: cluster.now, isAutomatic: true))
         send(call, to: usualEndpoint, done: done)
     }
@@ -83,15 +77,14 @@ extension Sandbox {
     }
 
     /// A watch ends with its member. Unlike etcdctl, this client does not connect again.
-    private func watch(_ words: inout Words, at id: MemberID) throws(Mistake) {
-        if words.rest == ["stop"] {
+    private func watch(_ command: TypedCommand, at id: MemberID) throws(Mistake) {
+        if command.words == ["stop"] {
             for watch in watches { cluster.endWatch(watch.stream, at: watch.member) }
             return watches.removeAll()
         }
-        let start = Revision(rawValue: try words.number("--rev"))
-        let (key, end) = try words.range()
         guard watches.count < 4 else { throw Mistake("there are four watches already; `watch stop` ends them") }
-        let create = WatchCreateRequest(key: key, rangeEnd: end, startRevision: start)
+        let create = WatchCreateRequest(
+            key: command.keys.key, rangeEnd: command.keys.end, startRevision: command.revision)
         let line = lines.count - 1
         lines[line].member = id
         cluster.plan(after: Self.latency) { [unowned self] in

@@ -11,6 +11,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import Prompts
 import Protobuf
 
 struct Call {
@@ -30,33 +31,32 @@ struct Call {
         printout = { bytes throws(WireError) in lines(try Response(decoding: bytes)).joined(separator: "\n") }
     }
 
-    init(_ command: String, _ words: inout Words, lastLease: LeaseID) throws(Mistake) {
-        switch command {
+    init(_ command: TypedCommand, lastLease: LeaseID) throws(Mistake) {
+        switch command.name {
         case "put":
-            let put = try words.put(lastLease)
+            let put = try command.put(lastLease)
             self.init(.put, put, "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
-        case "get": self.init(.range, try words.get(), "") { (reply: RangeResponse) in reply.lines }
+        case "get": self.init(.range, command.get, "") { (reply: RangeResponse) in reply.lines }
         case "del":
-            let delete = try words.delete()
+            let delete = command.delete
             let label = "del \(delete.key.lossyText)"
             self.init(.deleteRange, delete, label) { (reply: DeleteRangeResponse) in reply.lines }
-        case "txn": self.init(.txn, try words.transaction(lastLease), "txn") { (reply: TxnResponse) in reply.lines }
+        case "txn": self.init(.txn, try command.transaction(lastLease), "txn") { (reply: TxnResponse) in reply.lines }
         case "compact":
-            let revision = Revision(rawValue: try Words.number(words.take("a revision"), in: 0...Int64.max))
+            let revision = Revision(rawValue: try Grammar.number(command.words[0], in: 0...Int64.max))
             self.init(.compact, CompactionRequest(revision: revision), "compact") { (_: CompactionResponse) in
                 ["compacted revision \(revision)"]
             }
-        default: self = try Self.lease(&words, lastLease)
+        case "lease": self = try Self.lease(command, lastLease)
+        default: preconditionFailure("the table has a command that the sandbox cannot execute")
         }
-        try words.end()
     }
 
-    private static func lease(_ words: inout Words, _ last: LeaseID) throws(Mistake) -> Call {
-        let (wantsKeys, _) = (words.has("--keys"), words.has("--once"))
-        let verb = try words.take("grant, keep-alive, timetolive, revoke or list")
-        switch verb {
+    private static func lease(_ command: TypedCommand, _ last: LeaseID) throws(Mistake) -> Call {
+        let (word, wantsKeys) = (command.words.dropFirst().joined(), command.flags["--keys"] != nil)
+        switch command.words[0] {
         case "grant":
-            let ttl = try Words.number(words.take("a number of seconds"), in: 1...100_000)
+            let ttl = try Grammar.number(word, in: 1...100_000)
             return Call(.leaseGrant, LeaseGrantRequest(ttl: ttl), "lease") { (reply: LeaseGrantResponse) in
                 ["lease \(reply.id.padded) granted with TTL(\(reply.ttl)s)"]
             }
@@ -65,12 +65,12 @@ struct Call {
                 ["found \(reply.leases.count) leases"] + reply.leases.map { $0.id.padded }
             }
         case "keep-alive":
-            let id = try LeaseID(words.take("a lease"), last: last)
+            let id = try LeaseID(word, last: last)
             return Call(.leaseKeepAlive, LeaseKeepAliveRequest(id: id), "") { (reply: LeaseKeepAliveResponse) in
                 ["lease \(id.padded) " + (reply.ttl > 0 ? "keepalived with TTL(\(reply.ttl))" : "expired or revoked.")]
             }
         case "timetolive":
-            let request = LeaseTimeToLiveRequest(id: try LeaseID(words.take("a lease"), last: last), keys: wantsKeys)
+            let request = LeaseTimeToLiveRequest(id: try LeaseID(word, last: last), keys: wantsKeys)
             return Call(.leaseTimeToLive, request, "") { (reply: LeaseTimeToLiveResponse) in
                 guard reply.ttl >= 0 else { return ["lease \(reply.id.padded) already expired"] }
                 let keys = wantsKeys ? ", attached keys([\(reply.keys.map(\.lossyText).joined(separator: " "))])" : ""
@@ -78,100 +78,78 @@ struct Call {
                     "lease \(reply.id.padded) granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)\(keys)"
                 ]
             }
-        case "revoke":
-            let id = try LeaseID(words.take("a lease"), last: last)
+        default:
+            let id = try LeaseID(word, last: last)
             return Call(.leaseRevoke, LeaseRevokeRequest(id: id), "revoke") { (_: LeaseRevokeResponse) in
                 ["lease \(id.padded) revoked"]
             }
-        default: throw Mistake("after `lease` comes grant, keep-alive, timetolive, revoke or list, not `\(verb)`")
         }
     }
 }
 
 // MARK: - Requests
 
-extension Words {
-    fileprivate mutating func put(_ lastLease: LeaseID) throws(Mistake) -> PutRequest {
-        let (lease, wantsOld) = (try LeaseID(value("--lease") ?? "0", last: lastLease), has("--prev-kv"))
-        // As in the playground, the value can have several words.
-        var words = [try take("a key"), try take("a value")]
-        while !rest.isEmpty { words.append(try take("a value")) }
-        let value = ByteSlice(utf8: words.dropFirst().joined(separator: " "))
-        return PutRequest(key: ByteSlice(utf8: words[0]), value: value, lease: lease, prevKV: wantsOld)
+extension TypedCommand {
+    var revision: Revision { Revision(rawValue: Int64(flags["--rev"] ?? "") ?? 0) }
+
+    fileprivate func put(_ lastLease: LeaseID) throws(Mistake) -> PutRequest {
+        PutRequest(
+            key: ByteSlice(utf8: words[0]), value: ByteSlice(utf8: words.dropFirst().joined(separator: " ")),
+            lease: try LeaseID(flags["--lease"] ?? "0", last: lastLease), prevKV: flags["--prev-kv"] != nil)
     }
 
-    fileprivate mutating func get() throws(Mistake) -> RangeRequest {
-        var request = RangeRequest()
-        let consistency = value("--consistency") ?? "l"
-        guard consistency == "l" || consistency == "s" else { throw Mistake("--consistency is l or s") }
-        (request.serializable, request.keysOnly) = (consistency == "s", has("--keys-only"))
-        (request.revision, request.limit) = (Revision(rawValue: try number("--rev")), try number("--limit"))
-        (request.key, request.rangeEnd) = try range()
-        return request
+    fileprivate var get: RangeRequest {
+        RangeRequest(
+            key: keys.key, rangeEnd: keys.end, limit: Int64(flags["--limit"] ?? "") ?? 0, revision: revision,
+            serializable: flags["--consistency"] == "s", keysOnly: flags["--keys-only"] != nil)
     }
 
-    fileprivate mutating func delete() throws(Mistake) -> DeleteRangeRequest {
-        let wantsOld = has("--prev-kv")
-        let (key, end) = try range()
-        return DeleteRangeRequest(key: key, rangeEnd: end, prevKV: wantsOld)
+    fileprivate var delete: DeleteRangeRequest {
+        DeleteRangeRequest(key: keys.key, rangeEnd: keys.end, prevKV: flags["--prev-kv"] != nil)
     }
 
-    /// All remaining words: a key, two keys, or a prefix. The playground writes a prefix as `a*`.
-    mutating func range() throws(Mistake) -> (key: ByteSlice, end: ByteSlice) {
-        let hasFlag = has("--prefix")
-        var key = Array(try take("a key").utf8)
-        let hasStar = !hasFlag && key.last == UInt8(ascii: "*")
-        if hasStar { key.removeLast() }
-        let isPrefix = hasFlag || hasStar
-        var last = isPrefix || rest.isEmpty ? [] : Array(try take("a key").utf8)
-        try end()
-        // UTF-8 does not contain the byte 255.
-        if isPrefix { (key, last) = key.isEmpty ? ([0], [0]) : (key, key.dropLast() + [key[key.count - 1] + 1]) }
-        return (ByteSlice(key), ByteSlice(last))
-    }
-
-    fileprivate mutating func transaction(_ lastLease: LeaseID) throws(Mistake) -> TxnRequest {
-        guard rest.contains("then") else {
+    fileprivate func transaction(_ lastLease: LeaseID) throws(Mistake) -> TxnRequest {
+        guard words.contains("then") else {
             throw Mistake("write it as: txn value(\"x\") = \"1\" then put y 2 else get x")
         }
-        var (request, part, clause) = (TxnRequest(), "if", Words([]))
-        for word in rest + [";"] {
+        var (request, part, clause) = (TxnRequest(), "if", [String]())
+        for word in words + [";"] {
             let isKeyword = word == "then" || word == "else"
-            if !isKeyword, word != ";" { clause.rest.append(word.hasSuffix(";") ? String(word.dropLast()) : word) }
-            if isKeyword || word.hasSuffix(";"), !clause.rest.isEmpty {
+            if !isKeyword, word != ";" { clause.append(word.hasSuffix(";") ? String(word.dropLast()) : word) }
+            if isKeyword || word.hasSuffix(";"), !clause.isEmpty {
                 switch part {
-                case "if": request.compare.append(try clause.comparison())
-                case "then": request.success.append(try clause.operation(lastLease))
-                default: request.failure.append(try clause.operation(lastLease))
+                case "if": request.compare.append(try Self.comparison(clause))
+                case "then": request.success.append(try Self.operation(clause, lastLease))
+                default: request.failure.append(try Self.operation(clause, lastLease))
                 }
+                clause = []
             }
             if isKeyword { part = word }
         }
-        rest = []
         return request
     }
 
-    private mutating func operation(_ lastLease: LeaseID) throws(Mistake) -> RequestOp {
-        switch try take("an operation") {
-        case "put": RequestOp(request: .requestPut(try put(lastLease)))
-        case "get": RequestOp(request: .requestRange(try get()))
-        case "del": RequestOp(request: .requestDeleteRange(try delete()))
-        case let other: throw Mistake("a transaction can put, get and del, but not `\(other)`")
+    private static func operation(_ words: [String], _ lastLease: LeaseID) throws(Mistake) -> RequestOp {
+        let parse = { () throws(Mistake) in try Grammar(of: .sandbox).parse(words) }
+        return switch words[0] {
+        case "put": RequestOp(request: .requestPut(try parse().put(lastLease)))
+        case "get": RequestOp(request: .requestRange(try parse().get))
+        case "del": RequestOp(request: .requestDeleteRange(try parse().delete))
+        default: throw Mistake("a transaction can put, get and del, but not `\(words[0])`")
         }
     }
 
-    private mutating func comparison() throws(Mistake) -> Compare {
+    private static func comparison(_ words: [String]) throws(Mistake) -> Compare {
         let results: [String: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, "<": .less, ">": .greater]
-        guard rest.count == 3, rest[0].hasSuffix(")"), let open = rest[0].firstIndex(of: "("),
-            let result = results[rest[1]]
+        guard words.count == 3, words[0].hasSuffix(")"), let open = words[0].firstIndex(of: "("),
+            let result = results[words[1]]
         else { throw Mistake("a comparison looks like this: value(\"x\") = \"1\"") }
-        defer { rest = [] }
-        var compare = Compare(result: result, key: ByteSlice(utf8: String(rest[0][open...].dropFirst().dropLast())))
+        var compare = Compare(result: result, key: ByteSlice(utf8: String(words[0][open...].dropFirst().dropLast())))
         // The trace has this number as an `Int`, which has 32 bits in the browser.
-        func number() throws(Mistake) -> Int64 { try Self.number(rest[2], in: 0...Int64(Int32.max)) }
+        func number() throws(Mistake) -> Int64 { try Grammar.number(words[2], in: 0...Int64(Int32.max)) }
         (compare.target, compare.targetUnion) =
-            switch String(rest[0][..<open]) {
-            case "value", "val": (.value, .value(ByteSlice(utf8: rest[2])))
+            switch String(words[0][..<open]) {
+            case "value", "val": (.value, .value(ByteSlice(utf8: words[2])))
             case "version", "ver": (.version, .version(try number()))
             case "create", "c": (.create, .createRevision(Revision(rawValue: try number())))
             case "mod", "m": (.mod, .modRevision(Revision(rawValue: try number())))

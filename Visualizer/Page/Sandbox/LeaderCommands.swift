@@ -11,21 +11,22 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import Prompts
 import Protobuf
 import Raft
 import Simulation
 
 extension Sandbox {
     func transfer(to named: MemberID?) throws(Mistake) {
-        let leader = try member(named: "leader")
-        let target = if let named { named } else { try member(named: "follower") }
+        let leader = try member(inRole: "leader")
+        let target = if let named { named } else { try member(inRole: "follower") }
         let (old, new) = (cluster.name(of: leader), cluster.name(of: target))
         guard target != leader else { throw Mistake("\(new) is the leader already") }
         askOnce(.moveLeader, MoveLeaderRequest(targetID: target).encoded(), "\(old) has made \(new) the leader.")
     }
 
     func remove(_ id: MemberID) throws(Mistake) {
-        _ = try member(named: "leader")
+        _ = try member(inRole: "leader")
         let words = "\(cluster.name(of: id)) was removed from the cluster. It leaves as soon as it learns that."
         askOnce(.memberRemove, MemberRemoveRequest(id: id).encoded(), words)
     }
@@ -59,7 +60,7 @@ extension Sandbox {
     private var nextName: String { "n\(cluster.ids.count + 1)" }
 
     func add() throws(Mistake) {
-        _ = try member(named: "leader")
+        _ = try member(inRole: "leader")
         addLearner(for: lines.count - 1, attempt: 0)
     }
 

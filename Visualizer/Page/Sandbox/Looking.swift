@@ -16,14 +16,12 @@ extension Sandbox {
     private static let columns = 80
 
     /// `draw election`, or `draw write KEY`.
-    func draw(_ words: inout Words) throws(Mistake) {
-        let name = try words.take("a picture")
-        guard let kind = name == "key" ? .mvcc : PictureKind(rawValue: name) else {
-            throw Mistake("there is no picture `\(name)`; `help` lists all")
-        }
-        let isAboutKeys = [.write, .read, .mvcc].contains(kind)
-        let key = name == "key" || isAboutKeys && !words.rest.isEmpty ? try words.take("a key") : nil
-        try words.end()
+    func draw(_ words: [String]) throws(Mistake) {
+        let key = words.dropFirst().first
+        guard let kind = words[0] == "key" ? .mvcc : PictureKind(rawValue: words[0]),
+            words.count <= ([.write, .read, .mvcc].contains(kind) ? 2 : 1)
+        else { throw Mistake("only `playground` can draw this; this page has no files and no Kubernetes") }
+        if words[0] == "key", key == nil { throw Mistake("name a key, such as `draw key color`") }
         var request = PictureRequest(latest: kind, in: history, key: key)
         let limit = Int64(cluster.now - Self.memory) * 1_000_000
         guard kind != .mvcc, let old = request.history.shown().filter({ $0.moment < limit }).map(\.position).max()

@@ -1,4 +1,4 @@
-// Operating.swift: the commands that break and repair the cluster. They are those of the playground, and a few more.
+// Operating.swift: executes each command of CommandTable.swift, above all those that break and repair the cluster.
 //
 // READ NEXT  LeaderCommands.swift
 
@@ -10,73 +10,43 @@ import RaftMessages
 import Simulation
 
 extension Sandbox {
-    private static let help = """
-        Look     status    logs n1    replay    draw election|replication|write|read|mvcc|timeline
-        Use      put x 1    get x    get a --prefix    get x --rev=2    get x --consistency=s    del x
-                 data config|kubernetes    load    load 10    load stop
-                 watch x    watch x --rev=2    watch stop    compact 3
-                 txn value("x") = "1" then put y 2; del x else get x
-                 lease grant 5    put x 1 --lease=last    lease keep-alive|timetolive|revoke last    lease list
-                 A request goes to the leader, unless it has --endpoints=n2.
-        Break    kill n1    pause n1    cut n1 n2    isolate leader    partition n1 | n2 n3
-                 slow-disk n1 500    hang-disk n1    drop n1 n2    timeout n2
-        Repair   start n1    resume n1    mend n1 n2    mend-disk n1    heal
-        Operate  stop n1    restart n1    transfer n2    add    remove n3
-        """
-
-    func operate(_ command: String, _ words: inout Words) throws(Mistake) {
-        switch command {
-        case "help": print(Self.help)
+    func operate(_ command: TypedCommand) throws(Mistake) {
+        let (words, ids) = (command.words, members(in: command.words))
+        switch command.name {
+        case "help": print(grammar.help(words.first))
         case "status": print((present.map(status) + (load.map { [$0.report.line] } ?? [])).joined(separator: "\n"))
-        case "start", "stop":
-            let named = try members(&words, 0...1)
-            for id in named.isEmpty ? present : named {
-                command == "start" ? start(id) : cluster.stop(id)
-            }
-        case "kill": cluster.crash(try one(&words))
+        case "start": for id in ids.isEmpty ? present : ids { start(id) }
+        case "stop": for id in ids.isEmpty ? present : ids { cluster.stop(id) }
+        case "kill": cluster.crash(ids[0])
         case "restart":
-            let id = try one(&words)
-            cluster.stop(id)
+            cluster.stop(ids[0])
             cluster.reportConnections()
-            start(id)
-        case "pause": cluster.pause(try one(&words))
-        case "resume": cluster.resume(try one(&words))
-        case "timeout": cluster.operate(try one(&words), .campaign)
-        case "slow-disk":
-            let time = Int(try Words.number(words.rest.count > 1 ? words.rest.removeLast() : "500", in: 1...60_000))
-            cluster.setSyncTime(of: try one(&words), time...time)
-        case "hang-disk": cluster.setSyncTime(of: try one(&words), SimulatedMember.hangs)
-        case "mend-disk": mendDisk(of: try one(&words))
-        case "cut", "mend", "isolate", "partition", "drop", "heal": try changeNetwork(command, &words)
-        case "transfer": try transfer(to: members(&words, 0...1).first)
-        case "add":
-            try words.end()
-            try add()
-        case "remove": try remove(one(&words))
-        case "load": try changeLoad(&words)
-        case "data": try writeExamples(&words)
-        case "draw": try draw(&words)
-        case "logs":
-            _ = words.has("follow")
-            try showEvents(of: members(&words, 0...1))
+            start(ids[0])
+        case "pause": cluster.pause(ids[0])
+        case "resume": cluster.resume(ids[0])
+        case "timeout": cluster.operate(ids[0], .campaign)
+        case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
+        case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.hangs)
+        case "mend-disk": mendDisk(of: ids[0])
+        case "cut", "mend": setLink(ids[0], ids[1], isCut: command.name == "cut")
+        case "isolate": for other in present where other != ids[0] { setLink(ids[0], other, isCut: true) }
+        case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
+        // A click on a message adds the time of its arrival.
+        case "drop": drops.append((Link(from: ids[0], to: ids[1]), words.last.flatMap { Int($0) }))
+        case "heal": heal()
+        case "transfer": try transfer(to: ids.first)
+        case "add": try add()
+        case "remove": try remove(ids[0])
+        case "load": try changeLoad(words.first)
+        case "data": try writeExamples(words[0])
+        case "draw": try draw(words)
+        case "logs": try showEvents(of: ids)
         case "replay": print("The button Details shows the replay.")
         case "commands": print("These members have no command lines, because they run inside this page.")
         case "exit": print("To end this cluster, close the tab. Its address repeats the run.")
-        default: throw Mistake("there is no command `\(command)`; `help` lists all")
+        default: try request(command)
         }
     }
-
-    private func members(_ words: inout Words, _ count: ClosedRange<Int>) throws(Mistake) -> [MemberID] {
-        var ids: [MemberID] = []
-        while ids.count < count.lowerBound || ids.count < count.upperBound && !words.rest.isEmpty {
-            ids.append(try member(named: words.take("a member")))
-        }
-        try words.end()
-        if Set(ids).count < ids.count { throw Mistake("name each member only once") }
-        return ids
-    }
-
-    private func one(_ words: inout Words) throws(Mistake) -> MemberID { try members(&words, 1...1)[0] }
 
     private func status(of id: MemberID) -> String {
         guard let raft = cluster.member(id).raft else { return "\(cluster.name(of: id))  down" }
@@ -102,50 +72,17 @@ extension Sandbox {
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, Self.syncTime...Self.syncTime) }
     }
 
-    // MARK: The network
-
-    private func changeNetwork(_ command: String, _ words: inout Words) throws(Mistake) {
-        switch command {
-        case "cut", "mend":
-            let ends = try members(&words, 2...2)
-            setLink(ends[0], ends[1], isCut: command == "cut")
-        case "isolate":
-            let id = try one(&words)
-            for other in present where other != id { setLink(id, other, isCut: true) }
-        case "partition": try partition(&words)
-        case "drop":
-            // A click on a message adds the time of its arrival.
-            let time = words.rest.count > 2 ? try Words.number(words.rest.removeLast(), in: 0...Int64(Int32.max)) : nil
-            let ends = try members(&words, 2...2)
-            drops.append((Link(from: ends[0], to: ends[1]), time.map { Int($0) }))
-        default:
-            try words.end()
-            cluster.network.heal()
-            for id in present {
-                cluster.resume(id)
-                mendDisk(of: id)
-            }
+    private func heal() {
+        cluster.network.heal()
+        for id in present {
+            cluster.resume(id)
+            mendDisk(of: id)
         }
-        cluster.noteLinks()
     }
 
     private func setLink(_ one: MemberID, _ other: MemberID, isCut: Bool) {
         for link in [Link(from: one, to: other), Link(from: other, to: one)] {
             if isCut { cluster.network.cut(link) } else { cluster.network.mend(link) }
         }
-    }
-
-    /// The members that are not named form one more group.
-    private func partition(_ words: inout Words) throws(Mistake) {
-        var groups: [[MemberID]] = []
-        for names in words.rest.split(separator: "|") {
-            var group = Words(names)
-            groups.append(try members(&group, 1...Setup.sizes.upperBound))
-        }
-        let named = Array(groups.joined())
-        guard !named.isEmpty, Set(named).count == named.count else {
-            throw Mistake("name each member once, as in `partition n1 | n2 n3`")
-        }
-        cluster.network.partition(groups + [present.filter { !named.contains($0) }])
     }
 }

@@ -15,6 +15,7 @@
 
 import Identifiers
 import Member
+import Prompts
 import Raft
 import Simulation
 import Watch
@@ -81,11 +82,12 @@ package final class Sandbox {
     package func perform(_ text: String) {
         lines.append(Line(text: text, time: cluster.now))
         do throws(Mistake) {
-            var words = try Words(text)
-            if words.rest.first == "etcdctl" { words.rest.removeFirst() }
-            let command = try words.take("a command")
-            if try !request(command, &words) { try operate(command, &words) }
+            let line = TypedLine(text)
+            guard text.utf8.count <= 200 else { throw Mistake("a line has at most 200 bytes here") }
+            if line.hasOpenQuote { throw Mistake("a quote is not closed") }
+            try operate(grammar.parse(Array(line.words.drop { $0 == "etcdctl" })))
         } catch { print(error.description, isError: true) }
+        cluster.noteLinks()
         cluster.reportConnections()
         cluster.run(for: 0)
     }
@@ -100,17 +102,22 @@ package final class Sandbox {
         cluster.ids.filter { !cluster.member($0).wasRemoved }.sorted { cluster.name(of: $0) < cluster.name(of: $1) }
     }
 
-    /// A name, `leader` or `follower`.
-    func member(named name: String) throws(Mistake) -> MemberID {
-        let found =
-            switch name {
-            case "leader": cluster.leader
-            case "follower": present.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
-            default: present.first { cluster.name(of: $0) == name }
-            }
-        if let found { return found }
-        if name == "leader" || name == "follower" { throw Mistake("there is no \(name) now") }
-        throw Mistake("there is no member `\(name)`, only \(present.map(cluster.name).joined(separator: ", "))")
+    var grammar: Grammar {
+        var grammar = Grammar(of: .sandbox, members: present.map(cluster.name))
+        grammar.memberInRole = { role throws(Mistake) in self.cluster.name(of: try self.member(inRole: role)) }
+        return grammar
+    }
+
+    /// The members that these words name.
+    func members(in words: some Sequence<String>) -> [MemberID] {
+        words.compactMap { word in present.first { cluster.name(of: $0) == word } }
+    }
+
+    /// The `leader`, or a `follower`.
+    func member(inRole role: String) throws(Mistake) -> MemberID {
+        let follower = present.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
+        guard let id = role == "leader" ? cluster.leader : follower else { throw Mistake("there is no \(role) now") }
+        return id
     }
 
     private func isDropped(on link: Link) -> Bool {
@@ -120,11 +127,4 @@ package final class Sandbox {
         if drops[position].time == nil { drops.remove(at: position) }
         return true
     }
-}
-
-/// What is wrong with a line or a setup.
-package struct Mistake: Error, CustomStringConvertible {
-    package let description: String
-
-    init(_ description: String) { self.description = description }
 }

@@ -1,9 +1,10 @@
 // Setup.swift: the cluster with which a sandbox begins.
 //
-// READ NEXT  PromptWords.swift
+// READ NEXT  Operating.swift
 
 import Disasters
 import Member
+package import Prompts
 import Raft
 import Simulation
 

@@ -35,7 +35,7 @@ struct ControlPlane {
         let disk = FileSystem()
         try disk.attempt { () throws(DiskError) in try disk.createDirectories(directory) }
         let command = ["bash", "-c", #"bash "$0" >"$1""#, try Self.script("kubernetes.sh"), programsFile]
-        guard try Self.run(command) == 0 else { throw Problem("--kubernetes needs the programs of Kubernetes") }
+        do { try runProgram(command) } catch { throw Problem("--kubernetes needs the programs of Kubernetes") }
     }
 
     /// Returns when a pod could be scheduled.
@@ -69,13 +69,6 @@ struct ControlPlane {
         _ = wait(upTo: 30_000_000_000, endsWithInterrupt: false) { ChildProcess.hasEnded(process) }
     }
 
-    /// Runs a program that writes to this terminal, and returns its exit code.
-    fileprivate static func run(_ command: [String]) throws(Problem) -> Int32 {
-        try FileSystem().attempt { () throws(DiskError) in
-            ChildProcess.wait(for: try ChildProcess.start(command, adding: [:]))
-        }
-    }
-
     /// A file of the folder `Tutorials/scripts`, which is above this program in a checkout and in an archive.
     private static func script(_ name: String) throws(Problem) -> String {
         var folder = ThisProcess.executable
@@ -101,7 +94,6 @@ extension Session {
         guard let kubectl = ControlPlane(of: cluster).kubectl else {
             throw Problem("Kubernetes is not running on this cluster; `playground --kubernetes` starts it")
         }
-        let code = try ControlPlane.run(kubectl + words)
-        guard code == 0 else { throw Problem("kubectl has ended with code \(code)") }
+        try runProgram(kubectl + words)
     }
 }

@@ -150,6 +150,8 @@ struct Cluster: Sendable {
         }.sorted { $0.number < $1.number }
     }
 
+    subscript(name: String) -> Member? { members.first { $0.name == name } }
+
     /// The names of the members that have a process.
     var running: Set<String> { Set(members.filter { $0.process != nil }.map(\.name)) }
 

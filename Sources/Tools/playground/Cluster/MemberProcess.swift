@@ -27,7 +27,7 @@ struct Member: Sendable {
     var directory: String { joinPath(cluster.directory, name) }
     var commandFile: String { joinPath(directory, "command") }
     var logFile: String { joinPath(directory, "log") }
-    private var dataDirectory: String { joinPath(directory, "data") }
+    var dataDirectory: String { joinPath(directory, "data") }
 
     // MARK: Files
 
@@ -38,16 +38,13 @@ struct Member: Sendable {
         try disk.attempt { () throws(DiskError) in try disk.createDirectories(directory) }
         let others = members.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ",")
         let own = [
-            Self.program, "--name", name, "--data-dir", dataDirectory,
+            ownProgram("etcd"), "--name", name, "--data-dir", dataDirectory,
             "--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
             "--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL,
             "--initial-cluster", others, "--initial-cluster-state", state,
         ]
         try disk.write(own + (disk.lines(of: joinPath(cluster.directory, "flags")) ?? []), to: commandFile)
     }
-
-    /// The server is in the same directory as this program.
-    private static var program: String { joinPath(parentPath(of: ThisProcess.executable), "etcd") }
 
     /// The command line that starts this member, beginning with the path of the server.
     var command: [String] { FileSystem().lines(of: commandFile) ?? [] }

@@ -13,6 +13,7 @@ import EventLoop
 import Files
 import GRPC
 import Identifiers
+import Prompts
 import Synchronization
 
 final class BackgroundWatch: Sendable {
@@ -63,16 +64,17 @@ final class BackgroundWatch: Sendable {
 
 extension Session {
     /// `watch color`, `watch /config/*` and `watch stop`. From the shell, it runs until Ctrl-C.
-    func watch(_ words: [String]) throws(Problem) {
-        if words[0] == "stop" {
+    func watch(_ command: TypedCommand) throws(Problem) {
+        if command.words == ["stop"] {
             guard !watches.isEmpty else { throw Problem("no watch is running") }
             stopWatches()
             return say("All watches have ended.")
         }
-        let (key, end) = Self.range(words[0])
+        let (key, end) = command.keys
         // With a first revision, the watch misses nothing that happens before it is connected.
         let first = (try callLeader(RangeRequest(key: key, countOnly: true)).header?.revision ?? .zero).next
-        say("Watching \(words[0]) from revision \(first). \(isPrompt ? "`watch stop`" : "Ctrl-C") ends this.")
+        let keys = command.words.joined(separator: " to ")
+        say("Watching \(keys) from revision \(first). \(isPrompt ? "`watch stop`" : "Ctrl-C") ends this.")
         let request = WatchCreateRequest(key: key, rangeEnd: end, startRevision: first)
         watches.append(BackgroundWatch(request, on: cluster.clientSettings))
         if isPrompt { return }

@@ -4,11 +4,10 @@
 // during an election, a follower may pass a write on to the leader that has just crashed. That is why `playground`
 // sends its requests to the current leader.
 //
-// READ NEXT  BackgroundWatch.swift
+// READ NEXT  OtherPrograms.swift
 
 import Bytes
 import EtcdAPI
-import EtcdCaller
 import Identifiers
 import Kubernetes
 import Prompts
@@ -21,9 +20,8 @@ extension Session {
     }
 
     /// `get color`, or `get /config/*` for all keys that begin with `/config/`.
-    func get(_ words: [String]) throws(Problem) {
-        let (key, end) = Self.range(words[0])
-        let reply = try callLeader(RangeRequest(key: key, rangeEnd: end, limit: 50))
+    func get(_ keys: (key: ByteSlice, end: ByteSlice)) throws(Problem) {
+        let reply = try callLeader(RangeRequest(key: keys.key, rangeEnd: keys.end, limit: 50))
         if reply.kvs.isEmpty { return say("no such key") }
         for entry in reply.kvs {
             say("\(entry.key.printable) = \(StoredValue(entry.value).summary ?? entry.value.printable)")
@@ -31,23 +29,16 @@ extension Session {
         if reply.more { say("... and \(reply.count - Int64(reply.kvs.count)) more") }
     }
 
-    func delete(_ words: [String]) throws(Problem) {
-        let (key, end) = Self.range(words[0])
-        let reply = try callLeader(DeleteRangeRequest(key: key, rangeEnd: end))
+    func delete(_ keys: (key: ByteSlice, end: ByteSlice)) throws(Problem) {
+        let reply = try callLeader(DeleteRangeRequest(key: keys.key, rangeEnd: keys.end))
         if reply.deleted == 0 { return say("no such key") }
         say(
             "\(reply.deleted) \(reply.deleted == 1 ? "key" : "keys") deleted, revision \(reply.header?.revision ?? .zero)"
         )
     }
 
-    /// One key, or with `*` at the end, all keys that begin with the rest.
-    static func range(_ word: String) -> (key: ByteSlice, end: ByteSlice) {
-        word.hasSuffix("*")
-            ? prefixRange(ByteSlice(utf8: String(word.dropLast()))) : (ByteSlice(utf8: word), ByteSlice())
-    }
-
     func data(_ words: [String]) throws(Problem) {
-        guard let (entries, summary) = ExampleData.named(words[0]) else { return }
+        let (entries, summary) = ExampleData.named(words[0])
         for (key, value) in entries {
             try callLeader(PutRequest(key: ByteSlice(utf8: key), value: ByteSlice(utf8: value)))
         }

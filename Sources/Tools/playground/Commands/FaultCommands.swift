@@ -20,7 +20,6 @@ import TLS
 extension Session {
     func cut(_ words: [String]) throws(Problem) {
         let (one, other) = (try member(words[0]), try member(words[1]))
-        guard one.name != other.name else { throw Problem("`cut` needs two different members") }
         try beginFault(#"{"fault":"cut","peers":["\#(other.name)"]}"#, at: one)
         try beginFault(#"{"fault":"cut","peers":["\#(one.name)"]}"#, at: other)
         say("\(one.name) and \(other.name) receive no messages from each other. `heal` ends this.")
@@ -35,35 +34,21 @@ extension Session {
         say("\(member.name) receives no messages from the others, nor they from it. `heal` ends this.")
     }
 
-    /// `partition n1 n2 | n3 n4 n5`. The members that are not named form one more group.
     func partition(_ words: [String]) throws(Problem) {
-        var groups: [[Member]] = []
-        for part in words.joined(separator: " ").split(separator: "|") {
-            groups.append(try part.split(separator: " ").map { word throws(Problem) in try member(String(word)) })
-        }
-        let named = groups.joined().map(\.name)
-        if let twice = named.first(where: { name in named.count { $0 == name } > 1 }) {
-            throw Problem("\(twice) can be in only one group")
-        }
-        groups = (groups + [cluster.members.filter { !named.contains($0.name) }]).filter { !$0.isEmpty }
-        guard groups.count > 1 else { throw Problem("`partition` needs two groups, such as `partition n1 | n2 n3`") }
-        for (number, group) in groups.enumerated() {
-            let others = groups.indices.filter { $0 != number }.flatMap { groups[$0] }
-            let peers = others.map { #""\#($0.name)""# }.joined(separator: ",")
-            for member in group where member.process != nil {
+        for group in words.split(separator: "|") {
+            let others = words.filter { $0 != "|" && !group.contains($0) }
+            let peers = others.map { #""\#($0)""# }.joined(separator: ",")
+            for member in cluster.members where group.contains(member.name) && member.process != nil {
                 try beginFault(#"{"fault":"cut","peers":[\#(peers)]}"#, at: member)
             }
         }
-        let list = groups.map { $0.map(\.name).joined(separator: " ") }.joined(separator: " | ")
-        say("Messages arrive only within these groups: \(list). `heal` ends this.")
+        say("Messages arrive only within these groups: \(words.joined(separator: " ")). `heal` ends this.")
     }
 
     func slowDisk(_ words: [String]) throws(Problem) {
         let member = try member(words[0])
-        let time = words.count > 1 ? words[1] : "500"
-        guard let milliseconds = Int(time) else { throw Problem("`\(time)` is not a number of milliseconds") }
-        try beginFault(#"{"fault":"slow-disk","milliseconds":\#(milliseconds)}"#, at: member)
-        say("Each disk sync of \(member.name) takes \(milliseconds) ms longer. `heal` ends this.")
+        try beginFault(#"{"fault":"slow-disk","milliseconds":\#(words[1])}"#, at: member)
+        say("Each disk sync of \(member.name) takes \(words[1]) ms longer. `heal` ends this.")
     }
 
     func hangDisk(_ words: [String]) throws(Problem) {

@@ -107,16 +107,13 @@ extension Session {
             return say(load.stop().summary)
         }
         guard load == nil else { throw Problem("a load is running already; `load stop` ends it") }
-        guard let seconds = Int(words.first ?? "0"), seconds >= 0 else {
-            throw Problem("`\(words[0])` is not a number of seconds")
-        }
         let load = Load(on: cluster.clientSettings)
         _ = wait(upTo: 2_000_000_000) { load.report.writes > 0 }
         if words.isEmpty, isPrompt {
             self.load = load
             return say("100 writes and 100 reads per second. `load stop` ends them and shows the result.")
         }
-        report(load, upTo: seconds == 0 ? .max : seconds)
+        report(load, upTo: words.first.flatMap { Int($0) } ?? .max)
         say(load.stop().summary)
     }
 

@@ -60,17 +60,15 @@ extension Session {
     /// `logs`, `logs n2`, or `logs follow` until Ctrl-C.
     func logs(_ words: [String]) throws(Problem) {
         let isFollowing = words.last == "follow"
-        let names = isFollowing ? words.dropLast() : words[...]
-        if names.count > 1 { throw Problem("`logs` shows one member or all of them") }
-        let members = try names.first.map { name throws(Problem) in [try member(name)] } ?? cluster.members
+        let members = words.first.flatMap { cluster[$0] }.map { [$0] } ?? cluster.members
         for member in members { say("\(member.name): \(member.logFile)") }
         var ends: [Int?] = members.map { _ in nil }
         repeat {
             var found: [LogLine] = []
-            for (slot, member) in members.enumerated() {
-                let (lines, end) = LogLine.lines(of: member, after: ends[slot])
-                found += ends[slot] == nil ? lines.suffix(20 / members.count) : lines[...]
-                ends[slot] = end
+            for (position, member) in members.enumerated() {
+                let (lines, end) = LogLine.lines(of: member, after: ends[position])
+                found += ends[position] == nil ? lines.suffix(20 / members.count) : lines[...]
+                ends[position] = end
             }
             let columns = StandardStream.output.columns
             for line in found.sorted(by: { $0.time < $1.time }) {

@@ -58,7 +58,7 @@ final class Buttons: Sendable {
 
     private static func execute(_ words: [String], in session: Session) -> Reply {
         session.pageLines = []
-        do throws(Problem) { try Command.run(words, in: session) } catch {
+        do throws(Problem) { try session.run(words) } catch {
             return Reply(text: "Error: \(error)", hasFailed: true)
         }
         return Reply(text: (session.pageLines ?? []).joined(separator: "\n"), hasFailed: false)

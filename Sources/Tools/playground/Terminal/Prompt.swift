@@ -41,7 +41,7 @@ struct Prompt {
         while let line = isTerminal ? readLine() : readScript() {
             let words = TypedLine(line).words
             if words == ["exit"] || words == ["quit"] { break }
-            do throws(Problem) { try Command.run(words, in: session) } catch {
+            do throws(Problem) { try session.run(words) } catch {
                 session.say("Error: \(error)")
                 hasFailed = true
             }
@@ -57,7 +57,7 @@ struct Prompt {
     /// Nil if the user has left.
     private mutating func readLine() -> String? {
         let (output, prompt) = (StandardStream.output, "playground> ")
-        let members = session.cluster.members.map(\.name)
+        let grammar = session.grammar
         var editor = editor
         defer {
             self.editor = editor
@@ -66,7 +66,7 @@ struct Prompt {
         return Keyboard.raw {
             var bytes: [UInt8] = []
             while true {
-                let outcome = editor.take(bytes) { Command.completions(of: $0, members: members) }
+                let outcome = editor.take(bytes) { grammar.completions(of: $0) }
                 let display = editor.display(after: prompt, columns: output.columns ?? 80)
                 Self.typed.withLock { $0 = display }
                 output.write(display)

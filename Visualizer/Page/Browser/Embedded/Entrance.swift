@@ -12,6 +12,7 @@
 import Bytes
 import Diagrams
 import Glibc
+import Prompts
 import Replay
 import Sandbox
 import Simulation

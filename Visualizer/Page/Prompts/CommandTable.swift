@@ -1,0 +1,100 @@
+// CommandTable.swift: the commands of both prompts.
+//
+// Everything that the user sees about a command comes from its row: what `help` prints, what Tab completes, and which
+// arguments are accepted.
+//
+// THE ARGUMENTS are written as in a manual: `MEMBER` stands for the name of a member, `a|b` for one of these words, and
+// any other word in capitals for a value of your choice. An argument in brackets can be omitted. After `...`, more
+// words may follow.
+//
+// Only the sandbox has flags, because it cannot run `etcdctl`. Each row with `flags` also has `--endpoints`.
+//
+// READ NEXT  Grammar.swift
+
+struct Syntax: Sendable {
+    let name: String
+    let arguments: [String]
+    let about: String
+    let example: String
+    /// Such as `--prefix` or `--rev=NUMBER`.
+    let flags: [String]
+    /// Nil if both prompts have the command.
+    let only: Grammar.Prompt?
+
+    init(_ usage: String, _ about: String, _ example: String, flags: String? = nil, only: Grammar.Prompt? = nil) {
+        let words = usage.split(separator: " ").map { String($0) }
+        name = words[0]
+        arguments = Array(words.dropFirst())
+        self.about = about
+        self.example = example
+        self.flags = flags.map { "--endpoints=MEMBER \($0)".split(separator: " ").map { String($0) } } ?? []
+        self.only = only
+    }
+
+    /// The arguments that are numbers. `Int` has 32 bits in a browser.
+    static let numbers: [String: ClosedRange<Int64>] = [
+        "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
+    ]
+
+    static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Operate", operate)]
+
+    private static let look = [
+        Syntax("status", "show all members", "status"),
+        Syntax(
+            "draw election|replication|write|read|mvcc|key|timeline|kubernetes [KEY] [FILE]",
+            "draw what just happened; with a FILE, as .svg, .png or .pdf", "draw election"),
+        Syntax("replay [FILE]", "write a web page that steps through what happened", "replay run.html"),
+        Syntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
+        Syntax("commands", "show how to start these members by hand", "commands"),
+        Syntax("help [COMMAND]", "show all arguments of a command", "help get"),
+    ]
+
+    private static let use = [
+        Syntax("put KEY VALUE...", "write a key", "put color blue", flags: "--lease=ID --prev-kv"),
+        Syntax(
+            "get KEY [END]", "read a key, or all keys with a prefix", "get /config/*",
+            flags: "--prefix --rev=NUMBER --limit=NUMBER --keys-only --consistency=l|s"),
+        Syntax("del KEY [END]", "delete a key, or all keys with a prefix", "del color", flags: "--prefix --prev-kv"),
+        Syntax(
+            "watch KEY [END]", "print each change, until `watch stop`", "watch /config/*",
+            flags: "--prefix --rev=NUMBER"),
+        Syntax(
+            "txn CLAUSE...", "compare keys, and `then` or `else` change them", "txn mod(x) = 0 then put x 1", flags: "",
+            only: .sandbox),
+        Syntax(
+            "lease grant|keep-alive|timetolive|revoke|list [TTL|ID]", "use leases; the ID `last` is the newest one",
+            "lease grant 5", flags: "--keys --once", only: .sandbox),
+        Syntax("compact NUMBER", "forget the earlier revisions", "compact 1", flags: "", only: .sandbox),
+        Syntax("data kubernetes|config", "write realistic example keys", "data kubernetes"),
+        Syntax("load [SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10"),
+        Syntax("etcdctl ARGUMENT...", "run etcdctl on this cluster", "etcdctl member list", only: .playground),
+        Syntax("etcdutl ARGUMENT...", "run etcdutl on the files of a member", "etcdutl wal dump n1", only: .playground),
+        Syntax("kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", "kubectl get pods", only: .playground),
+    ]
+
+    private static let destroy = [
+        Syntax("kill MEMBER", "end a member as a crash would (kill -9)", "kill leader"),
+        Syntax("pause MEMBER", "freeze a member", "pause leader"),
+        Syntax("resume MEMBER", "let it continue", "resume n1", only: .sandbox),
+        Syntax("cut MEMBER MEMBER", "cut the network between two members", "cut n1 n2"),
+        Syntax("mend MEMBER MEMBER", "connect them again", "mend n1 n2", only: .sandbox),
+        Syntax("isolate MEMBER", "cut a member off from all others", "isolate leader"),
+        Syntax("partition MEMBER...", "split the network into groups", "partition n1 | n2 n3"),
+        Syntax("drop MEMBER MEMBER [TIME]", "lose the next message on this link", "drop n1 n2", only: .sandbox),
+        Syntax("timeout MEMBER", "let a member start an election now", "timeout n2", only: .sandbox),
+        Syntax("slow-disk MEMBER [MILLISECONDS]", "make each disk sync take longer", "slow-disk n1 200"),
+        Syntax("hang-disk MEMBER", "let no disk sync end", "hang-disk follower"),
+        Syntax("mend-disk MEMBER", "let a disk work again", "mend-disk n1", only: .sandbox),
+        Syntax("heal", "end all these faults, except `kill`", "heal"),
+    ]
+
+    private static let operate = [
+        Syntax("start [MEMBER]", "start a member, or all that are not running", "start n1"),
+        Syntax("stop [MEMBER]", "end a member normally, or all of them", "stop n1"),
+        Syntax("restart MEMBER", "stop a member and start it again", "restart n1"),
+        Syntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
+        Syntax("add", "add a member: first a learner, then a voter", "add"),
+        Syntax("remove MEMBER", "remove a member from the cluster", "remove n3"),
+        Syntax("exit", "leave the prompt", "exit"),
+    ]
+}
