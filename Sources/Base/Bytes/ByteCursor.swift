@@ -49,13 +49,13 @@ public struct ByteCursor: Sendable {
     /// The whole input, including what was already read.
     public let bytes: ByteView
     /// The offset of the next byte to read.
-    @inlinable public var position: Int { slot }
-    @usableFromInline var slot: Int
+    @inlinable public var position: Int { offset }
+    @usableFromInline var offset: Int
 
     @inlinable
     public init(_ bytes: ByteView) {
         self.bytes = bytes
-        slot = 0
+        offset = 0
     }
 
     @inlinable public var isAtEnd: Bool { position == bytes.count }
@@ -66,7 +66,7 @@ public struct ByteCursor: Sendable {
     public mutating func readByte() throws(ByteError) -> UInt8 {
         guard position < bytes.count else { throw ByteError(.truncated, at: position) }
         let byte = bytes[position]
-        slot += 1
+        offset += 1
         return byte
     }
 
@@ -76,7 +76,7 @@ public struct ByteCursor: Sendable {
         if position < bytes.count {
             let first = bytes[position]
             if first < 0x80 {
-                slot += 1
+                offset += 1
                 return UInt64(first)
             }
         }
@@ -90,7 +90,7 @@ public struct ByteCursor: Sendable {
         var shift: UInt64 = 0
         while position < bytes.count {
             let byte = bytes[position]
-            slot += 1
+            offset += 1
             // The tenth byte can hold only the 64th bit.
             if shift == 63, byte > 1 { throw ByteError(.oversizedVarint, at: start) }
             number |= UInt64(byte & 0x7F) << shift
@@ -105,7 +105,7 @@ public struct ByteCursor: Sendable {
     public mutating func take(_ length: Int) throws(ByteError) -> ByteView {
         guard length >= 0, length <= remaining else { throw ByteError(.truncated, at: position) }
         let taken = bytes[position..<(position + length)]
-        slot += length
+        offset += length
         return taken
     }
 

@@ -56,10 +56,10 @@ enum Remains: Equatable {
             if buffer.view.isAllZero { continue }
             self = .unsynced
             // The lengths in the hole are lost, so a frame can begin at any multiple of 8 (WriteAheadLog-F1).
-            for slot in stride(from: -start & 7, to: min(partBytes, buffer.count), by: 8) {
-                guard let head = FrameHead(buffer.view.dropFirst(slot)), search.isProof(head, at: start + slot)
+            for offset in stride(from: -start & 7, to: min(partBytes, buffer.count), by: 8) {
+                guard let head = FrameHead(buffer.view.dropFirst(offset)), search.isProof(head, at: start + offset)
                 else { continue }
-                self = .synced(provedAt: start + slot)
+                self = .synced(provedAt: start + offset)
                 return
             }
         }

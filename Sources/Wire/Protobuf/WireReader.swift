@@ -132,10 +132,10 @@ public struct WireReader: Sendable {
     @inlinable
     mutating func length(_ field: WireField) throws(WireError) -> Int {
         guard field.wireType == 2 else { throw mismatch(field, expected: 2) }
-        let slot = position
-        let length = try varint(field: field.number, from: slot)
+        let start = position
+        let length = try varint(field: field.number, from: start)
         guard length <= UInt64(end - position) else {
-            throw WireError(.truncated, at: slot, field: field.number)
+            throw WireError(.truncated, at: start, field: field.number)
         }
         return Int(length)
     }

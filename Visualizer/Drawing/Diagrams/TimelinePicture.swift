@@ -80,17 +80,17 @@ package struct TimelinePicture: ClusterScene {
     mutating func walk() {
         let shown = history.shown()
         start = shown.first?.moment ?? 0
-        for slot in shown where !history.isSuspended(slot.event) {
-            (now, current) = (slot.moment, slot.event)
-            let record = history.record(at: slot.event)
+        for occurrence in shown where !history.isSuspended(occurrence.event) {
+            (now, current) = (occurrence.moment, occurrence.event)
+            let record = history.record(at: occurrence.event)
             replicas[record.member, default: Replica(record.member)].apply(record.event)
             guard let lane = lanes[record.member] else {
-                if range.contains(slot.position) { footnotes.omit("unselected event") }
+                if range.contains(occurrence.position) { footnotes.omit("unselected event") }
                 continue
             }
             looks[lane] = look(after: record)?.drawn(isInferred: history.isInferred(record.member)) ?? looks[lane]
-            guard range.contains(slot.position) else { continue }
-            process(record, slot.event, lane)
+            guard range.contains(occurrence.position) else { continue }
+            process(record, occurrence.event, lane)
         }
         foldHere()
         isCoarse = now &- start > 10_000_000_000 || lines.allSatisfy { ($0.moment &- start) % 1_000_000 == 0 }
