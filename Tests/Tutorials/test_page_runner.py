@@ -1,5 +1,6 @@
 """test_page_runner.py: Tutorials/scripts/run notices a page that does not show what happens. Each small page here has at most one mistake."""
 import os
+import pty
 import socket
 import subprocess
 from pathlib import Path
@@ -34,6 +35,7 @@ SMALL_PAGES = {
                                  "default receives the request: put a"),
     "the logs of a playground": ("```sh run\nplayground start --tag a | grep -c ok\n```\n```output\n4\n```", "--- n3/log"),
     "waiting": ("```sh run\n(sleep 0.3; echo z >f) &\n```\n```sh run\nrepeat_until z cat f\n```\n```output\nz\n```", None),
+    "waiting for long": ("```sh run\nsleep() { SECONDS=$((SECONDS + 4)); }\nrepeat_until 3 sh -c 'echo >>f; wc -l <f'\n```\n```output\n3\n```", None),
     "no waiting": ("```sh run\n(sleep 60; echo a >f) &\ncat f\n```\n```output\na\n```", "No such file"),
     "a job that has ended": ("```sh run\ntrue &\nsleep 0.1; wait\n```\n```sh run\nwait %1\n```", "no such job"),
     "commands of several lines": ("```sh run\necho 'a\nb' \\\n  c\n```\n```output\na\nb c\n```\n```sh run\ncat <<END\nd\nEND\n```\n"
@@ -103,3 +105,43 @@ def test_a_lesson_says_at_once_which_programs_are_missing():
     folder = str(write("etcd", "").parent)
     _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=folder, TMPDIR=folder)
     assert [line.split()[3] for line in printed.splitlines() if line.startswith("There is no")] == ["etcdutl", "visualizer"]
+
+
+def fenced(commands, output=""):
+    return f"```sh run\n{commands}\n```\n```output\n{output}\n```\n" if output else f"```sh run\n{commands}\n```\n"
+
+
+def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_terminal_does_not():
+    begin = f"ETCD_PROGRAMS={BUILT}; source {TUTORIALS}/scripts/begin.sh"
+    ending = "Ending what an earlier page has left running. Its files remain. (In a second terminal for one page, add --same-page.)"
+    page = [
+        BEGINNING,
+        fenced("etcd &> log &\nready log\necho 'while :; do etcdctl put old 1; sleep 0.1; done' > client\nbash client &> client.log &"),
+        fenced("repeat_until OK head -1 client.log\nkill -STOP %2\n(setsid sleep 98764 &)", "OK"),
+        fenced(f"bash -c '{begin} --same-page; etcdctl get old --print-value-only'", "1"),
+        fenced(begin, ending),
+        # The new store is empty, and a program that is neither a server nor a client still runs.
+        fenced("etcd &> log &\nready log\netcdctl get old\npgrep -c -f '^sleep 98764'", "1"),
+        fenced("kill %1; wait %1\njobs -p")]
+    status, printed = run(RUNNER, write("page.md", "".join(page)))
+    assert status == 0, printed
+
+
+def test_a_page_warns_of_a_server_that_no_page_has_started():
+    commands = f"mkdir own; cd own\netcd &> log &\nready log\nETCD_PROGRAMS={BUILT}; source {TUTORIALS}/scripts/begin.sh 2> $HOME/said"
+    page = BEGINNING + fenced(f"{commands}\ngrep -o 'port 2379 belongs' $HOME/said\netcdctl put a 1", "port 2379 belongs\nOK")
+    status, printed = run(RUNNER, write("page.md", page))
+    assert status == 0, printed
+
+
+def test_repeat_until_tells_a_terminal_what_it_waits_for_and_why_it_gives_up():
+    script = "source Tutorials/scripts/begin.sh; sleep() { SECONDS=$((SECONDS + 20)); }; repeat_until green echo red"
+    terminal, other = pty.openpty()
+    done = subprocess.run(["bash", "-c", script], cwd=CHECKOUT, env={**os.environ, "ETCD_PROGRAMS": BUILT, "TMPDIR": work_directory()},
+                          stdout=subprocess.PIPE, stderr=other, text=True)
+    os.write(other, b"end\n")
+    with open(terminal) as shown, open(other):
+        said = list(iter(shown.readline, "end\n"))
+    assert (done.returncode, done.stdout) == (1, "red\n")
+    assert said == ['repeat_until: waiting for `echo red` to print "green". Ctrl-C stops waiting.\n',
+                    'repeat_until: giving up, because `echo red` has not printed "green". Its last output was:\n']
