@@ -2,6 +2,7 @@
 
 The site is opened from the disk, and from a web server under a long path. Chromium can reach no other host.
 """
+import json
 import os
 import re
 import runpy
@@ -16,6 +17,7 @@ from harness.servers import CHECKOUT, work_directory
 from harness.web_server import serve_folder
 
 BOOK = TUTORIALS / "scripts/book"
+DRAWINGS = sorted(TUTORIALS.glob("lessons/drawings/*.svg"))
 
 SWIFT = '''struct A {
     /// Adds.
@@ -47,6 +49,31 @@ MISTAKES = {
     '<a href="/index.html">a</a>': "leads nowhere",
     "Type <name> here.": "unclosed HTML tag",
 }
+#: What a reader may type, and how the address of the first result begins.
+SEARCHES = {
+    # Terms of the glossary, also in other forms.
+    "quorum": "lessons/02", "split brain": "lessons/04-elections.html#break-it", "Split-Brain": "lessons/04", "log matching": "lessons/05",
+    "leader election": "lessons/04", "heartbeats": "lessons/04", "network partition": "lessons/04", "WAL": "lessons/05", "fsync": "lessons/05",
+    "commit": "lessons/05", "MVCC": "lessons/06", "stale reads": "lessons/06", "linearizability": "lessons/06", "defrag": "lessons/06",
+    "TTL": "lessons/07", "RBAC": "lessons/08", "backups": "lessons/09", "add member": "lessons/11", "monitoring": "lessons/13",
+    "TLS": "lessons/03", "renew certificate": "lessons/03", "high availability": "lessons/02", "consensus": "raft/learn-raft",
+    # Words that the glossary does not have.
+    "install": "lessons/01", "certificate expired": "lessons/03", "replace CA": "lessons/03", "password": "lessons/08", "hostPath": "lessons/12",
+    "force-new-cluster": "lessons/10", "kubernetes": "lessons/", "prometheus": "lessons/13", "downgrade": "lessons/16", "slow disk": "lessons/",
+    # What no lesson explains is still found.
+    "LeaseGrant": "reference/api", "max-client-memory-bytes": ("reference/", "project/"), "figure 8": "raft/why-each-rule-exists",
+}
+#: For the drawing that is open: the texts that are too small, cut off, or on top of each other. It is 345 pixels wide on a phone, and
+#: at most 720 high on a slide.
+ILLEGIBLE_TEXTS = """(() => {
+    const { width, height } = document.documentElement.viewBox.baseVal;
+    const texts = [...document.querySelectorAll("text")]
+        .map((node) => ({ node, box: node.getBBox(), size: parseFloat(getComputedStyle(node).fontSize) }));
+    const overlap = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && a.y + 2 < b.y + b.height && b.y + 2 < a.y + a.height;
+    return texts.filter(({ node, box, size }) => size * 345 / width < 11 || size * 720 / height < 24
+        || box.x < 0 || box.y < 0 || box.x + box.width > width || box.y + box.height > height
+        || texts.some((other) => other.node !== node && overlap(box, other.box))).map(({ node }) => node.textContent);
+})()"""
 
 
 def tool(name):
@@ -116,6 +143,41 @@ def test_each_lesson_begins_with_what_it_needs_and_ends_with_its_labs_and_the_ne
         assert all(lab in ending for lab, page in labs if page == lesson.name), f"{lesson.name} does not end with its labs"
 
 
+def test_each_lesson_has_a_picture_and_each_drawing_has_a_lesson():
+    shown = set()
+    for lesson in TUTORIALS.glob("lessons/*.md"):
+        pictures = {(lesson.parent / path).resolve() for path in re.findall(r"!\[[^\]]+\]\(([^)]+)\)", lesson.read_text())}
+        assert pictures and all(picture.exists() for picture in pictures), f"{lesson.name} has no picture with a description"
+        shown |= pictures
+    assert {drawing.resolve() for drawing in DRAWINGS} <= shown
+
+
+@pytest.mark.browser
+def test_each_drawing_can_be_read_on_a_phone_and_on_a_slide():
+    assert DRAWINGS
+    with Browser(800, 600) as browser:
+        for drawing in DRAWINGS:
+            visit(browser, f"file://{drawing}")
+            assert browser.evaluate(ILLEGIBLE_TEXTS) == [], drawing.name
+
+
+@pytest.mark.browser
+def test_the_search_finds_the_lesson_first(site):
+    with Browser(1366, 768) as browser:
+        visit(browser, f"file://{site}/index.html")
+        browser.click("#mdbook-search-toggle")
+        browser.wait_for("document.activeElement.id === 'mdbook-searchbar' && !document.querySelector('.searching')")
+        found = {}
+        for words in SEARCHES:
+            browser.evaluate("document.activeElement.select()")
+            browser.type(words)
+            browser.press("End")
+            browser.wait_for(f"document.querySelector('#mdbook-searchresults-header').textContent.includes({json.dumps(repr(words))})")
+            found[words] = re.sub(r"\?[^#]*", "", browser.evaluate("document.querySelector('#mdbook-searchresults a')?.getAttribute('href') ?? ''"))
+        assert {words: address for words, address in found.items() if not address.startswith(SEARCHES[words])} == {}
+        assert browser.evaluate("search.terms.filter(([, address]) => !search.doc_urls.some((section) => section.startsWith(address)))") == []
+
+
 @pytest.mark.programs
 def test_the_readme_is_short_and_its_links_lead_to_files_and_headings(site):
     readme = Path(CHECKOUT, "README.md").read_text()
@@ -140,16 +202,10 @@ def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_h
 
 @pytest.mark.browser
 def test_the_site_can_be_read_from_the_disk(site):
-    """The search, the next chapter, excerpts, copying, the dark theme, and a phone."""
+    """The next chapter, excerpts, copying, the dark theme, and a phone."""
     with Browser(1366, 768) as browser:
         visit(browser, f"file://{site}/source/raft.html")
         assert "func grantsVote" in browser.text(".excerpt"), "the chapter on Raft lacks its excerpt"
-        browser.click("#mdbook-search-toggle")
-        browser.wait_for("document.activeElement.id === 'mdbook-searchbar'")
-        for letter in "quorum":
-            browser.press(letter)
-        browser.wait_for("document.querySelector('#mdbook-searchresults-header').textContent.includes(\"'quorum'\")")
-        assert "Disaster recovery" in browser.text("#mdbook-searchresults a"), "the search for `quorum` misses the lesson on it"
 
         visit(browser, f"file://{site}/lessons/01-first-keys.html")
         assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 5, "commands have no buttons to copy them"
@@ -161,6 +217,10 @@ def test_the_site_can_be_read_from_the_disk(site):
             assert browser.evaluate("document.documentElement.matches('.navy')"), f"{page} is not dark"
             assert browser.evaluate("[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"), \
                 f"{page} is wider than a phone"
+        for page, scrolls in ("03-certificates", False), ("16-upgrading", True):
+            visit(browser, f"file://{site}/lessons/{page}.html")
+            frame = "document.querySelector('main img').closest('p')"
+            assert browser.evaluate(f"{frame}.scrollLeft = 50; {frame}.scrollLeft > 0") == scrolls, f"the picture of {page}"
 
 
 @pytest.mark.browser
