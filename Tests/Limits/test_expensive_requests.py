@@ -103,6 +103,34 @@ def test_a_transaction_of_127_sorted_ranges_stops_no_other_client(cluster, leade
     assert len(reply.responses) == 127 + puts and reply.responses[126].response_range.count == 100_000 // SCALE
 
 
+@pytest.mark.parametrize("is_nested", [False, True], ids=["flat", "nested"])
+def test_comparisons_without_a_write_stop_no_other_client_and_end_with_their_own(cluster, leader, is_nested):
+    fill(leader, b"compare/", 300_000 // SCALE)
+    request = pb.TxnRequest(compare=[pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"compare/"))] * 128)
+    if is_nested:
+        request = pb.TxnRequest(success=[pb.RequestOp(request_txn=request)] * 20)
+    with others_are_served(cluster), leader.direct_channel() as channel:
+        reply = channel.unary_unary(METHODS["Txn"].path).future(request.SerializeToString(), timeout=300)
+        time.sleep(1)
+        reply.cancel()
+    # A compaction waits for all reads that began before it.
+    revision = leader.ask("Put", pb.PutRequest(key=b"small"), PATIENCE).header.revision
+    leader.ask("Compact", pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
+
+
+def test_long_histories_and_long_values_stop_no_other_client(cluster, leader):
+    puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"history/%d" % number)) for number in range(16)]
+    with ThreadPoolExecutor(20) as pool:
+        first = min(pool.map(lambda _: call(leader, "Txn", pb.TxnRequest(success=puts)).header.revision, range(20_000 // SCALE)))
+    for number in range(1000 // SCALE):
+        call(leader, "Put", pb.PutRequest(key=b"value/%d" % number, value=bytes(300_000) + b"%d" % (number * 7919 % 1000)))
+    gets = [pb.RequestOp(request_range=pb.RangeRequest(**everything(b"history/", revision=first)))] * 128
+    with others_are_served(cluster):
+        for _ in range(5):
+            assert call(leader, "Txn", pb.TxnRequest(success=gets)).responses[127].response_range.count == 16
+        assert call(leader, "Range", pb.RangeRequest(**everything(b"value/", sort_order=1, sort_target=4, keys_only=True))).kvs[0].key == b"value/0"
+
+
 @pytest.mark.parametrize("clients, size", [(50, 44_000), (20, 2_100_000)], ids=["small", "large"])
 def test_deeply_nested_json_stops_no_other_client(cluster, leader, clients, size):
     body = nested(size)

@@ -4,7 +4,10 @@ Three members run with auth and with tracing. The user alice has a lease, which 
 sanitizer, these tests show that a job shares nothing with the event loop: not the leases, the users or the trace.
 """
 import queue
+import re
 import time
+import urllib.error
+import urllib.request
 
 import pytest
 
@@ -111,29 +114,30 @@ def test_waiting_transactions_of_a_deleted_user_read_nothing_new(cluster, root):
     assert leaks == 0, f"{leaks} transactions of the deleted user have read the secret"
 
 
-def begin_endless_job(root, member):
-    job = root.begin(member, "Txn", compare=comparisons(20_000), success=GET)
-    wait_for(lambda: member.status() is None, f"a job of {member.name}")
-    return job
+def metric(member, name):
+    with urllib.request.urlopen(f"http://{member.address}/metrics", timeout=PATIENCE) as reply:
+        return float(re.search(rf"(?m)^{name} (\S+)$", reply.read().decode())[1])
 
 
-def test_leases_are_renewed_and_expire_during_endless_jobs(cluster, root, alice):
-    """The jobs take minutes, so a renewal that waits for one fails on any machine. They also outlast this test, which must be the last."""
-    leader, (busy, idle) = cluster.leader(), cluster.followers()
+def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, root, alice):
+    """The job takes minutes on each member, so a renewal that waits for it fails on any machine. It outlasts this test, which must be the last."""
+    leader = cluster.leader()
     alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
-    alice.call(leader, "Put", key=b"alice/abandoned", lease=ABANDONED)
-    jobs = [begin_endless_job(root, leader)]
-    alice.renew(leader, ABANDONED)
+    write = root.begin(leader, "Txn", compare=comparisons(20_000), success=[pb.RequestOp(request_put=pb.PutRequest(key=b"data/end"))])
+    wait_for(lambda: all(metric(member, "etcd_server_job_seconds") > 2 for member in cluster.members), "a job on each member")
+    read = root.begin(leader, "Range", key=b"data/secret", serializable=True)
+    with pytest.raises(urllib.error.HTTPError) as unready:
+        urllib.request.urlopen(f"http://{leader.address}/readyz?verbose", timeout=PATIENCE)
+    assert b"busy with an expensive write" in unready.value.read()
 
-    def has_expired():
+    def is_revoked():
+        """No member applies the revocation, but it is the only entry after that of the job."""
         for member in cluster.members:
             alice.renew(member, KEPT)
         time.sleep(0.2)
-        return not alice.call(idle, "Range", key=b"alice/abandoned", serializable=True).kvs
+        return metric(leader, "etcd_server_proposals_committed_total") == metric(leader, "etcd_server_proposals_applied_total") + 2
 
-    wait_for(has_expired, "the end of the abandoned lease")
-    jobs.append(begin_endless_job(root, busy))
-    for member in cluster.members:
-        alice.renew(member, KEPT)
-    for job in jobs:
-        assert not job.done(), f"a job has ended, so the test shows nothing: {job}"
+    wait_for(is_revoked, "the revocation of the abandoned lease")
+    for request in write, read:
+        assert request.exception().details() == "etcdserver: request timed out"
+    assert metric(leader, "etcd_server_job_seconds") > 7, "the job has ended, so the test shows nothing"

@@ -6,8 +6,8 @@
 //     work                                        how                                    what waits for it
 //     reading: ranges, hashes, lagging watchers   in SLICES, with other work between     only its own client
 //     cleaning up: compaction, defragmentation    in slices                              nothing
-//     an EXPENSIVE write or comparison, and       as a JOB: in one piece, on another     other requests for data
-//       the events of one large revision            thread
+//     an EXPENSIVE write, and its events for      as a JOB: in one piece, on another     other requests for data
+//       the watchers that do not lag                thread
 //
 // Work in slices always has the same shape. A cursor stores the position, and the caller continues it until it is
 // finished:
@@ -19,7 +19,7 @@
 // simulation. ONE UNIT is what it takes to visit a key or to copy a kilobyte: between 0.1 and 1 us.
 //
 // IN ETCD    each request has a goroutine, and Go's scheduler interrupts it. Only a compaction counts its work.
-// READ NEXT  Thresholds.swift; then MVCC/Ranges/RangeCursor.swift for work in slices, and Member/Writes/Job.swift for a job.
+// READ NEXT  Thresholds.swift; then MVCC/Ranges/Reader.swift for work in slices, and Member/Writes/Job.swift for a job.
 
 /// All limits for work, in the units of `Budget`. Simulations choose tiny ones, so that small runs take every path.
 package struct WorkLimits: Hashable, Sendable {

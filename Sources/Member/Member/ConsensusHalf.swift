@@ -101,24 +101,24 @@ struct ConsensusHalf {
 
     // MARK: Inputs from the shell
 
-    mutating func step(_ input: Raft.Input, into output: inout Member.Output) {
+    mutating func step(_ input: Raft.Input, into output: inout Output) {
         raft.step(input, into: &output.raft)
         executeEffects(&output)
     }
 
-    mutating func receive(_ message: Message, as name: MessageName?, into output: inout Member.Output) {
+    mutating func receive(_ message: Message, as name: MessageName?, into output: inout Output) {
         raft.receive(message, as: name, into: &output.raft)
         executeEffects(&output)
     }
 
     /// A member that has just started and reaches another one need not wait for a whole election timeout: if there were
     /// a leader, its message would arrive within two ticks. (As in etcd.)
-    mutating func tick(into output: inout Member.Output) {
+    mutating func tick(into output: inout Output) {
         let first = status.connectedSince.isEmpty ? nil : firstTicks.take()
         for _ in 0..<(raft.leader == .none ? first ?? 1 : 1) { step(.tick, into: &output) }
     }
 
-    mutating func logDurable(_ ticket: Raft.Ticket, into output: inout Member.Output) {
+    mutating func logDurable(_ ticket: Raft.Ticket, into output: inout Output) {
         durableTicket = max(durableTicket, ticket)
         let count = promises.prefix { $0.after <= durableTicket }.count
         for promise in promises[..<count] { output.raft.send(promise.message, reportedBy: promise.event) }
@@ -128,19 +128,19 @@ struct ConsensusHalf {
 
     mutating func note(_ peer: MemberID, isConnected: Bool) { status.connectedSince[peer] = isConnected ? now : nil }
 
-    mutating func reportRemoval(into output: inout Member.Output) {
+    mutating func reportRemoval(into output: inout Output) {
         if !isRemoved { output.effects.append(.removed) }
         isRemoved = true
     }
 
-    mutating func fail(_ why: String, into output: inout Member.Output) {
+    mutating func fail(_ why: String, into output: inout Output) {
         hasFailed = true
         output.stop(why)
     }
 
     // MARK: Raft's effects
 
-    private mutating func executeEffects(_ output: inout Member.Output) {
+    private mutating func executeEffects(_ output: inout Output) {
         while output.seen < output.raft.effects.count, !hasFailed {
             let effect = output.raft.effects[output.seen]
             output.seen += 1
@@ -149,7 +149,7 @@ struct ConsensusHalf {
         updateStatus()
     }
 
-    private mutating func execute(_ effect: Raft.Effect, _ output: inout Member.Output) {
+    private mutating func execute(_ effect: Raft.Effect, _ output: inout Output) {
         switch effect {
         case .persist(let position): output.effects.append(.persist(position))
         case .send(let position): output.effects.append(.send(position))
@@ -188,7 +188,7 @@ struct ConsensusHalf {
         promises.append(promise)
     }
 
-    private mutating func note(_ change: Raft.Leadership, into output: inout Member.Output) {
+    private mutating func note(_ change: Raft.Leadership, into output: inout Output) {
         let isNewLeader = change.leader != .none && change.leader != lastLeader
         confirmingSince = nil
         if isNewLeader { lastLeader = change.leader }
@@ -197,7 +197,7 @@ struct ConsensusHalf {
         output.effects.append(.leadership(change))
     }
 
-    private mutating func note(_ alarm: Raft.Alarm, into output: inout Member.Output) {
+    private mutating func note(_ alarm: Raft.Alarm, into output: inout Output) {
         switch alarm {
         case .logLost, .badChange: fail(alarm.description, into: &output)
         // An error of a peer. Raft has ignored the message and traced it.
@@ -234,7 +234,7 @@ struct ConsensusHalf {
     }
 
     /// Returns false if Raft rejects the entries, for example during a leadership transfer.
-    mutating func propose(_ entries: [Entry], into output: inout Member.Output) -> Bool {
+    mutating func propose(_ entries: [Entry], into output: inout Output) -> Bool {
         hasRejectedProposal = false
         step(.propose(entries), into: &output)
         return !hasRejectedProposal
@@ -242,7 +242,7 @@ struct ConsensusHalf {
 
     /// Lets a leader ask a majority whether it still leads, unless it has done so within this time. The answer needs
     /// no serving half: it changes `status.confirmedAt`.
-    mutating func confirmLeadership(every milliseconds: Int64, into output: inout Member.Output) {
+    mutating func confirmLeadership(every milliseconds: Int64, into output: inout Output) {
         guard status.isLeader, !status.isOnlyVoter, confirmingSince == nil, now >= status.confirmedAt + milliseconds
         else { return }
         confirmingSince = now
@@ -251,7 +251,7 @@ struct ConsensusHalf {
 
     /// Tells Raft how far the serving half has come. Returns false if that is nothing new, or if a snapshot has
     /// replaced these entries in the meantime.
-    mutating func report(applied: LogIndex, into output: inout Member.Output) -> Bool {
+    mutating func report(applied: LogIndex, into output: inout Output) -> Bool {
         guard applied > reportedApplied, applied >= status.compacted else { return false }
         reportedApplied = applied
         step(.applied(through: applied), into: &output)

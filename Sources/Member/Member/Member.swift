@@ -21,7 +21,6 @@
 // IN ETCD    server/etcdserver/server.go: EtcdServer.
 // READ NEXT  ServingHalf.swift
 
-import Bytes
 package import Identifiers
 package import Raft
 package import RaftMessages
@@ -62,10 +61,10 @@ package struct Member: ~Copyable {
 
     /// MemberStartup.swift restores the halves.
     init(_ consensus: ConsensusHalf, _ serving: consuming ServingHalf) {
-        id = serving.id
-        cluster = serving.cluster
-        options = serving.options
-        trace = serving.trace
+        id = serving.shared.id
+        cluster = serving.shared.cluster
+        options = serving.shared.options
+        trace = serving.shared.trace
         self.consensus = consensus
         servingUnlessAway = consume serving
     }
@@ -97,7 +96,7 @@ package struct Member: ~Copyable {
     /// Whether this member was removed from the cluster.
     package var isRemoved: Bool { consensus.isRemoved }
     /// Whether this member has stopped because of an error. All inputs are then ignored, and requests get an error.
-    package var hasFailed: Bool { consensus.hasFailed || !isAway && serving.hasFailed }
+    package var hasFailed: Bool { consensus.hasFailed || !isAway && serving.shared.hasFailed }
 
     // MARK: The turn
 
@@ -108,6 +107,7 @@ package struct Member: ~Copyable {
         guard !hasFailed else { return }
         servingUnlessAway?.advance(toMilliseconds: time, into: &output)
         standIn?.advance(toMilliseconds: time, into: &output)
+        inbox.expire(at: time, options, trace, into: &output)
     }
 
     /// Ends a turn: proposes the new entries, starts the new reads, and continues long work (TurnOrder.swift).
@@ -116,8 +116,8 @@ package struct Member: ~Copyable {
         guard !hasFailed else { return }
         deliverWaitingInputs(into: &output)
         let renewals = inbox.renewals
-        if isAway { return standIn!.finishTurn(&consensus, sparing: renewals, into: &output) }
-        lastTurnWork = servingUnlessAway!.finishTurn(&consensus, sparing: renewals, into: &output)
+        standIn?.finishTurn(&consensus, sparing: renewals, into: &output)
+        lastTurnWork = servingUnlessAway?.finishTurn(&consensus, sparing: renewals, into: &output) ?? 0
         startJobForExpensiveWork(into: &output)
     }
 
@@ -127,7 +127,7 @@ package struct Member: ~Copyable {
     /// When to begin the next turn if no event arrives earlier. Nil means that there is no deadline.
     package var nextWakeMilliseconds: Int64? {
         if hasFailed { return nil }
-        if isAway { return standIn?.nextWake }
+        if isAway { return [standIn?.nextWake, inbox.nextDeadline(options)].compactMap(\.self).min() }
         return inbox.isEmpty ? serving.nextWake : .atOnce
     }
 

@@ -33,16 +33,18 @@ extension Member {
     }
 }
 
-extension ServingHalf {
+extension Member.Flaws {
     /// Proposes the revocations like a client's writes, which a follower forwards.
-    mutating func forwardExpiredLeases() {
+    static func forwardExpired(_ clock: inout LeaseClock, _ proposals: inout Proposals, _ shared: inout SharedState) {
         var budget = Budget.unlimited
-        guard leaseClock.hasExpired(at: now, &budget) else { return }
-        for lease in leaseClock.takeExpired(at: now) { queueOwnCommand(.leaseRevoke(LeaseRevokeRequest(id: lease))) }
+        guard clock.hasExpired(at: shared.now, &budget) else { return }
+        for lease in clock.takeExpired(at: shared.now) {
+            proposals.queueOwnCommand(.leaseRevoke(LeaseRevokeRequest(id: lease)), &shared)
+        }
     }
 
     /// The same request without its start revision. Nil if it names no revision.
-    func withoutStartRevision(_ message: ByteView) -> ByteSlice? {
+    static func withoutStartRevision(_ message: ByteView) -> ByteSlice? {
         guard case .createRequest(var create)? = (try? WatchRequest(decoding: message))?.requestUnion,
             create.startRevision != .zero
         else { return nil }
@@ -51,9 +53,9 @@ extension ServingHalf {
     }
 
     /// Makes every entry after the log's snapshot seem new.
-    mutating func forgetAppliedIndex() {
-        var forgotten = state.backend.applied
-        forgotten.index = applied
-        state.backend.beginNewLog(at: forgotten)
+    static func forgetAppliedIndex(_ shared: inout SharedState) {
+        var forgotten = shared.state.backend.applied
+        forgotten.index = shared.applied
+        shared.state.backend.beginNewLog(at: forgotten)
     }
 }

@@ -25,33 +25,26 @@ extension Member {
 
 extension ServingHalf {
     fileprivate var brokenRule: String? {
-        hub.checkRules()
-        if identity.revision > 0 { return "the user of an earlier request" }
-        if isLearner != state.membership.own?.isLearner ?? false { return "an outdated role" }
-        if measuresLeases {
-            if leaseClock.count != state.leases.count { return "\(leaseClock.count) leases in its clock" }
-            for id in state.leases.ids {
-                let latest = now + state.leases[id]!.ttl * 1000 + 2 * options.electionMilliseconds
-                if leaseClock.deadline(of: id) ?? .max > latest { return "no deadline within the TTL of lease \(id)" }
-            }
-        }
-        guard waiting.count == 0 else { return nil }
+        watchers.checkRules()
+        if shared.isLearner != shared.state.membership.own?.isLearner ?? false { return "an outdated role" }
+        if let rule = leases.expiry.brokenRule(shared) { return rule }
+        guard shared.waiting.count == 0 else { return nil }
         return describe([
             "reads without a request": reads.count, "bytes of such reads": reads.byteCount + longReads.heldBytes,
-            "paused reads without a request": pausedReads.requests.count,
+            "long reads without a request": longReads.count,
             "passwords without a request": passwords.count, "bytes of such passwords": passwords.byteCount,
-            "numbers without a request": numbers.span,
+            "numbers without a request": shared.numbers.span,
         ])
     }
 
     fileprivate var leftover: String? {
-        describe([
-            "requests": waiting.count, "entries to propose": proposals.count, "bytes to propose": proposals.byteCount,
-            "bytes of transactions": expensive.transactionBytes, "closing streams": closingStreams.count,
-            "calls about leases": leaseCalls.isEmpty ? 0 : 1,
-            "operations on its file": pages.waitingCount + compacting.physical.count + defragmenting.clients.count,
-            "pinned versions": pinnedVersionCount, "snapshots for followers": snapshots.offersInFlight,
-            "entries too many": max(0, raft.last - raft.compacted - options.snapshotCount - options.keptEntries),
+        let keptEntries = shared.options.snapshotCount + shared.options.keptEntries
+        return describe([
+            "requests": shared.waiting.count, "entries to propose": proposals.count,
+            "bytes to propose": proposals.byteCount, "closing streams": watchers.closingCount,
+            "calls about leases": leases.calls.isEmpty ? 0 : 1, "operations on its file": file.operationCount,
+            "pinned versions": shared.pins.count, "snapshots for followers": file.snapshots.offersInFlight,
+            "entries too many": max(0, shared.raft.last - shared.raft.compacted - keptEntries),
         ])
     }
 }

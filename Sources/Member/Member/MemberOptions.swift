@@ -11,7 +11,6 @@
 
 package import Bytes
 import Leases
-import MVCC
 package import Membership
 package import Raft
 package import Watch
@@ -61,7 +60,7 @@ extension Member {
         package var tokenMilliseconds: Int64 = 300_000
         /// Hashes a password that a member with etcd 3.4 has written to the log as plain text.
         package var hashPassword: @Sendable (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
-        /// Whether the leader writes the remaining time of long leases to the log (LeaseClock.swift).
+        /// Whether the leader writes the remaining time of long leases to the log (LeaseExpiry.swift).
         package var checkpointsLeases = false
         /// Whether these checkpoints are also stored in the database.
         package var storesLeaseCheckpoints = false

@@ -9,8 +9,7 @@
 //     raft.writes [0]         |      bytes [ response to #7 | response of watch 3 | ]
 //     raft.messages          [0]                           batches [0]
 //
-// RESPONSES ARE ENCODED directly from the store's pages into one buffer. This is the only copy before the send buffer
-// of the socket, to which the shell adds them in the same turn.
+// RESPONSES ARE ENCODED into one buffer, from which the shell sends them in the same turn.
 //
 // HELD-BACK MESSAGES do not appear here. If a message must wait for a log write (Raft/Durability.swift), the member
 // keeps it until the write is durable. The shell may send every message that it sees.
@@ -40,6 +39,8 @@ package struct RequestID: RawRepresentable, Hashable, Sendable {
     var slot: Int { Int(UInt32(truncatingIfNeeded: rawValue)) }
 }
 
+typealias Output = Member.Output
+
 extension Member {
     /// The effects of one turn. Reuse it for the next turn, to keep its memory.
     package struct Output: ~Copyable {
@@ -56,14 +57,12 @@ extension Member {
             case reply(RequestID, from: Int, count: Int)
             /// Send this part of `bytes`, which is one whole message, to a call whose response has further messages.
             /// Call `continueStream` when the client has read it.
-            case replyPart(RequestID, from: Int, count: Int)
+            case streamMessage(RequestID, from: Int, count: Int)
             /// The response to a call is one message of this size, which follows in pieces of up to about `pieceBytes`.
-            /// Call `continueStream` when there is memory for one (PacedReads.swift).
+            /// Call `continueStream` when there is memory for one (LongReads.swift).
             case measured(RequestID, byteCount: Int, pieceBytes: Int)
             /// This part of `bytes` is the next piece. Unless it is the last, call `continueStream` when it was sent.
             case piece(RequestID, from: Int, count: Int, isLast: Bool)
-            /// Respond to a call with one message, whose parts are in `longReplies[_]`.
-            case replyLong(RequestID, Int)
             /// Reject a call with this error.
             case reject(RequestID, APIError)
             /// Reject a call whose message cannot be decoded, because of `wireErrors[_]`.
@@ -76,7 +75,7 @@ extension Member {
             case rejectWatch(WatchStreamID, APIError)
             /// Send this part of `bytes`, which is one whole message, on a watch stream.
             case watch(WatchStreamID, from: Int, count: Int)
-            /// Send one message on a watch stream, whose parts are in `longReplies[_]`.
+            /// Send one message on a watch stream, whose parts are in `longEvents[_]`.
             case watchLong(WatchStreamID, Int)
             /// Write `snapshots[_]` to a file, then its record to the log. Sync both and call `snapshotStored`.
             case saveSnapshot(Int)
@@ -159,8 +158,8 @@ extension Member {
         package internal(set) var batches: [PageBatch] = []
         /// Encoded responses and watch events.
         package internal(set) var bytes = ByteBuffer(capacity: 4096)
-        /// Responses of more than 1 MiB. They are not copied into `bytes`.
-        package internal(set) var longReplies: [ReplyParts] = []
+        /// Messages of more than 1 MiB for watchers. They are not copied into `bytes`.
+        package internal(set) var longEvents: [ReplyParts] = []
         /// Snapshots to save, and received ones to restore from.
         package internal(set) var snapshots: [Snapshot] = []
         /// Pinned versions of the database, for `pinned`.
@@ -192,7 +191,7 @@ extension Member {
             (seen, job, hasCompacted) = (0, nil, false)
             bytes.removeAll()
             bytes.shrink(to: Self.keptBytes)
-            if !longReplies.isEmpty { longReplies.removeAll() }
+            if !longEvents.isEmpty { longEvents.removeAll() }
             if !batches.isEmpty { batches.removeAll(keepingCapacity: true) }
             if !snapshots.isEmpty { snapshots.removeAll() }
             if !versions.isEmpty { versions.removeAll() }

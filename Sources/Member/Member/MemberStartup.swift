@@ -25,8 +25,6 @@
 
 import Auth
 package import Backend
-import BoltFile
-import Bytes
 package import Identifiers
 import MVCC
 package import Membership
@@ -75,11 +73,10 @@ extension Member {
         raft.trace = trace
         raft.traceStart()
         let consensus = ConsensusHalf(raft, applied: memory.applied, options)
-        let serving = ServingHalf(
-            id: id, cluster: cluster, options: options, raft: consensus.status, state: state, hub: hub,
-            versions: versions,
+        let shared = SharedState(
+            id: id, cluster: cluster, options: options, raft: consensus.status, state: state, versions: versions,
             numbers: RequestNumbers(member: id, startedAt: requestSeed), trace: trace)
-        self.init(consensus, serving)
+        self.init(consensus, ServingHalf(shared, hub))
     }
 
     /// Throws if the database contains entries that are not in the log, or the log begins too late for it.
@@ -111,32 +108,40 @@ extension Member {
 
 extension ServingHalf {
     fileprivate mutating func start(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        if options.flaws.contains(.forgetsAppliedIndex) { forgetAppliedIndex() }
-        consensus.step(.applied(through: applied), into: &output)
+        if shared.options.flaws.contains(.forgetsAppliedIndex) { Member.Flaws.forgetAppliedIndex(&shared) }
+        consensus.step(.applied(through: shared.applied), into: &output)
         reactToRaft(&consensus, into: &output)
-        lastOfStart = raft.lastToApply
-        defragment(above: options.defragmentsAtStartAbove)
+        startup.begin(applyingUpTo: shared.raft.lastToApply)
+        file.defragmenting.begin(above: shared.options.defragmentsAtStartAbove, shared)
     }
+}
+
+/// What a member has to do once, after it has applied the entries that it found at its start.
+struct Startup {
+    /// The last entry to apply before the start is complete. Nil when it is.
+    private var lastEntry: LogIndex?
+    /// Whether `finishReplay` has yet to run. After a long log, that is later than the end of the start.
+    private var isReplaying = true
+
+    fileprivate mutating func begin(applyingUpTo last: LogIndex) { lastEntry = last }
 
     /// Once those entries are applied, completes a new database, and campaigns if this member is the only voter.
-    mutating func finishStart(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        guard let last = lastOfStart, applied >= last else { return }
-        lastOfStart = nil
-        do throws(StopReason) { try state.prepare() } catch { return fail(error.description, into: &output) }
-        if raft.isOnlyVoter { consensus.step(.campaign, into: &output) }
+    mutating func finish(_ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output) {
+        guard let last = lastEntry, shared.applied >= last else { return }
+        lastEntry = nil
+        do throws(StopReason) { try shared.state.prepare() } catch {
+            return shared.fail(error.description, into: &output)
+        }
+        if shared.raft.isOnlyVoter { consensus.step(.campaign, into: &output) }
     }
 
-    /// Whether all entries that the database already contained at the start have been applied again. Only then are the
-    /// members in memory the newest ones.
-    var hasReplayed: Bool { applied >= state.backend.applied.index }
-
-    /// Once that is so, corrects the members and the storage version in the database.
-    mutating func finishReplay(into output: inout Output) {
-        guard isReplaying, lastOfStart == nil, hasReplayed, !hasFailed else { return }
+    /// Once the members in memory are the newest ones, corrects them and the storage version in the database.
+    mutating func finishReplay(lastSnapshot: LogIndex, _ shared: inout SharedState, into output: inout Output) {
+        guard isReplaying, lastEntry == nil, shared.hasReplayed, !shared.hasFailed else { return }
         isReplaying = false
         do throws(StopReason) {
-            if !state.membership.peers.isEmpty { try state.repairMembers() }
-        } catch { return fail(error.description, into: &output) }
-        if updateVersions() { output.effects.append(.membership) }
+            if !shared.state.membership.peers.isEmpty { try shared.state.repairMembers() }
+        } catch { return shared.fail(error.description, into: &output) }
+        if Versions.update(&shared, lastSnapshot: lastSnapshot) { output.effects.append(.membership) }
     }
 }

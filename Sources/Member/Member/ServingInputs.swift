@@ -1,7 +1,7 @@
 // ServingInputs.swift: the inputs of a member that go to its serving half.
 //
 // Each function passes its input on at once, or adds it to the inbox if the half is away or earlier inputs still wait
-// (Job.swift). The half itself never notices the difference: to it, the input has arrived a little later. Only
+// (Inbox.swift). The half itself never notices the difference: to it, the input has arrived a little later. Only
 // renewals of leases, and the leader's responses about leases, do not wait.
 //
 // READ NEXT  Summary.swift
@@ -14,12 +14,14 @@ package import Identifiers
 package import MVCC
 import Protobuf
 import Raft
+import StateMachine
+import Trace
 package import Watch
 
 extension Member {
     private mutating func pass(into output: inout Output, _ input: @escaping Inbox.Input) {
         guard !hasFailed else { return }
-        if isBusy { inbox.add(input) } else { input(&serving, &output) }
+        if isBusy { inbox.add(.other, input) } else { input(&serving, &output) }
     }
 
     /// The same for an input that has no immediate effect.
@@ -30,11 +32,11 @@ extension Member {
     /// Adds a client's message to the inbox. For each new input, two old ones leave if they can, so that the inbox
     /// becomes empty however fast clients send.
     private mutating func postpone(
-        _ message: ByteView, renewing lease: LeaseID? = nil, into output: inout Output,
+        _ message: ByteView, as kind: Inbox.Kind = .other, into output: inout Output,
         _ input: @escaping (inout ServingHalf, ByteView, inout Output) -> Void
     ) {
         let copy = ByteSlice(copying: message)
-        inbox.add(byteCount: copy.count, renewing: lease) { serving, output in
+        inbox.add(kind, byteCount: copy.count) { serving, output in
             withExtendedLifetime(copy) { input(&serving, copy.view, &output) }
         }
         deliverWaitingInputs(2, into: &output)
@@ -59,7 +61,7 @@ extension Member {
             return output.reject(id, .tooManyRequests)
         }
         let lease = isRenewal ? try? LeaseKeepAliveRequest(decoding: message).id : nil
-        postpone(message, renewing: lease, into: &output) {
+        postpone(message, as: lease.map { .renewal($0) } ?? .call(id, since: now), into: &output) {
             $0.request(method, $1, as: id, from: credentials, over: connection, into: &$2)
         }
     }
@@ -69,7 +71,7 @@ extension Member {
         _ message: ByteView, as id: RequestID, from credentials: Credentials, into output: inout Output
     ) -> Bool {
         let raft = consensus.status
-        if isAway { return standIn!.renew(message, as: id, from: credentials, raft, into: &output) }
+        if let isBegun = standIn?.renew(message, as: id, from: credentials, raft, into: &output) { return isBegun }
         var briefly = LeaseStandIn(for: &serving)
         defer { briefly.giveBack(to: &serving) }
         return briefly.renew(message, as: id, from: credentials, raft, into: &output)
@@ -79,11 +81,11 @@ extension Member {
     package mutating func cancel(_ id: RequestID) { pass { $0.cancel(id) } }
 
     /// Continues a response in several messages or pieces, because its client is ready for the next one.
-    package mutating func continueStream(_ id: RequestID) { pass { $0.continueStream(id) } }
+    package mutating func continueStream(_ id: RequestID) { pass { $0.longReads.resume(id, $0.shared) } }
 
     /// Checks a client of a page that only root may use. The users cannot be looked up during a job.
     package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
-        guard isAway else { return serving.rejectionUnlessRoot(credentials) }
+        guard isAway else { return Admission.rejectionUnlessRoot(credentials, &serving.shared) }
         return summary.checksUsers ? .tooManyRequests : nil
     }
 
@@ -91,7 +93,11 @@ extension Member {
 
     /// While inputs wait, a stream is opened only with its first message, so that empty streams cannot fill the inbox.
     package mutating func openWatch(_ stream: WatchStreamID, over connection: ClientConnection = ClientConnection()) {
-        if isBusy { inbox.unopenedStreams.insert(stream.rawValue) } else { serving.openWatch(stream, over: connection) }
+        if isBusy { inbox.unopenedStreams.insert(stream.rawValue) } else { open(stream, over: connection) }
+    }
+
+    private mutating func open(_ stream: WatchStreamID, over connection: ClientConnection) {
+        pass { $0.watchers.open(stream, over: connection, $0.shared) }
     }
 
     /// Handles a client's message on a watch stream: create a watcher, cancel one, or request progress.
@@ -103,16 +109,16 @@ extension Member {
         if inbox.isFull(options, for: connection), !credentials.isServer {
             return output.effects.append(.rejectWatch(stream, .tooManyRequests))
         }
-        if inbox.unopenedStreams.remove(stream.rawValue) != nil { pass { $0.openWatch(stream, over: connection) } }
+        if inbox.unopenedStreams.remove(stream.rawValue) != nil { open(stream, over: connection) }
         if !isBusy { return serving.watchRequest(stream, message, from: credentials, over: connection, into: &output) }
         postpone(message, into: &output) { $0.watchRequest(stream, $1, from: credentials, over: connection, into: &$2) }
     }
 
     /// Reports that everything in the outputs for this stream was sent.
-    package mutating func watchDrained(_ stream: WatchStreamID) { pass { $0.hub.drained(stream) } }
+    package mutating func watchDrained(_ stream: WatchStreamID) { pass { $0.watchers.drained(stream) } }
 
     package mutating func closeWatch(_ stream: WatchStreamID) {
-        if inbox.unopenedStreams.remove(stream.rawValue) == nil { pass { $0.closeWatch(stream) } }
+        if inbox.unopenedStreams.remove(stream.rawValue) == nil { pass { $0.watchers.close(stream, &$0.shared) } }
     }
 
     // MARK: The database file
@@ -120,30 +126,37 @@ extension Member {
     /// Reports that the oldest batch in flight is durable. `bytes` and `nanoseconds` are for the trace.
     package mutating func pagesDurable(
         _ transaction: UInt64, bytes: Int = 0, nanoseconds: UInt64 = 0, into output: inout Output
-    ) { pass(into: &output) { $0.pagesDurable(transaction, bytes: bytes, nanoseconds: nanoseconds, into: &$1) } }
+    ) {
+        let report = PagesDurable(transaction: transaction, sizeBytes: bytes, nanoseconds: nanoseconds)
+        pass(into: &output) { $0.file.pagesDurable(report, &$0.longReads, &$0.shared, into: &$1) }
+    }
 
     /// Requests a version of the database that contains everything applied so far. The effect `.pinned` follows when it
     /// is durable. Balance it with `unpin`.
-    package mutating func pin(as id: RequestID) { pass { $0.pin(as: id) } }
+    package mutating func pin(as id: RequestID) {
+        pass { $0.file.pages.wait(to: .copy(id), for: Call(id), &$0.shared) }
+    }
 
     /// Releases a pinned version, so that its pages can be reused.
-    package mutating func unpin(_ version: FrozenVersion) { pass { $0.unpin(version) } }
+    package mutating func unpin(_ version: FrozenVersion) {
+        pass { $0.shared.pins.unpin(version, in: &$0.shared.state.backend) }
+    }
 
     /// Begins an orderly shutdown: a leader transfers the leadership, and then all applied changes are written to the
     /// database file. Continue the turns until `isClosed`.
-    package mutating func stop() { pass { $0.beginStopping() } }
+    package mutating func stop() { pass { $0.leaderCalls.beginStopping() } }
 
     // MARK: Snapshots
 
     /// Reports that this member's snapshot is durable, both its file and its record in the log.
     package mutating func snapshotStored(_ index: LogIndex, into output: inout Output) {
         let term = raft.log.term(at: index) ?? .zero
-        pass(into: &output) { $0.snapshotStored(index, term, into: &$1) }
+        pass(into: &output) { $0.file.snapshots.noteStored(index, term, &$0.shared, into: &$1) }
     }
 
     /// Reports whether a snapshot reached its follower.
     package mutating func snapshotReported(to peer: MemberID, delivered: Bool, into output: inout Output) {
-        pass { $0.noteEndOfOffer() }
+        pass { $0.file.snapshots.noteEndOfOffer() }
         operate(.snapshotReported(to: peer, delivered: delivered), into: &output)
     }
 
@@ -158,37 +171,46 @@ extension Member {
 
     /// Reports the hash that the effect `password` has requested; nil if the password cannot be hashed.
     package mutating func passwordHashed(_ id: RequestID, _ hash: ByteSlice?, into output: inout Output) {
-        pass(into: &output) { $0.passwordHashed(id, hash, into: &$1) }
+        pass(into: &output) { $0.passwords.hashed(id, hash, &$0.proposals, &$0.shared, into: &$1) }
     }
 
     /// Reports whether the password was right. `token` contains random letters for a new token. It is empty if the
     /// shell signs the tokens.
     package mutating func passwordCompared(_ id: RequestID, isRight: Bool, token: String, into output: inout Output) {
-        pass(into: &output) { $0.passwordCompared(id, isRight: isRight, token: token, into: &$1) }
+        pass(into: &output) {
+            $0.passwords.compared(id, isRight: isRight, token: token, &$0.proposals, &$0.shared, into: &$1)
+        }
     }
 
     /// Reports the leader's HTTP response to a forwarded request about a lease. `status` is 0 if no response came.
     package mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
         guard !hasFailed else { return }
-        servingUnlessAway?.leaseForwarded(id, status: status, body: body, into: &output)
-        standIn?.leaseForwarded(id, status: status, body: body, into: &output)
+        guard standIn?.leaseForwarded(id, status: status, body: body, into: &output) == nil else { return }
+        let input: Inbox.Input = {
+            $0.leases.forwarded(id, status: status, body: body, &$0.longReads, &$0.shared, into: &$1)
+        }
+        input(&serving, &output)
     }
 
     /// The same for a forwarded promotion.
     package mutating func promotionForwarded(_ id: RequestID, status: Int, body: ByteView, into output: inout Output) {
         let copy = ByteSlice(copying: body)
-        pass(into: &output) { $0.promotionForwarded(id, status: status, body: copy.view, into: &$1) }
+        pass(into: &output) {
+            $0.leaderCalls.promotionForwarded(id, status: status, body: copy.view, &$0.shared, into: &$1)
+        }
     }
 
     /// Reports the server versions of the other members, as they have replied at /version. Members that did not reply
     /// are missing.
     package mutating func versionsReported(_ versions: [MemberID: String], into output: inout Output) {
-        pass(into: &output) { $0.versionsReported(versions, into: &$1) }
+        pass { $0.publishing.versionsReported(versions, &$0.proposals, &$0.shared) }
     }
 
     /// Reports the hashes of the other members at the revision of `own`, which `compareHash` has requested. Members
     /// that did not reply are missing.
     package mutating func hashesReported(
         _ others: [MemberID: KeyspaceHash], comparedWith own: KeyspaceHash, into output: inout Output
-    ) { pass(into: &output) { $0.hashesReported(others, comparedWith: own, into: &$1) } }
+    ) {
+        pass(into: &output) { DataChecks.compare(others, with: own, &$0.proposals, &$0.shared, into: &$1) }
+    }
 }

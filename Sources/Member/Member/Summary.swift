@@ -10,13 +10,10 @@ import Auth
 import Backend
 package import EtcdAPI
 package import Identifiers
-import Leases
 package import MVCC
 package import Membership
 import Raft
-import RaftMessages
 package import StateMachine
-import Watch
 
 extension Member {
     package struct Summary {
@@ -46,10 +43,7 @@ extension Member {
         package let existingKeyCount: Int
         package let compactedChanges: Int
         package let operations: OperationCounts
-        package let watcherCount: Int
-        package let laggingWatcherCount: Int
-        package let sentEvents: Int
-        package let pendingEvents: Int
+        package let watchers: WatcherCounts
         package let leaseCounts: LeaseCounts
         package let renewedLeases: Int
         package let readIndexCounts: (failed: Int, slow: Int)
@@ -65,16 +59,16 @@ extension Member {
 
     /// Whether the shell must look for the credentials of a request. An entry that is being applied may enable auth,
     /// and a learner has to recognize the health checks of its own server.
-    package var needsCredentials: Bool { isBusy || serving.checksUsers || serving.isLearner }
+    package var needsCredentials: Bool { isBusy || serving.shared.checksUsers || serving.shared.isLearner }
 
     /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
-    package var bytesForClients: Int? { isAway ? nil : serving.longReads.heldBytes + serving.hub.watcherBytes }
+    package var bytesForClients: Int? { isAway ? nil : serving.longReads.heldBytes + serving.watchers.heldBytes }
 
     /// Whether watchers wait because other clients have not read their events (Watch/WatchClients.swift).
-    package var watchersLackMemory: Bool { !isAway && serving.hub.lacksMemory }
+    package var watchersLackMemory: Bool { !isAway && serving.watchers.lackMemory }
 
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.
-    package var isClosed: Bool { !isAway && serving.isClosed }
+    package var isClosed: Bool { !isAway && serving.file.pages.isClosed }
 
     /// The members, with all names and client URLs in the log (Publishing.swift).
     package var announcedMembers: Membership {
@@ -93,32 +87,39 @@ extension Member {
     // MARK: Only while the serving half is here
 
     /// The data, for checks in tests and simulations.
-    package var state: StateMachine { _read { yield serving.state } }
+    package var state: StateMachine { _read { yield serving.shared.state } }
 
     /// How many places of its queues this member has visited to remove requests. Tests use it to show that cancelling a
     /// request does not cost more when others wait.
-    package var queueSteps: Int { serving.queueSteps }
+    package var queueSteps: Int {
+        serving.shared.waiting.taken + serving.shared.numbers.steps + serving.proposals.steps
+            + serving.leases.calls.steps
+    }
 
     /// Computes the hash of all keys up to a revision, or up to the newest one if it is 0, without a pause for other
     /// work. The server does that before `start`.
     package mutating func keyspaceHash(at revision: Revision = .zero) throws(StoreError) -> KeyspaceHash {
-        try serving.state.keyspaceHash(at: revision)
+        try serving.keyspaceHash(at: revision)
     }
 }
 
 extension ServingHalf {
+    fileprivate mutating func keyspaceHash(at revision: Revision) throws(StoreError) -> KeyspaceHash {
+        try shared.state.store.hash(at: revision, from: shared.state.backend)
+    }
+
     fileprivate var summary: Member.Summary {
         Member.Summary(
-            applied: applied, durableApplied: state.backend.durableApplied.index, revision: state.store.revision,
-            compacted: state.store.compacted, membership: state.membership, alarms: state.alarms.active,
-            checksUsers: checksUsers, authRevision: authRevision, isLearner: isLearner, isReady: publishing.isReady,
-            isCompacting: state.store.isCompacting, isDefragmenting: isDefragmenting, versions: versions,
-            backendBytes: state.backend.byteCount,
-            backendBytesInUse: state.backend.usedByteCount, existingKeyCount: state.store.existingKeyCount,
-            compactedChanges: state.store.compactedChanges, operations: state.store.operations,
-            watcherCount: hub.watcherCount, laggingWatcherCount: hub.laggingCount, sentEvents: hub.sentEvents,
-            pendingEvents: hub.pendingEvents, leaseCounts: leaseCounts, renewedLeases: leaseCalls.renewedCount,
-            readIndexCounts: readIndexCounts,
-            pinnedVersionCount: pinnedVersionCount)
+            applied: shared.applied, durableApplied: shared.state.backend.durableApplied.index,
+            revision: shared.state.store.revision, compacted: shared.state.store.compacted,
+            membership: shared.state.membership, alarms: shared.state.alarms.active, checksUsers: shared.checksUsers,
+            authRevision: shared.state.auth.revision, isLearner: shared.isLearner, isReady: publishing.isReady,
+            isCompacting: shared.state.store.isCompacting, isDefragmenting: file.defragmenting.isInProgress,
+            versions: shared.versions, backendBytes: shared.state.backend.byteCount,
+            backendBytesInUse: shared.state.backend.usedByteCount,
+            existingKeyCount: shared.state.store.existingKeyCount,
+            compactedChanges: shared.state.store.compactedChanges, operations: shared.state.store.operations,
+            watchers: watchers.counts, leaseCounts: leases.expiry.counts, renewedLeases: leases.calls.renewedCount,
+            readIndexCounts: reads.indexCounts, pinnedVersionCount: shared.pins.count)
     }
 }

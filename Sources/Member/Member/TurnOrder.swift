@@ -12,9 +12,7 @@
 // READ NEXT  Job.swift
 
 import Backend
-import Containers
 import Identifiers
-import MVCC
 import StateMachine
 import Work
 
@@ -29,7 +27,7 @@ private enum TurnStep: CaseIterable {
     case shortReads, longReads, compact, defragment
     case saveSnapshot, compactLog, stop
     // After the last step that can apply an entry: a watcher receives its events in the same turn as the writer its
-    // response. Nothing may change the watchers between this step and a job.
+    // response.
     case watchers
     // Last, because many of the steps above wait for a batch of pages.
     case writePages
@@ -47,40 +45,44 @@ extension ServingHalf {
     mutating func finishTurn(
         _ consensus: inout ConsensusHalf, sparing renewals: [LeaseID: Int], into output: inout Output
     ) -> Int {
-        for step in TurnStep.inOrder where !hasFailed && !consensus.hasFailed {
+        for step in TurnStep.inOrder where !shared.hasFailed && !consensus.hasFailed {
             switch step {
             case .applyEntries: reactToRaft(&consensus, into: &output)
             case .finishStart:
-                finishStart(&consensus, into: &output)
-                finishReplay(into: &output)
+                startup.finish(&shared, &consensus, into: &output)
+                startup.finishReplay(lastSnapshot: file.snapshots.stored, &shared, into: &output)
             case .earlyRequests: continueEarlyRequests(into: &output)
-            case .publish: publish(consensus, into: &output)
-            case .leaderCalls: serveLeaderCalls(&consensus, into: &output)
-            case .checkData: checkData(into: &output)
-            case .compactAutomatically: compactAutomatically()
-            case .clearAlarm: clearAlarmIfSpaceIsFree()
-            case .expireLeases: updateLeases(sparing: renewals, &consensus, into: &output)
-            case .leaseCalls: serveLeaseCalls(&consensus, into: &output)
-            case .propose: proposePending(&consensus, into: &output)
-            case .requestReadIndex: requestReadIndex(&consensus, into: &output)
-            case .shortReads: serveAppliedReads(into: &output)
-            case .longReads: stepLongReads(into: &output)
-            case .compact: stepCompaction(into: &output)
-            case .defragment: stepDefragmentation(into: &output)
-            case .saveSnapshot: saveIfDue()
-            case .compactLog: compactLog(&consensus, into: &output)
-            case .stop: continueStopping(&consensus, into: &output)
-            case .watchers: updateWatchers(into: &output)
-            case .writePages: issuePages(consensus, into: &output)
+            case .publish: publishing.publish(&proposals, &shared, consensus, into: &output)
+            case .leaderCalls: leaderCalls.serve(&proposals, &shared, &consensus, into: &output)
+            case .checkData: dataChecks.check(&shared, into: &output)
+            case .compactAutomatically: autoCompaction.proposeIfDue(&proposals, &shared)
+            case .clearAlarm: file.quota.clearAlarmIfSpaceIsFree(&proposals, &shared)
+            case .expireLeases: leases.expiry.update(sparing: renewals, &proposals, &shared, &consensus, into: &output)
+            case .leaseCalls: leases.continueCalls(&proposals, &longReads, &shared, &consensus, into: &output)
+            case .propose: proposals.proposePending(&shared, &consensus, into: &output)
+            case .requestReadIndex: reads.requestIndex(&shared, &consensus, into: &output)
+            case .shortReads: serveDueReads(into: &output)
+            case .longReads:
+                for renewal in longReads.runSlices(&shared, into: &output) {
+                    leases.begin(renewal, &longReads, &shared, into: &output)
+                }
+            case .compact: file.compact(&shared, into: &output)
+            case .defragment: file.defragment(&shared, into: &output)
+            case .saveSnapshot: if file.snapshots.beginIfDue(shared) { file.pages.wait(to: .save) }
+            case .compactLog: file.snapshots.compactLog(shared, &consensus, into: &output)
+            case .stop: if leaderCalls.mayClose(shared, &consensus, into: &output) { file.pages.close() }
+            case .watchers: watchers.update(&shared, into: &output)
+            case .writePages: file.writePages(&longReads, &shared, consensus, into: &output)
             }
             if consensus.hasChanged { reactToRaft(&consensus, into: &output) }
         }
-        return exchange(&turn, with: TurnWork(options.work)).budget.spent
+        let limits = shared.options.work
+        return exchange(&shared.turn, with: TurnWork(limits)).budget.spent
     }
 
     /// The earliest time at which a step has something to do, or a request times out.
     var nextWake: Int64? {
-        var wake = nextDeadline ?? .max
+        var wake = shared.waiting.oldestSince.map { $0 + shared.options.requestMilliseconds } ?? .max
         for step in TurnStep.inOrder { wake = min(wake, nextTime(of: step) ?? .max) }
         return wake < .max ? wake : nil
     }
@@ -89,21 +91,21 @@ extension ServingHalf {
     private func nextTime(of step: TurnStep) -> Int64? {
         switch step {
         case .applyEntries: mayApply ? .atOnce : nil
-        case .earlyRequests: early.oldestSince.map { $0 + options.requestMilliseconds }
-        case .publish: publishing.nextWake(options)
+        case .earlyRequests: admission.nextWake(shared)
+        case .publish: publishing.nextWake(shared)
         case .leaderCalls: leaderCalls.nextWake
-        case .checkData: isLeader ? dataChecks.next : nil
-        case .expireLeases: leaseClock.isComplete ? nil : .atOnce
-        case .leaseCalls: leaseCalls.nextWake
-        case .propose: nextProposal
-        case .requestReadIndex: reads.nextWake(options)
-        case .shortReads: hasAppliedReads ? .atOnce : nil
+        case .checkData: dataChecks.nextWake(shared)
+        case .expireLeases: leases.expiry.clock.isComplete ? nil : .atOnce
+        case .leaseCalls: leases.calls.nextWake
+        case .propose: proposals.nextWake(shared)
+        case .requestReadIndex: reads.nextWake(shared)
+        case .shortReads: reads.areDue(shared) ? .atOnce : nil
         case .longReads: longReads.hasWork ? .atOnce : nil
-        case .compact: nextCompaction
-        case .defragment: mayDefragment ? .atOnce : nil
-        case .compactLog: mayCompactLog ? .atOnce : nil
-        case .watchers: nextWatchersTurn
-        case .writePages: mayIssuePages ? state.backend.nextCommitMilliseconds : nil
+        case .compact: file.compacting.nextWake(shared)
+        case .defragment: file.defragmenting.mayContinue(file.pages, shared) ? .atOnce : nil
+        case .compactLog: file.snapshots.mayCompactLog(shared) ? .atOnce : nil
+        case .watchers: watchers.nextWake(shared)
+        case .writePages: file.pages.mayIssue(shared) ? shared.state.backend.nextCommitMilliseconds : nil
         case .finishStart, .compactAutomatically, .clearAlarm, .saveSnapshot, .stop: nil
         }
     }

@@ -83,7 +83,7 @@ package final class EtcdServer {
     package private(set) var logIns: LogIns!
     /// All traffic with other members: messages, snapshots and the pages of the peer port.
     private(set) var peerMessages: PeerMessages!
-    private(set) var pacedReplies: PacedReplies!
+    private(set) var longReplies: LongReplies!
     private(set) var timers: Timers!
     private(set) var jobs: Jobs!
     private(set) var slowRequests: SlowRequests!
@@ -110,7 +110,7 @@ package final class EtcdServer {
 
         logIns = LogIns(tokens, of: self)
         peerMessages = PeerMessages(of: self)
-        pacedReplies = PacedReplies(of: self)
+        longReplies = LongReplies(of: self)
         timers = Timers(of: self)
         jobs = Jobs(of: self)
         slowRequests = SlowRequests(of: self)

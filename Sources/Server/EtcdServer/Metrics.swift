@@ -298,22 +298,22 @@ private struct Metric {
                 name: "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", type: "histogram",
                 help: "Durations of compactions."
             ) { $0.metrics.compactions.samples(unit: 1e6) },
-            .counter("etcd_debugging_mvcc_events_total", "Events sent to watchers.") { $0.member.sentEvents },
+            .counter("etcd_debugging_mvcc_events_total", "Events sent to watchers.") { $0.member.watchers.sentEvents },
             .gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.") { $0.member.existingKeyCount },
             .gauge("etcd_debugging_mvcc_pending_events_total", "Events that clients have not taken yet.") {
-                $0.member.pendingEvents
+                $0.member.watchers.pendingEvents
             },
             .counter("etcd_debugging_mvcc_range_total", "The same as etcd_mvcc_range_total.") {
                 $0.member.operations.gets
             },
             .gauge("etcd_debugging_mvcc_slow_watcher_total", "Watchers that have not received all events yet.") {
-                $0.member.laggingWatcherCount
+                $0.member.watchers.lagging
             },
             .gauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Size of the keys and values of all puts.") {
                 $0.member.operations.putBytes
             },
             .gauge("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.") { $0.handlers.watches.count },
-            .gauge("etcd_debugging_mvcc_watcher_total", "Watchers.") { $0.member.watcherCount },
+            .gauge("etcd_debugging_mvcc_watcher_total", "Watchers.") { $0.member.watchers.all },
             Metric(name: "etcd_debugging_server_alarms", type: "gauge", help: "Active alarms of all members.") {
                 $0.member.alarms.map {
                     Sample(1, "", [("alarm_type", $0.alarm.name), ("server_id", "\($0.memberID)")])
@@ -466,6 +466,9 @@ private struct Metric {
             .gauge("etcd_server_is_leader", "Whether this member is the leader.") { $0.member.isLeader ? 1 : 0 },
             .gauge("etcd_server_is_learner", "Whether this member is a learner.") {
                 $0.member.membership.own?.isLearner == true ? 1 : 0
+            },
+            .gauge("etcd_server_job_seconds", "How long an expensive write has kept this member busy, rounded up.") {
+                $0.member.jobMilliseconds.map { Int($0 / 1000) + 1 } ?? 0
             },
             .counter("etcd_server_leader_changes_seen_total", "Changes of the leader.") { $0.metrics.leaderChanges },
             .counter("etcd_server_learner_promote_successes", "Learners that became voters while this member led.") {

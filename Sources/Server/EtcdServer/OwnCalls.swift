@@ -67,7 +67,7 @@ extension EtcdServer {
     package func cancelOwnCall(_ id: RequestID) {
         guard ownCalls.removeValue(forKey: id) != nil else { return }
         _ = calls.take(id)
-        pacedReplies.forget(id)
+        longReplies.forget(id)
         member.cancel(id)
     }
 

@@ -101,6 +101,7 @@ package final class Shutdown {
     /// Runs after the last turn. Waits until both storage threads have finished the work already submitted.
     func finish() -> Signal {
         server.disks.stop()
+        server.jobs.stop()
         log.info("closed etcd server") {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)

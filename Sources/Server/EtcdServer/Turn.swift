@@ -78,12 +78,11 @@ extension EtcdServer: TurnParticipant {
     private func execute(_ effect: Member.Output.Effect) {
         switch effect {
         case .reply(let id, let from, let count): reply(id, inFlight.bytes.view[from..<(from + count)])
-        case .replyLong(let id, let position): reply(id, inFlight.longReplies[position])
-        case .replyPart(let id, let from, let count): calls[id]?.send(inFlight.bytes.view[from..<(from + count)])
+        case .streamMessage(let id, let from, let count): calls[id]?.send(inFlight.bytes.view[from..<(from + count)])
         case .measured(let id, let byteCount, let pieceBytes):
-            pacedReplies.begin(id, byteCount: byteCount, pieceBytes: pieceBytes)
+            longReplies.begin(id, byteCount: byteCount, pieceBytes: pieceBytes)
         case .piece(let id, let from, let count, let isLast):
-            pacedReplies.receive(inFlight.bytes.view[from..<(from + count)], of: id, isLast: isLast)
+            longReplies.receive(inFlight.bytes.view[from..<(from + count)], of: id, isLast: isLast)
         case .persist(let position): disks.logWrites.add(inFlight.raft.writes[position])
         case .reject(let id, let error): fail(id, status(of: error))
         case .watch(let stream, let from, let count):
@@ -93,8 +92,8 @@ extension EtcdServer: TurnParticipant {
             oldAPI?.receive(.whole(ByteSlice(copying: message)), on: stream)
         case .watchLong(let stream, let position):
             metrics.watchResponses.countLong()
-            handlers.watches[stream.rawValue]?.send(inFlight.longReplies[position])
-            oldAPI?.receive(.parts(Handover(inFlight.longReplies[position])), on: stream)
+            handlers.watches[stream.rawValue]?.send(inFlight.longEvents[position])
+            oldAPI?.receive(.parts(Handover(inFlight.longEvents[position])), on: stream)
         case .pages(let position): disks.pageThread.submit(.commit(inFlight.batches[position]))
         case .send(let position):
             let name = peers.send(inFlight.raft.messages[position])
@@ -162,7 +161,7 @@ extension EtcdServer: TurnParticipant {
             peerMessages.forwardLease(id, isRenewal, ByteSlice(copying: inFlight.bytes.view[from..<(from + count)]))
         case .warn(let position): log.warn(inFlight.warnings[position])
         case .removed: shutdown.exitAfterRemoval()
-        case .reply, .replyLong, .replyPart, .measured, .piece, .persist, .reject, .watch, .watchLong, .pages, .send:
+        case .reply, .streamMessage, .measured, .piece, .persist, .reject, .watch, .watchLong, .pages, .send:
             break
         }
     }
@@ -186,12 +185,6 @@ extension EtcdServer: TurnParticipant {
         call.method.path.view.equals("/etcdserverpb.KV/Range") && call.exchange.isRefusedMemory()
     }
 
-    func reply(_ id: RequestID, _ parts: ReplyParts) {
-        countReply(parts.byteCount)
-        guard let call = calls.take(id) else { return finishOwnCall(id, .success(.parts(Handover(parts)))) }
-        LongReply(parts, to: call, of: self).begin()
-    }
-
     /// Asks the member for the next message or piece of a response.
     func continueStream(_ id: RequestID) {
         enter()
@@ -202,7 +195,7 @@ extension EtcdServer: TurnParticipant {
     func fail(_ id: RequestID, _ status: GRPCStatus) {
         countReply(status.message.utf8.count)
         if status.code == .unavailable { metrics.failedProposals += 1 }
-        pacedReplies.forget(id)
+        longReplies.forget(id)
         if let call = calls.take(id) { call.abort(status) } else { finishOwnCall(id, .failure(status)) }
     }
 

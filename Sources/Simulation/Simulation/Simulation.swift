@@ -289,10 +289,6 @@ package final class Cluster {
             member.pageWork.append(.commit(output.batches[position]))
         case .reply(let id, let from, let count):
             receive(output.bytes.view[from..<(from + count)], for: id.number)
-        case .replyLong(let id, let position):
-            var whole = ByteBuffer()
-            output.longReplies[position].takeAll(into: &whole)
-            receive(whole.view, for: id.number)
         case .measured(let id, _, _): continueResponse(id, with: ByteView(), at: member)
         case .piece(let id, let from, let count, let isLast):
             let piece = output.bytes.view[from..<(from + count)]
@@ -305,7 +301,7 @@ package final class Cluster {
             receive(output.bytes.view[from..<(from + count)], on: stream, of: member)
         case .watchLong(let stream, let position):
             var whole = ByteBuffer()
-            output.longReplies[position].takeAll(into: &whole)
+            output.longEvents[position].takeAll(into: &whole)
             receive(whole.view, on: stream, of: member)
         case .saveSnapshot(let position):
             counts[.snapshots] += 1
@@ -337,7 +333,7 @@ package final class Cluster {
         case .job:
             counts[.jobs] += 1
             if let job = output.job { plan(job, of: member) }
-        case .malformedWatch, .rejectWatch, .pinned, .replyPart, .password, .signToken:
+        case .malformedWatch, .rejectWatch, .pinned, .streamMessage, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }

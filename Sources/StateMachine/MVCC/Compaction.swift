@@ -54,8 +54,6 @@ struct Compaction {
     var chain = KeyTable.none
     /// The hash of the revisions scanned in the file so far. KeyspaceHash.swift explains what it is for.
     var hash: UInt32 = 0
-    /// For keys with many changes after C: the revision to keep, or nil to delete all.
-    var busyKeys: [UInt32: KeyRevision?] = [:]
     /// Whether any revision up to C is kept, if only a deletion at C.
     var keepsAny = false
     /// For the trace: the event that started the compaction, and the numbers of revisions kept and removed.
@@ -63,8 +61,6 @@ struct Compaction {
     var kept = 0
     var removed = 0
 
-    /// A key with more changes than this after C is added to `busyKeys`.
-    static let busyAbove = threshold(32, atLeast: 0)
     static let scheduledMark: ByteView = "scheduledCompactRev"
     static let finishedMark: ByteView = "finishedCompactRev"
 }
@@ -100,7 +96,15 @@ extension Store {
     }
 
     /// Whether a long read prevents the compaction from continuing (MVCC-G1).
-    package var isCompactionWaiting: Bool { readers.contains { $0.key < compacted.rawValue } }
+    package var isCompactionWaiting: Bool { keptRevisions.contains { $0.key < compacted.rawValue } }
+
+    /// Removes a revision from `keptRevisions`.
+    mutating func release(kept revision: Int64) {
+        guard let count = keptRevisions[revision] else {
+            preconditionFailure("MVCC-L2: no read at revision \(revision) is in progress")
+        }
+        keptRevisions[revision] = count > 1 ? count - 1 : nil
+    }
 
     /// The last compaction that is complete; -1 before the first one. A client that requested a physical compaction
     /// receives its response when this has reached its revision and the backend's batch is on disk.
@@ -158,7 +162,6 @@ extension Store {
             compaction.phase = .index(next: next)
         } else {
             compaction.phase = .file(next: KeyRevision(main: .zero, sub: 0))
-            compaction.busyKeys = [:]
             if trace.isOn { reportIndexDone() }
         }
     }
@@ -204,7 +207,7 @@ extension Store {
     private mutating func keeps(_ history: History) throws(StoreError) -> Bool {
         let stored = history.stored
         let key = try history.pair().key
-        let isKept = revisionToKeep(of: key) == stored.revision
+        let isKept = index.newestChange(of: key, at: compacted.rawValue) == stored.revision
         // This is the hash that etcd computes during a compaction. It follows the rules in KeyspaceHash.swift, with
         // the previous compacted revision as C.
         let isOld = stored.revision.main <= compaction.previous
@@ -213,22 +216,6 @@ extension Store {
             compaction.hash = CRC32C.checksum(history.value, continuing: compaction.hash)
         }
         return isKept
-    }
-
-    /// The newest change of a key up to C.
-    ///
-    /// A key that clients write all the time can have a hundred thousand old revisions, and soon as many new ones. The
-    /// index finds the newest change up to C by following the key's list of changes from its start, which takes longer
-    /// with each new one. The compaction therefore searches only once for such a key, and stores the result in
-    /// `busyKeys`.
-    private mutating func revisionToKeep(of key: ByteView) -> KeyRevision? {
-        guard let row = index.row(of: key) else { return index.newestChange(of: key, at: compacted.rawValue) }
-        if let known = compaction.busyKeys[row] { return known }
-        let found = index.table.newestChange(row, at: compacted.rawValue)?.revision
-        if index.table.hasChanges(row, moreThan: Compaction.busyAbove, after: compacted.rawValue) {
-            compaction.busyKeys.updateValue(found, forKey: row)
-        }
-        return found
     }
 
     private mutating func finish(in backend: inout Backend) throws(StoreError) {

@@ -94,7 +94,7 @@ extension Store {
         if wanted > .zero, wanted < compacted { throw .rejected(.compacted) }
         // A compaction after C would delete revisions that this hash includes. Registering a reader at C delays it
         // (MVCC-G1).
-        readers[compacted.rawValue, default: 0] += 1
+        keptRevisions[compacted.rawValue, default: 0] += 1
         let cursor = HashCursor(
             .init(revision: wanted == .zero ? revision : wanted, compacted: compacted, hash: HashCursor.start),
             current: revision)
@@ -128,7 +128,7 @@ extension Store {
     package mutating func abandon(_ cursor: HashCursor) {
         guard cursor.isOpen else { return }
         cursor.isOpen = false
-        release(reader: cursor.result.compacted.rawValue)
+        release(kept: cursor.result.compacted.rawValue)
     }
 
     private func searchKeys(_ cursor: HashCursor, from first: Int, _ budget: inout Budget) {

@@ -32,7 +32,7 @@
 // IN ETCD    server/storage/mvcc/kvstore.go: store.
 // READ NEXT  PutAndDelete.swift: put and delete.
 
-import Bytes
+package import Bytes
 import Containers
 package import EtcdAPI
 package import Identifiers
@@ -85,7 +85,7 @@ package struct OperationCounts: Sendable {
 
     package var gets: Int { all - puts - deletions }
 
-    mutating func countGet() { all += 1 }
+    mutating func countGet(_ count: Int = 1) { all += count }
 
     mutating func countPut(bytes: Int) {
         all += 1
@@ -113,8 +113,7 @@ package struct OperationCounts: Sendable {
 ///
 /// The key-value pairs are in the database file, in a table that etcd calls the bucket `key`. The module Backend gives
 /// access to the file, and the caller passes it to each operation. The index is in memory and is rebuilt at each start
-/// (IndexRestore.swift). The file stores each pair in the encoding of the response, so a get copies it directly from
-/// the file's page into the caller's buffer.
+/// (IndexRestore.swift). The file stores each pair in the encoding of the response, so a get only copies it.
 package struct Store: ~Copyable {
     private let passedByAddress = PassedByAddress()
 
@@ -123,7 +122,7 @@ package struct Store: ~Copyable {
     /// The revision of the last compaction; -1 before the first one. Reads at older revisions are rejected.
     package internal(set) var compacted: Revision
     package var trace: Tracer
-    /// The changes of the last write, in order. Valid until the next write or transaction, even a read-only one.
+    /// The changes of the last write, in order. Valid until the next one.
     package internal(set) var changes: [Change] = []
     /// Whether any of these keys has a lease, or had one before.
     package internal(set) var concernsLeases = false
@@ -135,7 +134,7 @@ package struct Store: ~Copyable {
     var index: KeyIndex
     var compaction: Compaction
     /// The revisions at which long reads are in progress, with the number of reads. They delay compactions (MVCC-G1).
-    var readers: [Int64: Int] = [:]
+    var keptRevisions: [Int64: Int] = [:]
     var pageCounts = PageCounts()
     /// The hashes computed by the last compactions, newest last.
     package internal(set) var compactionHashes: [KeyspaceHash] = []
@@ -160,6 +159,10 @@ package struct Store: ~Copyable {
     package var olderChangeCount: Int { index.table.olderCount }
     /// The memory used by the index.
     package var indexBytes: Int { index.byteCount }
+
+    /// The key with this row in the index. Valid until the next write or slice of a compaction.
+    package func key(_ row: UInt32) -> ByteView { index.key(row) }
+    package func key(of change: Change) -> ByteView { key(change.row) }
 
     /// Empties `changes`, and releases its memory if the last write was unusually large.
     mutating func clearChanges() {

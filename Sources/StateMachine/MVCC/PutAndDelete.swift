@@ -2,7 +2,7 @@
 //
 // A write never replaces an old value. It takes the next revision, looks up the current state of the key in the
 // index, and appends one pair at the end of the history in the database. This changes pages in memory, which are
-// written to the file later (Member/Writes/PageBatches.swift):
+// written to the file later (Member/Maintenance/PageBatches.swift):
 //
 //     put /a "3"       index: /a was created at 41, 12 puts    pair { /a, created 41, modified 90, version 13, "3" }
 //                      90_0 becomes its newest change           stored under 90_0
@@ -12,7 +12,7 @@
 // key in the index, encodes the pair, and copies it into the page. It stores about 40 bytes in addition to the value.
 //
 // RETURNING THE PREVIOUS PAIR (`prev_kv`). It is still in the history after the write, and is read then
-// (Answers.swift).
+// (OperationResult.swift).
 //
 // REJECTED WRITES. A put may fail because its lease does not exist, or because it wants to keep the value of a key
 // that does not exist. Both are checked before anything is changed. All members have the same state, so they all
@@ -97,11 +97,12 @@ extension Store {
         // A transaction can delete a key and then put it with `ignore_value`, if the deletion has a range without end
         // (RequestCheck.swift). etcd panics then; this server stores an empty value.
         if request.ignoreValue || request.ignoreLease, let found = index.find(request.key, at: .max) {
-            if request.ignoreValue { value = try pair(found, from: backend).value }
-            if request.ignoreLease { lease = try pair(found, from: backend).lease }
+            var reader = try Reader(backend)
+            if request.ignoreValue { value = try reader.pair(found).value }
+            if request.ignoreLease { lease = try reader.pair(found).lease }
         }
         operations.countPut(bytes: request.key.count + value.count)
-        let previous = request.prevKV ? RangeCursor(RangePlan(.replacedPair, request.key, before: nextChange)) : nil
+        let previous = request.prevKV ? PlannedRange(RangePlan(.replacedPair, request.key, before: nextChange)) : nil
         try write(request.key, value, lease, to: &backend)
         return .put(at: revisionSoFar, previous: previous)
     }
@@ -118,7 +119,7 @@ extension Store {
             return true
         }
         for row in rows { try delete(row, in: &backend) }
-        let previous = request.prevKV && !rows.isEmpty ? RangeCursor(plan) : nil
+        let previous = request.prevKV && !rows.isEmpty ? PlannedRange(plan) : nil
         return .deleteRange(at: revisionSoFar, deleted: rows.count, previous: previous)
     }
 

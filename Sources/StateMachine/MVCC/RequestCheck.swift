@@ -111,8 +111,8 @@ package enum RequestCheck {
 
     // MARK: Kinds of transactions
 
-    /// Whether a transaction contains only gets in both branches. It then needs no log entry. A nested transaction
-    /// counts as a write.
+    /// Whether a transaction contains only gets in both branches. It then needs no log entry. As in etcd, one with a
+    /// nested transaction always gets an entry.
     package static func isReadOnly(_ txn: TxnRequest.View) -> Bool {
         for branch in [txn.success, txn.failure] {
             for operation in branch {
@@ -120,6 +120,18 @@ package enum RequestCheck {
             }
         }
         return true
+    }
+
+    /// Whether a transaction can put or delete a key, also in a nested transaction.
+    package static func hasWrite(_ txn: TxnRequest.View) -> Bool {
+        func isWrite(_ operation: RequestOp.View) -> Bool {
+            switch operation.request {
+            case .requestPut, .requestDeleteRange: true
+            case .requestTxn(let inner): hasWrite(inner)
+            case .requestRange, nil: false
+            }
+        }
+        return txn.success.contains(where: isWrite) || txn.failure.contains(where: isWrite)
     }
 
     /// Whether a transaction can put a key, also in a nested transaction.

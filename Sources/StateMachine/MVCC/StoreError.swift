@@ -15,6 +15,8 @@ import Protobuf
 package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The request is invalid. Return this error to the client.
     case rejected(APIError)
+    /// The budget of a slice is spent. This never leaves the module (Reader.swift).
+    case paused
     /// The file cannot be read or written. Stop the member.
     case file(BoltError)
     /// An entry of the log puts a key of this length, which etcd rejects before it proposes the entry. Stop the member.
@@ -25,6 +27,7 @@ package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .rejected(let error): error.description
+        case .paused: "a read has paused"
         case .file(let error): error.description
         case .impossibleKey(let count):
             "an entry of the log puts a key of \(count) bytes, which no etcd accepts from a client. The log is damaged: "

@@ -13,15 +13,18 @@
 // one writes. Its gets do. After step 2 no operation can be rejected any more, which makes the transaction atomic: it
 // is executed completely or not at all.
 //
-// IN ETCD    server/etcdserver/txn/txn.go: Txn, compareToPath, checkTxn, executeTxn.
-// READ NEXT  Answers.swift: from the result to the response.
+// A TRANSACTION WITHOUT WRITES takes the same steps, but in slices, at the revision at which it began.
+//
+// IN ETCD    server/etcdserver/txn/txn.go: Txn, checkTxn, executeTxn.
+// READ NEXT  Comparisons.swift: step 1.
 
 package import Backend
-import Bytes
+package import Bytes
 package import EtcdAPI
 package import Identifiers
-import Protobuf
+package import Protobuf
 import Trace
+package import Work
 
 /// The list of operations that the comparisons of a transaction have chosen.
 private struct Branch {
@@ -35,7 +38,46 @@ private struct Branch {
     /// Whether all comparisons are true.
     let succeeded: Bool
     let comparisonCount: Int
-    var operations: [Operation] = []
+    private(set) var operations: [Operation] = []
+
+    /// Takes the answers for this transaction and for those inside it.
+    init(of request: TxnRequest.View, _ answers: inout IndexingIterator<[Bool]>) {
+        succeeded = answers.next() == true
+        comparisonCount = request.compare.count
+        for operation in succeeded ? request.success : request.failure {
+            switch operation.request {
+            case .requestRange(let range): operations.append(.range(range))
+            case .requestPut(let put): operations.append(.put(put))
+            case .requestDeleteRange(let deletion): operations.append(.deleteRange(deletion))
+            case .requestTxn(let nested): operations.append(.txn(Branch(of: nested, &answers)))
+            case nil: break
+            }
+        }
+    }
+
+    var decision: TxnDecided {
+        TxnDecided(compares: comparisonCount, succeeded: succeeded, operations: operations.count)
+    }
+}
+
+/// A transaction without writes, and the state of the store that it sees.
+package final class ReadOnlyTxn {
+    let revision: Revision
+    let compacted: Revision
+    /// `request` points into this copy.
+    private let message: ByteSlice
+    fileprivate let request: TxnRequest.View
+    fileprivate var choice: Choice
+
+    package init(_ message: ByteView, in store: borrowing Store) throws(WireError) {
+        revision = store.revision
+        compacted = store.compacted
+        self.message = ByteSlice(copying: message)
+        request = try TxnRequest.View(decoding: self.message.view, levels: WireReader.storedDepthLimit)
+        choice = Choice(request, at: revision)
+    }
+
+    var heldBytes: Int { message.count }
 }
 
 extension Store {
@@ -44,23 +86,39 @@ extension Store {
         _ request: TxnRequest.View, in backend: inout Backend, hasLease: (LeaseID) -> Bool
     ) throws(StoreError) -> OperationResult {
         beginWrite()
-        let branch = try choose(request, from: backend)
-        operations.endComparisons(of: request)
+        var choice = Choice(request, at: revision)
+        var reader = try Reader(backend)
+        let branch = try choose(request, &choice, &reader)
         try checkPuts(of: branch, hasLease)
-        try checkRanges(of: branch)
+        try checkRanges(of: branch, between: compacted, and: revision)
         let result = try execute(branch, in: &backend)
         finishWrite()
         return result
     }
 
-    /// The error that executing the transaction would have now. Changes no key.
+    /// The same for a transaction without writes. Its comparisons may pause.
+    mutating func decide(_ txn: ReadOnlyTxn, _ reader: inout Reader) throws(StoreError) -> OperationResult {
+        operations.beginTransaction()
+        let branch = try choose(txn.request, &txn.choice, &reader)
+        try checkRanges(of: branch, between: txn.compacted, and: txn.revision)
+        defer { operations.endTransaction() }
+        return try describe(branch, of: txn)
+    }
+
+    /// The error that executing the transaction would have now. Nil if it has none, or if the budget is not enough to
+    /// find out. Changes no key.
     package mutating func rejection(
-        of request: TxnRequest.View, in backend: borrowing Backend, hasLease: (LeaseID) -> Bool
+        of request: TxnRequest.View, in backend: borrowing Backend, _ budget: inout Budget, hasLease: (LeaseID) -> Bool
     ) -> APIError? {
+        var (choice, tally) = (Choice(request, at: revision), Tally())
+        var unused = ByteBuffer()
+        operations.beginTransaction()
         do throws(StoreError) {
-            let branch = try choose(request, from: backend)
-            try checkPuts(of: branch, hasLease)
-            try checkRanges(of: branch)
+            _ = try Reader.runSlice(on: backend, &budget, &tally, into: &unused) { (reader) throws(StoreError) in
+                let branch = try choose(request, &choice, &reader)
+                try checkPuts(of: branch, hasLease)
+                try checkRanges(of: branch, between: compacted, and: revision)
+            }
         } catch { if case .rejected(let rejection) = error { return rejection } }
         return nil
     }
@@ -82,67 +140,14 @@ extension Store {
 
     // MARK: 1. Choose
 
-    private mutating func choose(_ request: TxnRequest.View, from backend: borrowing Backend) throws(StoreError)
-        -> Branch
-    {
-        var succeeded = true
-        for compare in request.compare where succeeded {
-            operations.countGet()
-            succeeded = try holds(compare, from: backend)
-            if trace.isOn { report(compare, holds: succeeded, from: backend) }
-        }
-        var branch = Branch(succeeded: succeeded, comparisonCount: request.compare.count)
-        for operation in succeeded ? request.success : request.failure {
-            switch operation.request {
-            case .requestRange(let range): branch.operations.append(.range(range))
-            case .requestPut(let put): branch.operations.append(.put(put))
-            case .requestDeleteRange(let deletion): branch.operations.append(.deleteRange(deletion))
-            case .requestTxn(let nested): branch.operations.append(.txn(try choose(nested, from: backend)))
-            case nil: break
-            }
-        }
-        return branch
-    }
-
-    /// A comparison of a range must be true for every key in it. A range without keys counts as one missing key.
-    private func holds(_ compare: Compare.View, from backend: borrowing Backend) throws(StoreError) -> Bool {
-        var result: Bool?
-        try index.forEachRow(from: compare.key, to: RangeEnd(compare.rangeEnd)) { (row) throws(StoreError) in
-            if let found = index.table.find(row, at: revision.rawValue) {
-                result = try holds(compare, for: found, from: backend)
-            }
-            return result != false
-        }
-        if let result { return result }
-        return try holds(compare, for: nil, from: backend)
-    }
-
-    /// The version, revisions and lease of a missing key count as 0. A comparison of its value is always false.
-    private func holds(
-        _ compare: Compare.View, for found: FoundChange?, from backend: borrowing Backend
-    ) throws(StoreError) -> Bool {
-        var (actual, wanted): (Int64, Int64) = (0, 0)
-        switch compare.target {
-        case .value:
-            guard let found else { return false }
-            var wanted = ByteView()
-            if case .value(let value) = compare.targetUnion { wanted = value }
-            return compare.result.holds(between: try pair(found, from: backend).value, wanted)
-        case .version:
-            actual = found?.version ?? 0
-            if case .version(let number) = compare.targetUnion { wanted = number }
-        case .create:
-            actual = found?.created ?? 0
-            if case .createRevision(let number) = compare.targetUnion { wanted = number.rawValue }
-        case .mod:
-            actual = found?.main ?? 0
-            if case .modRevision(let number) = compare.targetUnion { wanted = number.rawValue }
-        case .lease:
-            if let found, found.detail.hasLease { actual = try pair(found, from: backend).lease.rawValue }
-            if case .lease(let number) = compare.targetUnion { wanted = number.rawValue }
-        case .unrecognized: break
-        }
-        return compare.result.holds(between: actual, wanted)
+    private mutating func choose(
+        _ request: TxnRequest.View, _ choice: inout Choice, _ reader: inout Reader
+    ) throws(StoreError) -> Branch {
+        try choice.evaluate(in: self, &reader)
+        operations.countGet(choice.count)
+        operations.endComparisons(of: request)
+        var answers = choice.answers.makeIterator()
+        return Branch(of: request, &answers)
     }
 
     // MARK: 2. Check
@@ -161,7 +166,8 @@ extension Store {
         }
     }
 
-    private func checkRanges(of branch: Branch) throws(StoreError) {
+    private func checkRanges(of branch: Branch, between compacted: Revision, and revision: Revision) throws(StoreError)
+    {
         for operation in branch.operations {
             switch operation {
             case .range(let range) where range.revision != .zero:
@@ -169,7 +175,7 @@ extension Store {
                 // Outside of a transaction, a negative revision means the newest one. Here it counts as compacted,
                 // except for -1 before the first compaction.
                 if range.revision < compacted { throw .rejected(.compacted) }
-            case .txn(let nested): try checkRanges(of: nested)
+            case .txn(let nested): try checkRanges(of: nested, between: compacted, and: revision)
             case .range, .put, .deleteRange: break
             }
         }
@@ -178,9 +184,7 @@ extension Store {
     // MARK: 3. Execute
 
     private mutating func execute(_ branch: Branch, in backend: inout Backend) throws(StoreError) -> OperationResult {
-        trace.emit(
-            TxnDecided(
-                compares: branch.comparisonCount, succeeded: branch.succeeded, operations: branch.operations.count))
+        trace.emit(branch.decision)
         var results: [OperationResult] = []
         for operation in branch.operations {
             switch operation {
@@ -200,18 +204,22 @@ extension Store {
         var plan = try RangePlan(range, current: revisionSoFar, compacted: compacted)
         // After a write of this transaction, the get sees the new revision, but only its changes so far.
         if plan.at == nextChange.main.rawValue { plan.sub = nextChange.sub }
-        return .range(at: revisionSoFar, RangeCursor(plan))
+        return .range(at: revisionSoFar, PlannedRange(plan))
     }
-}
 
-extension Compare.CompareResult {
-    fileprivate func holds<Value: Comparable>(between actual: Value, _ wanted: Value) -> Bool {
-        switch self {
-        case .equal: actual == wanted
-        case .notEqual: actual != wanted
-        case .greater: actual > wanted
-        case .less: actual < wanted
-        case .unrecognized: true
+    private mutating func describe(_ branch: Branch, of txn: ReadOnlyTxn) throws(StoreError) -> OperationResult {
+        trace.emit(branch.decision)
+        var results: [OperationResult] = []
+        for operation in branch.operations {
+            switch operation {
+            case .range(let range):
+                operations.countGet()
+                let plan = try RangePlan(range, current: txn.revision, compacted: txn.compacted)
+                results.append(.range(at: txn.revision, PlannedRange(plan)))
+            case .txn(let nested): results.append(try describe(nested, of: txn))
+            case .put, .deleteRange: preconditionFailure("only an entry of the log may change the store")
+            }
         }
+        return .txn(at: txn.revision, succeeded: branch.succeeded, results)
     }
 }

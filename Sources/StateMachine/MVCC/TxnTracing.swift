@@ -7,7 +7,6 @@
 //
 // READ NEXT  StoreTracing.swift: the other trace events of the store.
 
-import Backend
 package import Bytes
 package import EtcdAPI
 import Identifiers
@@ -17,11 +16,11 @@ import Trace
 extension Store {
     /// Reports a comparison with its result.
     @inline(never)
-    func report(_ compare: Compare.View, holds: Bool, from backend: borrowing Backend) {
+    func report(_ compare: Compare.View, holds: Bool, at revision: Int64, _ reader: inout Reader) {
         guard let property = TraceProperty(compare.target), let relation = TraceRelation(compare.result) else { return }
         var actual: TraceOperand?
-        if compare.rangeEnd.isEmpty, let found = index.find(compare.key, at: revision.rawValue) {
-            guard let pair = try? pair(found, from: backend) else { return }
+        if compare.rangeEnd.isEmpty, let found = index.find(compare.key, at: revision) {
+            guard let pair = try? reader.uncountedPair(found) else { return }
             actual = TraceOperand(property, of: pair)
         }
         trace.emit(

@@ -4,13 +4,13 @@
 // (Member/Writes/Job.swift), and needs to know beforehand which ones they are:
 //
 //     command                           grows with
-//     deletion, transaction             the keys in its ranges (MVCC/Costs.swift)
+//     deletion, transaction that writes the keys in its ranges (MVCC/Costs.swift)
 //     revocation of a lease             the keys of the lease
 //     put or transaction with a lease   the same, if the user needs a permission for them (AuthRules.swift)
 //     most commands about users         all users and roles
 //     enabling or disabling auth        also all leases and their keys (LeaseOutlines.swift)
 //
-// READ NEXT  KeyReads.swift
+// READ NEXT  StateRestore.swift
 
 import Auth
 import Backend
@@ -35,6 +35,7 @@ extension StateMachine {
         case .deleteRange: store.estimate(try command.view(DeleteRangeRequest.View.self), &budget)
         case .txn:
             let txn = try command.view(TxnRequest.View.self)
+            guard RequestCheck.hasWrite(txn) else { return }
             store.estimate(txn, &budget)
             if auth.isEnabled { estimateChecks(of: txn.leases, for: command.caller, &budget) }
         case .leaseRevoke:

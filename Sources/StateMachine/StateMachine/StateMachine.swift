@@ -58,8 +58,9 @@ package struct StateMachine: ~Copyable {
 
     /// The result of a command.
     package enum Outcome {
-        /// The command was applied. A put, a deletion and a transaction have a result, from which their response can be
-        /// written (MVCC/Responses/Answers.swift). The response to any other command was appended to the buffer.
+        /// The command was applied. One that can change keys has a result, from which its response can be written
+        /// (MVCC/Responses/OperationResult.swift). A transaction without writes is left to the member whose client
+        /// waits for it. The response to any other command was appended to the buffer.
         case applied(OperationResult? = nil)
         /// The command is not possible. Every member rejects it in the same way.
         case rejected(APIError)
@@ -105,6 +106,7 @@ package struct StateMachine: ~Copyable {
             }
         case .txn:
             let txn = try command.view(TxnRequest.View.self)
+            guard RequestCheck.hasWrite(txn) else { break }
             return try writing { (state) throws(StoreError) in
                 try state.store.txn(txn, in: &state.backend, hasLease: { state.leases.contains($0) })
             }
@@ -177,7 +179,7 @@ package struct StateMachine: ~Copyable {
             switch error {
             case .rejected(let rejection): return .rejected(rejection)
             case .impossibleKey: throw StopReason(error.description)
-            case .file, .damaged: throw StopReason("the database cannot be read or changed: \(error)")
+            case .file, .damaged, .paused: throw StopReason("the database cannot be read or changed: \(error)")
             }
         }
     }

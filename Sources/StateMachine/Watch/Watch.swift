@@ -139,6 +139,10 @@ package struct WatchHub: ~Copyable {
     package internal(set) var sentEvents = 0
     /// How many of them the clients have not taken yet.
     package internal(set) var pendingEvents = 0
+    /// The events of a large revision that are encoded, but not sent yet.
+    package var collectedBytes: Int { largeRevision?.byteCount ?? 0 }
+    /// The watchers that are in the middle of it. They are not in `laggingCount`.
+    package var readingCount: Int { readers.count { watchers[$0.watcher].state == .reading } }
     package var streamCount: Int { streamRows.count }
 
     /// The memory allocated for watchers and ranges. The system may not have provided all of it yet.
@@ -153,6 +157,8 @@ package struct WatchHub: ~Copyable {
     /// The lagging watchers that were chosen for the next slice of history, and their streams.
     var readers: [WatchReader] = []
     var turns: [UInt32] = []
+    /// The revision that these readers are in the middle of, if it needs several calls.
+    var largeRevision: LargeRevision?
     /// The responses that the caller has not taken yet, in the order in which it must send them.
     package var replies = Queue<WatchReply>()
     /// The revision of a store that has replaced the old one, until `notify` has made the watchers lagging.
@@ -231,7 +237,7 @@ package struct WatchHub: ~Copyable {
     // MARK: Time
 
     /// Whether to call `catchUp`.
-    package var hasWork: Bool { !waiting.isEmpty && eventBytes <= limits.totalBytes }
+    package var hasWork: Bool { largeRevision != nil || !waiting.isEmpty && eventBytes <= limits.totalBytes }
 
     /// Whether to call `advance` again at once.
     package var isSendingProgress: Bool { progress != nil }

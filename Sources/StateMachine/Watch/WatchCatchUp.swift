@@ -18,11 +18,11 @@
 // eventually begins a slice.
 //
 // SIZE OF A SLICE. A slice ends at the end of a revision, because the events of one revision must be sent together. If
-// its first revision alone is expensive, the member calls `catchUp` again on another thread (Work.swift).
+// its first revision alone is too large, it takes several calls of `catchUp`.
 //
 // COST     About half a millisecond per slice: a scan of the leaves, and a lookup for each change.
 // IN ETCD    server/storage/mvcc/watchable_store.go: syncWatchers.
-// READ NEXT  WatchReplies.swift: encoding the responses.
+// READ NEXT  WatchLargeRevision.swift: a revision that needs several calls.
 
 package import Backend
 import Bytes
@@ -49,8 +49,7 @@ extension WatchHub {
     /// Reads one slice of history and sends the events to the watchers that take part. Call it while `hasWork` is true,
     /// and only when `notify` has finished, because a watcher may become synced only at the newest revision.
     ///
-    /// The first revision may cost up to `limit`. If it is expensive, the next call of the hub must be this one again,
-    /// with a higher limit.
+    /// A revision that costs more than `limit` is a slice of its own, and is read in several calls.
     package mutating func catchUp(
         _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, _ budget: inout Budget,
         limit: Int
@@ -59,10 +58,12 @@ extension WatchHub {
         if readers.isEmpty { gatherReaders(store, header, span: budget.limit) }
         var batch = exchange(&self.batch, with: EventBatch())
         defer { self.batch = batch.emptied() }
-        if !readers.isEmpty {
-            guard let end = try read(&batch, store, backend, &budget, limit: limit) else { return .expensive }
+        if largeRevision != nil {
+            try continueLargeRevision(&batch, store, backend, header, &budget)
+        } else if !readers.isEmpty, let end = try read(&batch, store, backend, &budget, limit: limit) {
             sendToReaders(&batch, upTo: end, header)
         }
+        guard largeRevision == nil else { return .unfinished }
         // The stream that began the slice goes to the end of the queue, so that another one begins the next slice.
         for stream in turns.dropFirst() { endTurn(stream) }
         if let first = turns.first { endTurn(first) }
@@ -74,7 +75,7 @@ extension WatchHub {
     /// `isWaiting` remained true, so that no other code could add the stream earlier.
     private mutating func endTurn(_ stream: UInt32) {
         streams[stream].isWaiting = false
-        wait(stream)
+        if streams[stream].isOpen { wait(stream) } else { freeStreams.append(stream) }
     }
 
     // MARK: Choosing the readers
@@ -87,8 +88,7 @@ extension WatchHub {
         var examinations = limits.readersInSlice * 4
         while readers.count < limits.readersInSlice, examinations > 0, let stream = waiting.popFirst() {
             guard streams[stream].isOpen else {
-                streams[stream].isWaiting = false
-                freeStreams.append(stream)
+                endTurn(stream)
                 continue
             }
             examinations -= 1
@@ -127,12 +127,11 @@ extension WatchHub {
     // MARK: Reading
 
     /// Reads until the slice is full. Returns the first revision that was not read, or nil if the first one costs more
-    /// than `limit`.
+    /// than `limit`, and has become `largeRevision`.
     private mutating func read(
         _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend, _ budget: inout Budget,
         limit: Int
     ) throws(StoreError) -> Revision? {
-        readers = readers.map { WatchReader(watcher: $0.watcher) }
         var history = try History(backend, from: watchers[readers[0].watcher].next)
         let start = budget.spent
         while history.isValid {
@@ -141,9 +140,10 @@ extension WatchHub {
             while let change = try history.nextChange(upTo: revision) {
                 try findReaders(of: change, &batch, store, backend, &budget)
                 guard budget.spent - spent >= limit else { continue }
-                // An expensive revision gets a slice of its own.
                 batch.hits.removeSubrange(hits...)
-                return spent > start ? revision : nil
+                if spent > start { return revision }
+                largeRevision = LargeRevision(revision, readers: readers.count, compacted: store.compacted)
+                return nil
             }
         }
         return notified.next
@@ -152,17 +152,18 @@ extension WatchHub {
     /// Finds the ranges that contain a key, or at least those that have readers.
     private func findRanges(containing key: ByteView, _ found: inout [UInt32], _ budget: inout Budget) {
         let isComplete = ranges.gather(containing: key, limit: limits.readersInSlice, into: &found)
-        budget.spend(1 + found.count / 4)
+        budget.spend(1 + found.count / 4, bytes: key.count)
         if isComplete { return }
-        // There are more ranges than readers. The first reader of each range adds it.
+        // Too many ranges contain the key, so test those of the readers instead, each range once.
         found = readers.compactMap { reader in
+            guard watchers[reader.watcher].state == .reading else { return nil }
             let range = watchers[reader.watcher].range
             return ranges.rows[range].reading.first == reader.watcher && ranges.contains(range, key) ? range : nil
         }
     }
 
     /// Finds the readers that receive a change.
-    private mutating func findReaders(
+    mutating func findReaders(
         of change: WatchChange, _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend,
         _ budget: inout Budget
     ) throws(StoreError) {
@@ -173,7 +174,8 @@ extension WatchHub {
             while slot != WatchList.none {
                 let (watcher, reader) = (watchers[slot], Int(watchers[slot].reader))
                 slot = watcher.after
-                guard change.revision >= watcher.next, takes(change.revision, reader) else { continue }
+                guard change.revision >= watcher.next, !readers[reader].isPostponed, takes(change.revision, reader)
+                else { continue }
                 guard !watcher.options.drops(isDelete: change.isDelete) else { continue }
                 // The first reader is never postponed, so every slice makes progress.
                 if reader > 0, batch.hits.count >= limits.eventsInBatch {
@@ -181,7 +183,7 @@ extension WatchHub {
                     continue
                 }
                 batch.hits.append(EventBatch.hit(UInt32(reader), change: batch.changes.count))
-                if watcher.options.contains(.previous) { try change.lookBack(store, backend) }
+                if watcher.options.contains(.previous) { try change.lookBack(store, backend, &budget) }
             }
         }
         batch.keepIfHit(change)
@@ -213,29 +215,28 @@ extension WatchHub {
     ) {
         batch.hits.sort()
         var start = 0
-        for index in readers.indices {
-            let reader = readers[index]
-            leaveList(reader.watcher)
-            var isSent = !reader.isPostponed
-            if start < batch.hits.count, EventBatch.receiver(batch.hits[start]) == UInt32(index) {
-                let groupEnd = batch.endOfGroup(from: start)
-                isSent = isSent && hasCapacity(watchers[reader.watcher].stream)
-                if isSent {
-                    send(reader.watcher, start..<groupEnd, of: batch, notified, header)
-                }
-                start = groupEnd
+        dismissReaders(upTo: end) { [batch] hub, reader in
+            while start < batch.hits.count, EventBatch.receiver(batch.hits[start]) < UInt32(reader) { start += 1 }
+            guard start < batch.hits.count, EventBatch.receiver(batch.hits[start]) == UInt32(reader) else {
+                return true
             }
-            finishReading(reader, upTo: isSent ? end : nil)
+            let slot = hub.readers[reader].watcher
+            guard hub.hasCapacity(hub.watchers[slot].stream) else { return false }
+            hub.send(slot, start..<batch.endOfGroup(from: start), of: batch, hub.notified, header)
+            return true
         }
     }
 
-    /// Updates `next` of a reader and makes it synced if it has received everything. If `end` is nil, its events
-    /// could not be sent.
-    private mutating func finishReading(_ reader: WatchReader, upTo end: Revision?) {
-        if let end {
-            watchers[reader.watcher].next = max(watchers[reader.watcher].next, min(reader.full ?? end, end))
+    /// Ends the slice for the readers that have not been cancelled. If `send` has given a reader all its events, its
+    /// `next` moves to `end`.
+    mutating func dismissReaders(upTo end: Revision?, send: (inout WatchHub, _ reader: Int) -> Bool) {
+        for (index, reader) in readers.enumerated() where watchers[reader.watcher].state == .reading {
+            leaveList(reader.watcher)
+            if let end, !reader.isPostponed, send(&self, index) {
+                watchers[reader.watcher].next = max(watchers[reader.watcher].next, min(reader.full ?? end, end))
+            }
+            finishReading(reader.watcher)
         }
-        finishReading(reader.watcher)
     }
 
     /// Makes a watcher synced if its `next` is in the future. Otherwise it continues to lag.

@@ -20,7 +20,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
-import Work
+internal import Work
 
 /// One change of one key. It contains views of the tree's pages, so it is valid only until the backend changes.
 struct WatchChange {
@@ -50,11 +50,13 @@ struct WatchChange {
     var byteCount: Int { value.count + previous.count }
 
     /// Looks up the previous value, once. Call it when a watcher needs it.
-    mutating func lookBack(_ store: borrowing Store, _ backend: borrowing Backend) throws(StoreError) {
+    mutating func lookBack(
+        _ store: borrowing Store, _ backend: borrowing Backend, _ budget: inout Budget
+    ) throws(StoreError) {
         guard !hasLookedBack else { return }
         hasLookedBack = true
         guard !isCreation, revision.previous >= store.compacted else { return }
-        previous = try store.keyValue(key, at: revision.previous, in: backend) ?? ByteView()
+        previous = try store.keyValue(key, at: revision.previous, in: backend, &budget) ?? ByteView()
     }
 }
 

@@ -5,7 +5,7 @@
 // with a simple model.
 //
 // COST     Examines every watcher, stream and range, so it is only for tests.
-// This is the last file of the module. Member/Requests/Watching.swift calls the hub.
+// This is the last file of the module. Member/Reads/Watching.swift calls the hub.
 
 import Bytes
 import Containers
@@ -31,7 +31,7 @@ extension WatchHub {
         precondition(alive == watcherCount, "Watch-W3: \(alive) watchers, counted \(watcherCount)")
         precondition(lagging == laggingCount, "Watch-W2: \(lagging) watchers lag, counted \(laggingCount)")
         checkStreams()
-        precondition(reading == readers.count, "Watch-W3: \(reading) watchers are still reading")
+        precondition(reading == readingCount, "Watch-W3: \(reading) watchers are still reading")
         checkRanges(reading)
     }
 

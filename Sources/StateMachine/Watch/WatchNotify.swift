@@ -65,7 +65,7 @@ extension WatchHub {
         batch.removeChanges()
         while !cost.isSpent, var change = try history.nextChange(upTo: revision) {
             _ = ranges.gather(containing: change.key, limit: cost.left, into: &batch.found)
-            cost.spend(1 + batch.found.count)
+            cost.spend(1 + batch.found.count, bytes: change.key.count)
             for range in batch.found {
                 var next = ranges.rows[range].synced.first
                 while next != WatchList.none, !cost.isSpent {
@@ -78,7 +78,7 @@ extension WatchHub {
                         continue
                     }
                     batch.hits.append(EventBatch.hit(slot, change: batch.changes.count))
-                    if watcher.options.contains(.previous) { try change.lookBack(store, backend) }
+                    if watcher.options.contains(.previous) { try change.lookBack(store, backend, &cost) }
                     cost.spend(0, bytes: change.byteCount)
                 }
             }

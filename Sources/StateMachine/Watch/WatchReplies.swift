@@ -89,28 +89,26 @@ private struct EventsResponse: WireEncodable {
     var hits: ArraySlice<UInt64>
     var isFragment = false
 
+    var head: ResponseHead { ResponseHead(header: header, watchID: watchID, isFragment: isFragment) }
+
     private func event(_ hit: UInt64) -> EncodedEvent {
         EncodedEvent(change: changes[EventBatch.change(hit)], withPrevious: withPrevious)
     }
 
     func measure(into size: inout WireSize) {
-        size.required(1, header)
-        size.field(2, watchID)
-        size.field(7, isFragment)
+        head.measure(into: &size)
         for hit in hits { size.required(11, event(hit)) }
     }
 
     func write(to writer: inout WireWriter) {
         for hit in hits.reversed() { writer.required(11, event(hit)) }
-        writer.field(7, isFragment)
-        writer.field(2, watchID)
-        writer.required(1, header)
+        head.write(to: &writer)
     }
 
     /// The same bytes in parts, for a response that may have hundreds of megabytes.
     var parts: ReplyParts {
         let parts = ReplyParts()
-        ResponseHead(header: header, watchID: watchID, isFragment: isFragment).encode(into: &parts.bytes)
+        head.encode(into: &parts.bytes)
         for hit in hits {
             EventField(event: event(hit)).encode(into: &parts.bytes)
             parts.endPart()
@@ -138,39 +136,85 @@ private struct EventsResponse: WireEncodable {
     }
 }
 
+/// The encoded events of a response that is collected in several slices (WatchLargeRevision.swift).
+final class CollectedEvents {
+    /// One for each fragment.
+    fileprivate var messages: [(events: ReplyParts, count: Int)] = []
+}
+
 extension WatchHub {
+    /// Encodes one more event, and returns its size.
+    func add(_ change: WatchChange, to response: CollectedEvents, of watcher: Watcher, _ header: HeaderFields) -> Int {
+        let field = EventField(event: EncodedEvent(change: change, withPrevious: watcher.options.contains(.previous)))
+        let head = ResponseHead(header: header.response(at: notified), watchID: watcher.id, isFragment: true)
+        let (size, limit) = (field.encodedSize, watcher.options.contains(.fragment) ? limits.fragmentBytes : .max)
+        if response.messages.last.map({ head.encodedSize + $0.events.byteCount + size >= limit }) ?? true {
+            response.messages.append((ReplyParts(), 0))
+        }
+        let last = response.messages.count - 1
+        field.encode(into: &response.messages[last].events.bytes)
+        response.messages[last].events.endPart()
+        response.messages[last].count += 1
+        return size
+    }
+
+    /// Returns false if the watcher's stream cannot take the events now.
+    mutating func send(_ response: CollectedEvents, to slot: UInt32, _ header: HeaderFields) -> Bool {
+        guard response.messages.isEmpty || hasCapacity(watchers[slot].stream) else { return false }
+        for (index, (events, count)) in response.messages.enumerated() {
+            let isFragment = index < response.messages.count - 1
+            let head = ResponseHead(
+                header: header.response(at: notified), watchID: watchers[slot].id, isFragment: isFragment)
+            events.prepend(head.encoded())
+            let size = events.byteCount
+            var whole = ByteBuffer()
+            if size <= limits.longReplyBytes { events.takeAll(into: &whole) }
+            send(whole.isEmpty ? .long(events) : .short(whole.slice()), byteCount: size, events: count, head, to: slot)
+        }
+        return true
+    }
+
     /// Sends a watcher the changes in `hits`, in one response or in several fragments.
     mutating func send(
         _ slot: UInt32, _ hits: Range<Int>, of batch: EventBatch, _ revision: Revision,
         _ header: HeaderFields
     ) {
         let watcher = watchers[slot]
-        watchers[slot].options.insert(.hasResponse)
-        sentEvents += hits.count
-        pendingEvents += hits.count
-        streams[watcher.stream].outstandingEvents += hits.count
         var response = EventsResponse(
             header: header.response(at: revision), watchID: watcher.id,
             withPrevious: watcher.options.contains(.previous), changes: batch.changes, hits: batch.hits[hits])
         let maySplit = watcher.options.contains(.fragment) && hits.count > 1
         guard maySplit, response.encodedSize >= limits.fragmentBytes else {
-            return send(response, to: watcher, revision)
+            return send(response, to: slot)
         }
         while !response.hits.isEmpty {
-            send(response.takeFragment(limit: limits.fragmentBytes), to: watcher, revision)
+            send(response.takeFragment(limit: limits.fragmentBytes), to: slot)
         }
     }
 
-    private mutating func send(_ response: EventsResponse, to watcher: Watcher, _ revision: Revision) {
+    private mutating func send(_ response: EventsResponse, to slot: UInt32) {
         let size = response.encodedSize
-        add(size > limits.longReplyBytes ? .long(response.parts) : .short(response.encoded()), size, watcher.stream)
-        eventBytes += size
-        streams[watcher.stream].eventBytes += size
-        streams[watcher.stream].client.eventBytes += size
+        let message: WatchReply.Message =
+            size > limits.longReplyBytes ? .long(response.parts) : .short(response.encoded())
+        send(message, byteCount: size, events: response.hits.count, response.head, to: slot)
+    }
+
+    private mutating func send(
+        _ message: WatchReply.Message, byteCount: Int, events: Int, _ head: ResponseHead, to slot: UInt32
+    ) {
+        let stream = watchers[slot].stream
+        watchers[slot].options.insert(.hasResponse)
+        add(message, byteCount, stream)
+        sentEvents += events
+        pendingEvents += events
+        streams[stream].outstandingEvents += events
+        eventBytes += byteCount
+        streams[stream].eventBytes += byteCount
+        streams[stream].client.eventBytes += byteCount
         trace.emit(
             WatchEventsSent(
-                stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: revision,
-                events: response.hits.count, sizeBytes: size, fragment: response.isFragment))
+                stream: streams[stream].name.rawValue, watcher: Int(head.watchID), revision: head.header.revision,
+                events: events, sizeBytes: byteCount, fragment: head.isFragment))
     }
 
     /// Sends one response without events.

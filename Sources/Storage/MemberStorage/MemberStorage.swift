@@ -25,7 +25,7 @@
 // all log entries again whose effects are missing in the database.
 //
 // A MEMBER'S OWN SNAPSHOT replaces the beginning of its log, which can then be deleted. The member saves one only when
-// the database on disk contains the effects of all these entries (Member/Writes/PageBatches.swift).
+// the database on disk contains the effects of all these entries (Member/Maintenance/PageBatches.swift).
 //
 // A LEADER'S SNAPSHOT replaces both the log and the database. No single write can replace two files, so the record in
 // the log decides which of the two states is valid (`DataDirectory.keepDatabase`).

@@ -1,7 +1,8 @@
 // ExpensiveRequestTests.swift: a search for the request that keeps Raft waiting for the longest time.
 //
 // Raft waits during each turn of a member, so no turn may take long, whatever its clients ask for. A job may
-// (Member/Writes/Job.swift). To break this rule, the test generates requests of every call, measures the longest turn until
+// (Member/Writes/Job.swift), but other clients wait for it, so no read may need one. To break these rules, the test
+// generates requests of every call for keys with long histories and long values, measures the longest turn until
 // each one is finished, and changes the worst ones to make them worse:
 //
 //     choices  [ 3, 991, 17, 4, ... ]  --->  txn with 4 ranges, sorted by value ...  --->  longest turn 3.1 ms
@@ -22,7 +23,7 @@ import Bytes
 import EtcdAPI
 import Foundation
 import Identifiers
-import MVCC
+internal import MVCC
 import Member
 import MemoryShell
 import Protobuf
@@ -83,7 +84,7 @@ private struct Request {
 
     init(_ choices: inout Choices, keys: Int, revision: Revision) {
         let builder = { (choices: inout Choices) in Self.range(&choices, keys, revision) }
-        switch choices.below(18) {
+        switch choices.below(20) {
         case 0, 1:
             let range = builder(&choices)
             kind = .call(.range, range.encoded())
@@ -126,8 +127,28 @@ private struct Request {
             )
         case 15: (kind, name) = Self.call(.defragment, DefragmentRequest())
         case 16: (kind, name) = Self.call(.leaseKeepAlive, LeaseKeepAliveRequest(id: Self.lease(&choices)))
+        case 18, 19:
+            // 127 gets or comparisons of the keys with long histories or long values.
+            let (isGet, count) = (choices.once(in: 2), choices.pick([1, 127]))
+            var get = builder(&choices)
+            (get.key, get.rangeEnd) = choices.pick([(Searched.key(0), Searched.key(Searched.longCount)), ("k", "l")])
+            let compare = Compare(
+                result: .notEqual, target: .value, key: get.key,
+                targetUnion: .value(Searched.longValue(0).prefix(10_000)),
+                rangeEnd: get.rangeEnd)
+            var txn = TxnRequest(compare: Array(repeating: compare, count: isGet ? 0 : count))
+            txn.success = Array(repeating: RequestOp(request: .requestRange(get)), count: isGet ? min(count, 8) : 0)
+            if choices.once(in: 2) { txn = TxnRequest(success: [RequestOp(request: .requestTxn(txn))]) }
+            kind = .call(.txn, txn.encoded())
+            name = { "txn without writes: \(count) times \(isGet ? "get" : "compare") \(get)" }
         default: (kind, name) = Self.call(.rangeStream, builder(&choices))
         }
+    }
+
+    var isRead: Bool {
+        guard case .call(let method, let message) = kind else { return true }
+        if method == .txn { return (try? TxnRequest.View(decoding: message.view)).map(RequestCheck.hasWrite) == false }
+        return [.range, .rangeStream, .hash, .hashKV, .leaseTimeToLive, .leaseLeases].contains(method)
     }
 
     private static func call(_ method: Member.Method, _ message: some WireMessage) -> (Kind, () -> String) {
@@ -152,7 +173,8 @@ private struct Request {
         let range = end(&choices, of: key(&choices, keys))
         return RangeRequest(
             key: range.key, rangeEnd: range.end, limit: choices.pick([0, 0, 1, 1000]),
-            revision: choices.once(in: 3) ? Revision(rawValue: revision.rawValue - Int64(choices.below(100))) : .zero,
+            revision: choices.once(in: 3)
+                ? Revision(rawValue: revision.rawValue * Int64(1 + choices.below(100)) / 100) : .zero,
             sortOrder: choices.pick([.unordered, .ascend, .descend]),
             sortTarget: choices.pick([.key, .version, .create, .mod, .value, .value]),
             serializable: choices.once(in: 2),
@@ -231,12 +253,21 @@ private final class Searched {
     private(set) var longest = 0
     private(set) var mostWork = 0
     private(set) var turns = 0
+    /// The longest time that a short get of another client would have waited: for a turn, or for a job.
+    private(set) var longestWait = 0
+    private var jobs = 0
     private var request: UInt64 = 1_000_000
     private var isMeasuring = false
     /// Whether the last request has not been answered yet.
     private var isWaiting = false
 
     static func key(_ number: Int) -> ByteSlice { ByteSlice(utf8: "k" + String(10_000_000 + number)) }
+
+    /// The first keys have long values that differ only at their end, and the first four also have long histories.
+    static let longCount = 60
+    static func longValue(_ number: Int) -> ByteSlice {
+        ByteSlice([UInt8](repeating: 1, count: 100_000) + [UInt8(number * 37 % 256)])
+    }
 
     init(keys: Int, withUsers: Bool) throws {
         self.keys = keys
@@ -250,6 +281,11 @@ private final class Searched {
         shell.watch(
             1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "k", rangeEnd: "l", prevKV: true))))
         fill()
+        let busy = (0..<4).map { RequestOp(request: .requestPut(PutRequest(key: Self.key($0)))) }
+        for _ in 0..<keys / 10 { call(.txn, TxnRequest(success: busy).encoded()) }
+        for number in 0..<Self.longCount {
+            call(.put, PutRequest(key: Self.key(number), value: Self.longValue(number)).encoded())
+        }
         if withUsers { enableAuth() }
     }
 
@@ -301,6 +337,8 @@ private final class Searched {
 
     func execute(_ next: Request) {
         (longest, mostWork, turns, isMeasuring) = (0, 0, 0, true)
+        (longestWait, jobs) = (0, 0)
+        defer { #expect(jobs == 0 || !next.isRead, "a read needs a job: \(next.name().prefix(400))") }
         switch next.kind {
         case .call(let method, let message): call(method, message)
         case .watch(let watch):
@@ -340,6 +378,7 @@ private final class Searched {
         let time = Self.microseconds - start
         if isMeasuring {
             (longest, mostWork, turns) = (max(longest, time), max(mostWork, shell.member.lastTurnWork), turns + 1)
+            longestWait = max(longestWait, time)
         }
         precondition(!shell.member.hasFailed, "the member has stopped: \(shell.output.stopReason)")
     }
@@ -352,7 +391,9 @@ private final class Searched {
             if ticket > .zero { turn { $0.logDurable(ticket, into: &$1) } }
             for transaction in pages { turn { $0.pagesDurable(transaction, into: &$1) } }
             if let job {
+                let start = Self.microseconds
                 job.run()
+                (longestWait, jobs) = (max(longestWait, Self.microseconds - start), jobs + 1)
                 turn { $0.takeBack(job, into: &$1) }
             }
             if ticket > .zero || !pages.isEmpty || job != nil { continue }
@@ -370,8 +411,8 @@ private final class Searched {
                 shell.disks.write(shell.output.batches[place])
                 pages.append(shell.output.batches[place].transaction)
             case .watch(let stream, _, _), .watchLong(let stream, _): shell.member.watchDrained(stream)
-            case .reply, .replyLong, .piece(_, _, _, isLast: true), .reject, .malformed: isWaiting = false
-            case .replyPart(let id, _, _), .measured(let id, _, _), .piece(let id, _, _, _):
+            case .reply, .piece(_, _, _, isLast: true), .reject, .malformed: isWaiting = false
+            case .streamMessage(let id, _, _), .measured(let id, _, _), .piece(let id, _, _, _):
                 shell.member.continueStream(id)
             default: break
             }
@@ -400,13 +441,17 @@ struct ExpensiveRequestTests {
 
     /// What earlier searches have found: the first choices of each request.
     private static let known: [(name: String, choices: [UInt32])] = [
+        ("127 comparisons of all values", [18, 1, 1, 0, 3, 0, 1, 0, 0, 0, 1, 1, 0, 0, 1, 1]),
+        ("the same inside another transaction", [18, 1, 1, 0, 3, 0, 1, 0, 0, 0, 1, 1, 0, 0, 1, 0]),
+        ("long histories at an old revision", [18, 0, 1, 0, 3, 0, 0, 20, 0, 0, 0, 1, 1, 0, 0, 0, 1]),
+        ("long values, sorted by value", [18, 0, 1, 0, 3, 0, 1, 1, 4, 0, 0, 1, 0, 0, 0, 1]),
         ("delete all keys", [4, 0, 3, 1]),
         ("delete all keys, with their previous values", [4, 0, 3, 0]),
         ("revoke a lease with a third of the keys", [12, 0]),
         ("list the keys of that lease", [11, 0]),
         ("watch all keys from the beginning", [7, 0, 3, 1, 1, 5, 1, 1]),
         ("the same with previous values, in fragments", [7, 0, 3, 1, 1, 5, 0, 0]),
-        ("all keys at an old revision, sorted by value", [0, 0, 3, 0, 0, 50, 2, 4, 0, 1, 1, 0, 0]),
+        ("all keys at an old revision, sorted by value", [0, 0, 3, 0, 0, 98, 2, 4, 0, 1, 1, 0, 0]),
         ("a transaction with 120 comparisons and 120 operations", [2, 3, 3]),
         ("transactions inside each other with 10,000 puts", [3, 40, 2, 1, 0, 0]),
         ("the same with deletions", [3, 40, 2, 0, 0, 0]),
@@ -425,7 +470,9 @@ struct ExpensiveRequestTests {
             searched.execute(Request(&choices, keys: Self.keys, revision: searched.shell.member.revision))
             #expect(searched.mostWork <= Self.limit, "\(name)")
             if Self.seconds != nil {
-                print("\(name)\(withUsers ? ", with auth" : ""): longest turn \(searched.longest) us")
+                print(
+                    "\(name)\(withUsers ? ", with auth" : ""): longest turn \(searched.longest) us, a get waits \(searched.longestWait) us"
+                )
             }
             searched.fillIfNeeded()
         }
@@ -447,7 +494,8 @@ struct ExpensiveRequestTests {
             searched.execute(request)
             let cost = Self.seconds == nil ? searched.mostWork : searched.longest
             if worst.count == 10, cost <= worst[9].cost { continue }
-            let words = "\(searched.longest) us, work \(searched.mostWork), \(searched.turns) turns: "
+            let words =
+                "\(searched.longest) us, wait \(searched.longestWait) us, work \(searched.mostWork), \(searched.turns) turns: "
             worst.append(Found(choices: choices, cost: cost, words: words + request.name().prefix(400)))
             worst = Array(worst.sorted { $0.cost > $1.cost }.prefix(10))
         }

@@ -155,18 +155,76 @@ struct JobTests {
         #expect(follower.errors[read] == .leaderChanged)
     }
 
-    @Test("expensive comparisons of a transaction that only reads need a job, but no entry")
-    func comparisons() throws {
-        let shell = try FirstStepsTests.ready(Self.options)
-        for number in 100..<300 { shell.put("k\(number)", "v") }
+    @Test(
+        "a transaction without writes needs no job, and compares the keys as they were at its start",
+        arguments: [false, true])
+    func comparisons(isNested: Bool) throws {
+        var options = Self.options
+        (options.work.turn, options.work.slice) = (40, 10)
+        let shell = try FirstStepsTests.ready(options)
+        for number in 100..<400 { shell.put("k\(number)", "v") }
         shell.runUntilIdle()
         _ = shell.responses()
         let last = shell.member.lastEntry
         let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
-        let id = shell.send(.txn, TxnRequest(compare: [compare]))
+        let request = TxnRequest(
+            compare: [compare], success: isNested ? [RequestOp(request: .requestTxn(.init()))] : [])
+        let (id, cancelled, put) = (shell.send(.txn, request), shell.send(.txn, request), shell.put("k399", "other"))
+        shell.turn()
+        shell.syncLog()
+        shell.turn()
+        shell.member.cancel(cancelled)
+        shell.send(.compact, CompactionRequest(revision: 302))
         shell.runUntilIdle()
-        #expect(shell.responses() == ["#\(id.rawValue) txn yes, 0 at 201"])
-        #expect(shell.counts["job"] == 1 && shell.member.lastEntry == last)
+        shell.wait(milliseconds: 100)
+        shell.runUntilIdle()
+        let responses = shell.responses()
+        #expect(responses.first == "#\(put.rawValue) put at 302" && responses.count == 3)
+        #expect(responses.last == "#\(id.rawValue) txn yes, \(isNested ? 1 : 0) at 301")
+        let (isCompacting, entries) = (shell.member.isCompacting, shell.member.lastEntry - last)
+        #expect(shell.counts["job"] == nil && !isCompacting && entries == (isNested ? 4 : 2))
+    }
+
+    @Test("a watcher that catches up on a large deletion needs no job, and gets its events together")
+    func catchingUp() throws {
+        var options = Self.options
+        (options.work.turn, options.work.history) = (40, 10)
+        let shell = try FirstStepsTests.ready(options)
+        for number in 100..<400 { shell.put("k\(number)", "v") }
+        shell.send(.deleteRange, Self.deletion)
+        shell.runUntilIdle()
+        (shell.counts, shell.collected) = ([:], [])
+        for stream in [1, 2] as [UInt64] {
+            shell.member.openWatch(WatchStreamID(rawValue: stream))
+            let request = WatchCreateRequest(key: "k", rangeEnd: "l", startRevision: 302, prevKV: true)
+            shell.watch(stream, WatchRequest(requestUnion: .createRequest(request)))
+        }
+        for _ in 0..<3 { shell.turn() }
+        shell.member.closeWatch(WatchStreamID(rawValue: 1))
+        shell.put("k1", "later")
+        shell.runUntilIdle()
+        let (events, rule) = (shell.responses().filter { $0.contains("@") }, shell.member.brokenRule)
+        let deletions = (100..<400).map { " delete k\($0)@302" }.joined()
+        #expect(
+            events == ["watch 2/0" + deletions, "watch 2/0 put k1@303"] && shell.counts["job"] == nil && rule == nil)
+    }
+
+    @Test("what waits for a job times out, and a write that has timed out in the inbox never happens")
+    func deadlines() throws {
+        let shell = try FirstStepsTests.ready(Self.options)
+        let deletion = try leave(shell, shell.runUntilIdle)
+        shell.wait(milliseconds: 3_000)
+        let early = shell.put("a", "no")
+        shell.wait(milliseconds: 4_000)
+        #expect(shell.errors == [deletion: .timeout] && shell.member.jobMilliseconds == 7_000)
+        let late = shell.put("b", "yes")
+        shell.wait(milliseconds: 3_000)
+        #expect(shell.errors == [deletion: .timeout, early: .timeout])
+        _ = shell.responses()
+        shell.holdsJobs = false
+        shell.runUntilIdle()
+        let (keys, leftover) = (shell.member.existingKeyCount, shell.member.brokenRule ?? shell.member.leftover)
+        #expect(shell.responses() == ["#\(late.rawValue) put at 23"] && keys == 1 && leftover == nil)
     }
 
     @Test("clients and the trace see the same, whatever is expensive (Member-J1)")

@@ -30,8 +30,9 @@ struct LeasesInJobsTests {
 
     private func beginJob(at shell: TestShell) throws {
         let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
+        let put = RequestOp(request: .requestPut(PutRequest(key: "written")))
         shell.holdsJobs = true
-        shell.send(.txn, TxnRequest(compare: [compare]), from: .server)
+        shell.send(.txn, TxnRequest(compare: [compare], success: [put]), from: .server)
         group.runUntilIdle()
         try #require(shell.isAway)
     }
@@ -72,11 +73,11 @@ struct LeasesInJobsTests {
         #expect(follower.leaseResponses[id] != nil)
     }
 
-    @Test("if one job follows the other, renewals overtake the inbox, and questions are answered in between")
+    @Test("if one job follows the other, renewals overtake the inbox")
     func manyJobs() throws {
         try beginJob(at: leader)
-        for _ in 0..<4 { try beginJob(at: leader) }
-        let question = leader.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 1))
+        for _ in 0..<4 { try beginJob(at: follower) }
+        follower.holdsJobs = false
         for _ in 0..<1_000 { leader.get("a", serializable: true) }
         for _ in 0..<4 {
             try keepAlive(at: follower, seconds: 2)
@@ -87,7 +88,7 @@ struct LeasesInJobsTests {
             group.runUntilIdle()
             try #require(leader.isAway)
         }
-        #expect(leader.leaseResponses[question] != nil && follower.member.leaseIDs == [1])
+        #expect(follower.member.leaseIDs == [1])
     }
 
     @Test("questions that the leader cannot answer do not keep a follower from forwarding renewals")

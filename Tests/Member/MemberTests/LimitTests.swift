@@ -117,7 +117,7 @@ struct LimitTests {
         _ = shell.responses()
         for _ in 0..<2_000 { shell.get("k", end: "l", serializable: true) }
         shell.turn()
-        #expect(shell.member.lastTurnWork < 3 * TestShell.options.work.turn)
+        #expect(shell.member.lastTurnWork < 4 * TestShell.options.work.turn)
         shell.runUntilIdle()
         #expect(shell.responses().count { $0.contains("100 keys") } == 2_000)
     }

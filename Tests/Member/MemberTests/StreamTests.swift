@@ -25,7 +25,7 @@ struct StreamTests {
         shell.runUntilIdle()
         // Later changes are not visible to the stream.
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
-        for expected in 1...2 {
+        for expected in 1...3 {
             shell.runUntilIdle()
             #expect(shell.parts.count == expected && shell.parts.allSatisfy { $0.request == request })
             shell.member.continueStream(request)

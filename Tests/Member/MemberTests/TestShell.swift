@@ -132,11 +132,7 @@ final class TestShell {
             let response = output.bytes.view[from..<from + count]
             if methods[id.rawValue]?.isForLeases == true { leaseResponses[id] = ByteSlice(copying: response) }
             collected.append(words(id, response))
-        case .replyLong(let id, let place):
-            var whole = ByteBuffer()
-            output.longReplies[place].takeAll(into: &whole)
-            collected.append(words(id, whole.view))
-        case .replyPart(let id, let from, let count):
+        case .streamMessage(let id, let from, let count):
             parts.append((id, ByteSlice(copying: output.bytes.view[from..<from + count])))
         case .measured(let id, _, _): receive(ByteView(), of: id)
         case .piece(let id, let from, let count, let isLast):
@@ -157,7 +153,7 @@ final class TestShell {
             collected.append(words(stream, output.bytes.view[from..<from + count]))
         case .watchLong(let stream, let place):
             var whole = ByteBuffer()
-            output.longReplies[place].takeAll(into: &whole)
+            output.longEvents[place].takeAll(into: &whole)
             collected.append(words(stream, whole.view))
         case .releaseLog(let index): collected.append("release log up to \(index)")
         case .pinned(let id, let place): pinned.append((id, output.versions[place]))

@@ -51,41 +51,27 @@ struct WaitingReadTests {
         Compare(result: .equal, target: .value, key: "b", targetUnion: .value("secret"))
     ])
 
-    /// Every transaction needs a job.
+    /// Every write needs a job.
     private static var expensive: Member.Options {
         var options = TestShell.options
         options.work.expensive = 1
         return options
     }
 
-    @Test("transactions that wait for a job", arguments: Loss.allCases)
+    @Test("a transaction in slices compares the state at which it was checked", arguments: Loss.allCases)
     func transactions(_ loss: Loss) throws {
-        let shell = try FirstStepsTests.ready(Self.expensive)
+        var options = TestShell.options
+        (options.work.turn, options.work.slice) = (20, 2)
+        let shell = try FirstStepsTests.ready(options)
         let alice = try Self.logIn(at: shell, shell.runUntilIdle)
-        let ids = (0..<100).map { _ in shell.send(.txn, Self.guess, from: alice) }
+        var slow = Self.guess
+        slow.compare.insert(contentsOf: Array(repeating: Compare(key: "b"), count: 100), at: 0)
+        let ids = (0..<20).map { _ in shell.send(.txn, slow, from: alice) }
         loss.begin(at: shell)
-        for _ in 0..<20 {
-            shell.turn()
-            shell.syncLog()
-        }
         shell.send(.put, Self.secret, from: .server)
         shell.runUntilIdle()
-        #expect(!shell.responses().contains { $0.contains("txn yes") })
-        #expect(shell.errors[ids[0]] == nil && shell.errors[ids[99]] == loss.error)
-    }
-
-    @Test("transactions without a user that wait while auth is enabled")
-    func enabling() throws {
-        let shell = try FirstStepsTests.ready(Self.expensive)
-        let ids = (0..<100).map { _ in shell.send(.txn, Self.guess) }
-        CallerTests.addUsers(at: shell) {
-            while !shell.member.checksUsers {
-                shell.turn()
-                shell.syncLog()
-            }
-        }
-        shell.runUntilIdle()
-        #expect(shell.errors[ids[99]] == .userEmpty)
+        let responses = shell.responses()
+        #expect(responses.suffix(ids.count).allSatisfy { $0.hasSuffix("txn no, 0 at 1") }, "\(responses)")
     }
 
     @Test("reads that wait for a ReadIndex", arguments: Loss.allCases)

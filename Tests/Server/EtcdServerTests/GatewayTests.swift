@@ -119,7 +119,7 @@ extension Processes {
             let isType = { (line: Substring) in line.hasPrefix("# TYPE") }
             #expect(lines(ours, isType).count > 20)
             let onlyOurs = [
-                "etcd_server_long_turns_total", "etcd_server_client_memory_",
+                "etcd_server_long_turns_total", "etcd_server_job_seconds", "etcd_server_client_memory_",
                 // Those of etcd 3.6 and 3.7, which test_newer_releases.py compares.
                 "etcd_network_known_peers", "etcd_server_feature_enabled", "etcd_server_range_duration_",
                 "etcd_server_request_duration_", "etcd_debugging_server_watch_send_loop_",

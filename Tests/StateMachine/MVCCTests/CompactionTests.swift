@@ -9,7 +9,6 @@ import Protobuf
 import RandomGenerator
 import RawClient
 import Testing
-import Work
 
 @Suite("Compaction")
 struct CompactionTests {
@@ -134,19 +133,14 @@ struct CompactionTests {
         for number in 0..<30 { try fixture.put("k\(number % 10)", "\(number)") }
         let request = RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: 20)
         let expected = try fixture.range(request).kvs
-        let bytes = request.encoded()
-        let view = try RangeRequest.View(decoding: bytes.view)
-        var buffer = ByteBuffer()
-        var slice = Budget(2)
-        let started = try fixture.store.range(view, fixture.header, from: fixture.backend, &slice, into: &buffer)
-        let cursor = try #require(started)
-        #expect(buffer.count == 0)
+        let cursor = try fixture.begin(request)
+        #expect(try !fixture.runSlice(cursor, budget: 2))
         try fixture.beginCompaction(25)
         #expect(try rejection { _ = try fixture.range(request) } == .compacted)
         for _ in 0..<20 { try fixture.compactionStep() }
         #expect(fixture.store.isCompacting && fixture.store.isCompactionWaiting)
         while try !fixture.runSlice(cursor, budget: 1) {}
-        let reply = try fixture.wholeReply(of: cursor)
+        let reply = cursor.bytes.slice()
         #expect(try RangeResponse(decoding: reply).kvs == expected)
         #expect(fixture.store.isCompactionWaiting == false)
         while fixture.store.isCompacting { try fixture.compactionStep() }
@@ -158,29 +152,21 @@ struct CompactionTests {
         #expect(fixture.store.olderChangeCount == 0)
     }
 
-    @Test("the pieces of a stream are the same pairs as the response, and only the last has the count")
-    func stream() throws {
+    @Test("an old revision of a key is found in few steps, also after many compactions")
+    func longHistory() throws {
         let fixture = try Fixture()
-        for number in 0..<25 { try fixture.put("k\(number)", "\(number)") }
-        let request = RangeRequest(key: "k", rangeEnd: "l", limit: 20)
-        let whole = try fixture.range(request)
-        let bytes = request.encoded()
-        let view = try RangeRequest.View(decoding: bytes.view)
-        let cursor = try fixture.store.openRange(streaming: view)
-        var pieces: [RangeResponse] = []
-        var isDone = false
-        while !isDone {
-            var slice = Budget(4)
-            isDone = try fixture.store.runSlice(cursor, from: fixture.backend, &slice) == .finished
-            var buffer = ByteBuffer()
-            cursor.takePiece(header: isDone ? whole.header : nil, into: &buffer)
-            guard !buffer.isEmpty else { continue }
-            pieces.append(try #require(try RangeStreamResponse(decoding: buffer.slice()).rangeResponse))
+        var random = RandomGenerator(seed: 1)
+        for round in 1...20 {
+            for _ in 0..<300 { try fixture.put("busy", "\(fixture.store.revision.next)") }
+            let oldest = max(2, fixture.store.compacted.rawValue + Int64(1 + random.roll(round * 10)))
+            try fixture.compact(oldest)
+            for revision in stride(from: oldest, through: fixture.store.revision.rawValue, by: 97) {
+                let receiver = try fixture.begin(RangeRequest(key: "busy", revision: Revision(rawValue: revision)))
+                #expect(try fixture.runSlice(receiver, budget: 1000) && receiver.work[0] < 10)
+                let bytes = receiver.bytes.slice()
+                #expect(try RangeResponse(decoding: bytes).kvs.first?.value.lossyText == "\(revision)")
+            }
         }
-        #expect(pieces.count > 3)
-        #expect(pieces.flatMap(\.kvs) == whole.kvs)
-        for piece in pieces.dropLast() { #expect(piece.header == nil && piece.count == 0 && !piece.more) }
-        #expect(pieces.last?.header == whole.header && pieces.last?.count == 25 && pieces.last?.more == true)
     }
 
     @Test("after many insertions and deletions, order and history are still correct", .needsOptimizer)

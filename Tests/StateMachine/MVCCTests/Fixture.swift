@@ -31,6 +31,18 @@ final class MemoryFile {
     }
 }
 
+/// What has arrived of a response.
+final class Receiver {
+    let response: Response
+    var bytes = ByteBuffer()
+    /// The size that a long response has announced.
+    var size: Int?
+    /// The work of each slice.
+    var work: [Int] = []
+
+    init(of response: Response) { self.response = response }
+}
+
 /// A store with its backend and file, like those of a member.
 final class Fixture {
     let file: MemoryFile
@@ -80,36 +92,39 @@ final class Fixture {
         var buffer = ByteBuffer()
         let view = try RangeRequest.View(decoding: bytes.view)
         var slice = Budget(budget)
-        guard let cursor = try store.range(view, header, from: backend, &slice, into: &buffer) else {
+        guard let response = try store.range(view, header, from: backend, &slice, into: &buffer) else {
             return try RangeResponse(decoding: buffer.slice())
         }
-        while try !runSlice(cursor, budget: budget) {}
-        return try RangeResponse(decoding: wholeReply(of: cursor, budget: budget))
+        return try RangeResponse(decoding: finish(Receiver(of: response), budget: budget))
     }
 
-    /// The response after its last slice. A long one is read again, in pieces.
-    func wholeReply(of cursor: ResponseCursor, budget: Int = 1000) throws -> ByteSlice {
-        var whole = ByteBuffer()
-        guard cursor.isLong else {
-            cursor.writeResponse(into: &whole)
-            return whole.slice()
-        }
-        let size = cursor.beginSending()
-        var progress = Completion.unfinished
-        while progress != .finished {
-            try whileResponding(self)
-            var slice = Budget(budget)
-            progress = try store.send(cursor, from: backend, &slice, into: &whole)
-        }
-        let sent = whole.count
-        #expect(sent == size)
-        return whole.slice()
+    private func finish(_ receiver: Receiver, budget: Int, between: (Fixture) throws -> Void = { _ in }) throws
+        -> ByteSlice
+    {
+        while try !runSlice(receiver, budget: budget) { try between(self) }
+        return receiver.bytes.slice()
     }
 
     /// Returns whether the response is complete.
-    func runSlice(_ cursor: ResponseCursor, budget: Int) throws -> Bool {
+    func runSlice(_ receiver: Receiver, budget: Int) throws -> Bool {
         var slice = Budget(budget)
-        return try store.runSlice(cursor, from: backend, &slice) == .finished
+        let output = try receiver.response.runSlice(in: &store, backend, &slice, into: &receiver.bytes)
+        receiver.work.append(slice.spent)
+        if case .size(let size, _) = output { receiver.size = size }
+        let count = receiver.bytes.count
+        if output == .piece(isLast: true) { #expect(count == receiver.size) }
+        return output.isLast
+    }
+
+    /// Begins a get, and leaves all of its slices to the caller.
+    func begin(_ request: RangeRequest) throws -> Receiver {
+        let bytes = request.encoded()
+        var buffer = ByteBuffer()
+        var slice = Budget(0)
+        let response = try store.range(
+            RangeRequest.View(decoding: bytes.view), header, from: backend, &slice, into: &buffer)
+        withExtendedLifetime(bytes) {}
+        return Receiver(of: try #require(response))
     }
 
     func runSlice(_ cursor: HashCursor, budget: Int) throws -> Bool {
@@ -152,21 +167,21 @@ final class Fixture {
     func txn(_ request: TxnRequest) throws -> TxnResponse {
         let bytes = request.encoded()
         defer { withExtendedLifetime(bytes) {} }
-        let result = try store.txn(try TxnRequest.View(decoding: bytes.view), in: &backend, hasLease: hasLease)
+        let view = try TxnRequest.View(decoding: bytes.view)
+        guard RequestCheck.hasWrite(view) else {
+            let receiver = Receiver(of: Response(to: try ReadOnlyTxn(bytes.view, in: store), header))
+            defer { receiver.response.abandon(in: &store) }
+            return try TxnResponse(decoding: finish(receiver, budget: budget, between: whileResponding))
+        }
+        let result = try store.txn(view, in: &backend, hasLease: hasLease)
         return try TxnResponse(decoding: response(to: result))
     }
 
     private func response(to result: OperationResult) throws -> ByteSlice {
         changes = store.changes
         var buffer = ByteBuffer()
-        var slice = Budget(budget)
-        guard let cursor = try store.respond(with: result, header, from: backend, &slice, into: &buffer) else {
-            return buffer.slice()
-        }
-        let count = buffer.count
-        #expect(count == 0)
-        repeat { try whileResponding(self) } while try !runSlice(cursor, budget: budget)
-        return try wholeReply(of: cursor, budget: budget)
+        guard let response = result.respond(header, into: &buffer) else { return buffer.slice() }
+        return try finish(Receiver(of: response), budget: budget, between: whileResponding)
     }
 
     /// Executes a compaction completely.

@@ -53,4 +53,25 @@ struct LongResponseTests {
         let isWaiting = paced.store.isCompactionWaiting
         #expect(slices > 10 && !isWaiting)
     }
+
+    @Test("a sort is right across many runs, and no slice does much more than its budget", arguments: [0, 7, 100])
+    func sorting(limit: Int) throws {
+        let fixture = try Fixture()
+        var random = RandomGenerator(seed: 1)
+        // The values differ only at their end, and some are equal.
+        let ends = (0..<200).map { _ in UInt8(random.roll(150)) }
+        for (number, end) in ends.enumerated() {
+            let value = ByteSlice([UInt8](repeating: 200, count: 20_000) + [end])
+            try fixture.put(PutRequest(key: key(100 + number), value: value))
+        }
+        let receiver = try fixture.begin(
+            RangeRequest(
+                key: "k", rangeEnd: "l", limit: Int64(limit), sortOrder: .descend, sortTarget: .value, keysOnly: true))
+        while try !fixture.runSlice(receiver, budget: 100) {}
+        let expected = ends.indices.sorted { (ends[$1], $0) < (ends[$0], $1) }.prefix(limit == 0 ? .max : limit)
+        let bytes = receiver.bytes.slice()
+        #expect(try RangeResponse(decoding: bytes).kvs.map(\.key) == expected.map { key(100 + $0) })
+        // Comparing 200 values takes at least 199 times 20 KB.
+        #expect(receiver.work.reduce(0, +) > 3_800 && receiver.work.allSatisfy { $0 < 800 }, "\(receiver.work)")
+    }
 }

@@ -26,7 +26,7 @@ private final class Trial {
     /// The model at the time of the last commit.
     var durable = StoreModel()
     var fixture: Fixture
-    var ranges: [(cursor: ResponseCursor, expected: RangeResponse)] = []
+    var ranges: [(receiver: Receiver, expected: RangeResponse)] = []
     var hashes: [(cursor: HashCursor, expected: UInt32)] = []
 
     init(seed: UInt64) throws {
@@ -129,16 +129,15 @@ private final class Trial {
     private func openRange() throws {
         let request = requests.range()
         guard case .success(let expected) = model.range(request) else { return }
-        var buffer = ByteBuffer()
-        let bytes = request.encoded()
-        let view = try RangeRequest.View(decoding: bytes.view)
-        var slice = Budget(1)
-        let cursor = try fixture.store.range(view, fixture.header, from: fixture.backend, &slice, into: &buffer)
-        if let cursor {
-            ranges.append((cursor, expected))
-        } else {
-            #expect(try RangeResponse(decoding: buffer.slice()) == expected, "\(label)")
-        }
+        let receiver = try fixture.begin(request)
+        if try !runSlice(receiver, expected) { ranges.append((receiver, expected)) }
+    }
+
+    private func runSlice(_ receiver: Receiver, _ expected: RangeResponse) throws -> Bool {
+        guard try fixture.runSlice(receiver, budget: 1 + random.roll(4)) else { return false }
+        let bytes = receiver.bytes.slice()
+        #expect(try RangeResponse(decoding: bytes) == expected, "\(label)")
+        return true
     }
 
     private func openHash() throws {
@@ -153,15 +152,10 @@ private final class Trial {
         }
         ranges = try ranges.filter { range in
             if random.once(in: 30) {
-                fixture.store.abandon(range.cursor)
+                range.receiver.response.abandon(in: &fixture.store)
                 return false
             }
-            guard try fixture.runSlice(range.cursor, budget: 1 + random.roll(4)) else {
-                return true
-            }
-            let reply = try fixture.wholeReply(of: range.cursor)
-            #expect(try RangeResponse(decoding: reply) == range.expected, "\(label)")
-            return false
+            return try !runSlice(range.receiver, range.expected)
         }
         hashes = try hashes.filter { hash in
             guard try fixture.runSlice(hash.cursor, budget: 1 + random.roll(9)) else {

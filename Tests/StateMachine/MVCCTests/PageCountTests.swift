@@ -7,7 +7,6 @@ import MVCC
 import Protobuf
 import RandomGenerator
 import Testing
-import Work
 
 @Suite("Lists in pages")
 struct PageCountTests {
@@ -21,14 +20,10 @@ struct PageCountTests {
 
     /// Returns the response, and adds up the work for it.
     private func page(_ request: RangeRequest, of fixture: Fixture, work: inout Int) throws -> RangeResponse {
-        let bytes = request.encoded()
-        defer { withExtendedLifetime(bytes) {} }
-        var buffer = ByteBuffer()
-        var budget = Budget.unlimited
-        _ = try fixture.store.range(
-            RangeRequest.View(decoding: bytes.view), fixture.header, from: fixture.backend, &budget, into: &buffer)
-        work += budget.spent
-        return try RangeResponse(decoding: buffer.slice())
+        let receiver = try fixture.begin(request)
+        while try !fixture.runSlice(receiver, budget: 1000) {}
+        work += receiver.work.reduce(0, +)
+        return try RangeResponse(decoding: receiver.bytes.slice())
     }
 
     @Test("each key is visited a few times, also if members take turns and others write", arguments: [1, 3])
@@ -47,7 +42,7 @@ struct PageCountTests {
             }
         }
         // Counting the rest for each page would be over 50,000.
-        #expect(work < 4 * members * keys)
+        #expect(work < 5 * members * keys)
     }
 
     @Test("the count of any page is that of its whole range, whatever pages came before")

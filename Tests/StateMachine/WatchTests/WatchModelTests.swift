@@ -288,6 +288,7 @@ private final class Model {
         try rig.catchUp()
         tally.met["long responses", default: 0] += rig.longReplies
         tally.met["expensive revisions", default: 0] += rig.jobs
+        tally.met["revisions in several calls", default: 0] += rig.largeRevisionCalls
         try checkResponses()
         #expect(rig.hub.laggingCount == 0)
         for watcher in watchers {
@@ -327,7 +328,7 @@ struct WatchModelTests {
         guard WatchSettings.seeds >= 30 else { return }
         for what in [
             "compactions", "progress on request", "cancelled by compaction", "progress at intervals", "fragments",
-            "from history", "previous values", "long responses", "expensive revisions",
+            "from history", "previous values", "long responses", "expensive revisions", "revisions in several calls",
         ] {
             #expect(tally.met[what, default: 0] > 10, "\(what): too few cases to prove anything")
         }

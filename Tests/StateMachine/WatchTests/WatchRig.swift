@@ -56,6 +56,7 @@ final class WatchRig {
     /// How often the hub found a revision expensive, and how many responses were long.
     private(set) var jobs = 0
     private(set) var longReplies = 0
+    private(set) var largeRevisionCalls = 0
     /// The size of each response.
     var sizes: [Int] = []
 
@@ -114,7 +115,8 @@ final class WatchRig {
 
     func catchUpOnce() throws {
         try notifyAll()
-        try callOrJob(work.history) { try hub.catchUp(store, backend, header, &$0, limit: $1) }
+        try call(work.history) { _ = try hub.catchUp(store, backend, header, &$0, limit: work.expensive) }
+        if hub.collectedBytes > 0 { largeRevisionCalls += 1 }
     }
 
     /// Repeats an expensive call without a limit, as the member does.

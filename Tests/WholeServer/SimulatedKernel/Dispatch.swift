@@ -89,8 +89,7 @@ extension Kernel {
             process.observer?(.unmapped)
         case .readdir: return nextName(with)
         case .closedir: process.listings[with[0]] = nil
-        case .pthread_setname_np where with.text(1) == "etcd-job" && createdThreads[with[0]].body != nil:
-            createdThreads[with[0]].wakesAt = process.jobsWaitUntil
+        case .pthread_setname_np where with.text(1) == "etcd-job": createdThreads[with[0]].runsJobs = true
         case .sem_destroy: semaphores[with[0]] = nil
         case .getaddrinfo: return Int(UInt32(bitPattern: EAI_NONAME))
         case .fcntl where with.int(1) == Self.lockCommand, .fcntl64 where with.int(1) == Self.lockCommand: return nil

@@ -36,6 +36,7 @@ final class Thread {
     let runner: OpaquePointer
     var body: (() -> Void)?
     var hasEnded = false
+    var runsJobs = false
     /// It can run from this time on, or earlier if `condition` is true.
     var wakesAt = 0
     var condition: (() -> Bool)?
@@ -47,8 +48,10 @@ final class Thread {
         unsafe self.runner = runner
     }
 
+    var pausedUntil: Int { max(process.pausedUntil, runsJobs ? process.jobsWaitUntil : 0) }
+
     func canRun(at now: Int) -> Bool {
-        guard process.pausedUntil <= now else { return false }
+        guard pausedUntil <= now else { return false }
         if wakesAt <= now { return true }
         guard let condition, seenChanges != process.changes else { return false }
         if condition() { return true }
@@ -170,7 +173,7 @@ package final class Kernel {
                     count += 1
                     if count == 1 || random.roll(count) == 0 { chosen = thread }
                 }
-                let wakesAt = thread.process.pausedUntil > now ? thread.process.pausedUntil : thread.wakesAt
+                let wakesAt = thread.pausedUntil > now ? thread.pausedUntil : thread.wakesAt
                 earliest = min(earliest, wakesAt)
             }
             if let chosen { return chosen }

@@ -61,7 +61,7 @@ package final class Process {
     package fileprivate(set) var end: End?
     /// None of its threads runs before this time.
     package var pausedUntil = 0
-    /// The thread of a job begins at this time at the earliest. Computing takes no time here, so this makes a job long.
+    /// The thread for jobs does not run before this time. Computing takes no time here, so this makes a job long.
     package var jobsWaitUntil = 0
     /// How many descriptors it may have open.
     package var descriptorLimit = 1024

@@ -234,7 +234,7 @@ extension Operator {
 }
 
 extension Client {
-    /// Keeps the member busy with a job, or with reads in slices, while it replaces its database.
+    /// Keeps the member busy with ranges or comparisons in slices while it replaces its database.
     fileprivate func readDuringSnapshot(of server: Server) {
         let range = RangeRequest(key: "k/", rangeEnd: "k0", sortOrder: .descend, sortTarget: .value, serializable: true)
         let hasSnapshot = {
@@ -243,15 +243,11 @@ extension Client {
         call(range)
         guard kernel.poll(upTo: second, every: millisecond / 2, until: hasSnapshot) else { return }
         guard chance(600) else { return (0..<30).forEach { _ in call(range) } }
-        // Once the file is renamed, the member opens it. The disk holds that up until the job has begun.
-        kernel.poll(upTo: 200 * millisecond, every: millisecond / 5) { !hasSnapshot() }
-        server.machine.diskHangsUntil = max(server.machine.diskHangsUntil, kernel.now + 30 * millisecond)
-        server.process.jobsWaitUntil = kernel.now + 300 * millisecond
         let comparison = Compare(
             result: .greater, target: .version, key: "k/", targetUnion: .version(-1), rangeEnd: "k0")
-        call(
-            TxnRequest(
-                compare: Array(repeating: comparison, count: 100), success: [RequestOp(request: .requestRange(range))]))
+        let request = TxnRequest(
+            compare: Array(repeating: comparison, count: 100), success: [RequestOp(request: .requestRange(range))])
+        for _ in 0..<10 { call(request) }
     }
 }
 

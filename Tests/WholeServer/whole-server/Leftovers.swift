@@ -143,7 +143,7 @@ extension Server {
         let sockets = process.sockets.filter { $0.remote != nil }
         if !sockets.allSatisfy(\.isBetweenMembers) { return "a connection to a client" }
         // The v2 API has one watcher of its own.
-        if has({ $0.watcherCount > (run.hasV2 ? 1 : 0) }) { return "watchers" }
+        if has({ $0.watchers.all > (run.hasV2 ? 1 : 0) }) { return "watchers" }
         if let held = read({ $0.leftover }) ?? nil { return held }
         if has({ $0.isCompacting || $0.isDefragmenting }) { return "work" }
         if let used = memory?.used, used > (run.hasV2 ? 200 : 0) { return "\(used) bytes of memory for clients" }

@@ -109,12 +109,12 @@ struct Point {
             if case .receiving(let socket) = step { socket.local.port == Server.clientPort } else { false }
         }
         return [
-            Point("SleepBeforeSendWatchResponse", .watch, sends(on: Server.clientPort) { $0.watcherCount > 0 }),
-            Point("SleepBeforeSyncWatchers", .slowWatch, turn { $0.laggingWatcherCount > 0 }),
+            Point("SleepBeforeSendWatchResponse", .watch, sends(on: Server.clientPort) { $0.watchers.all > 0 }),
+            Point("SleepBeforeSyncWatchers", .slowWatch, turn { $0.watchers.lagging > 0 }),
             Point(
-                "SleepBeforeMoveVictims", .slowWatch, turn { $0.laggingWatcherCount > 0 },
-                turn { $0.laggingWatcherCount > 0 }),
-            Point("SleepBeforeProgressIfSync", .watch, turn { $0.watcherCount > 0 }, receives),
+                "SleepBeforeMoveVictims", .slowWatch, turn { $0.watchers.lagging > 0 },
+                turn { $0.watchers.lagging > 0 }),
+            Point("SleepBeforeProgressIfSync", .watch, turn { $0.watchers.all > 0 }, receives),
         ]
     }
 

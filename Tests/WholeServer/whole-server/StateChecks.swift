@@ -18,6 +18,7 @@ import Protobuf
 import RaftMessages
 import Simulation
 import StateMachine
+internal import Work
 
 extension History {
     /// `checked` is the entry after which this state was last compared.
@@ -33,8 +34,9 @@ extension History {
         compare("the revision", state.store.revision, model.keys.revision)
         compare("the compaction", max(state.store.compacted, .zero), model.keys.compacted)
         compare("a key count of", state.store.existingKeyCount, model.keys.newest.pairs.count)
+        var budget = Budget.unlimited
         for (key, pair) in model.keys.newest.pairs {
-            let stored = try? state.store.keyValue(key.view, at: model.keys.revision, in: state.backend)
+            let stored = try? state.store.keyValue(key.view, at: model.keys.revision, in: state.backend, &budget)
             compare("the pair", stored.flatMap { try? KeyValue(decoding: $0) }, pair)
         }
         compare("the leases", state.leases.ids, model.leases.keys.sorted())

@@ -16,61 +16,47 @@
 // READ NEXT  MaintenanceCalls.swift
 // SHOWN BY   VersionTests
 
-import Bytes
 import EtcdAPI
-import Identifiers
 import Membership
-import Protobuf
 import StateMachine
 import Trace
 
-extension ServingHalf {
-    mutating func checkDowngrade(
-        _ message: ByteView, _ id: RequestID, arrival: EventSequence, into output: inout Output
-    ) throws(WireError) {
-        let request = try DowngradeRequest(decoding: message)
-        if case .unrecognized = request.action {
-            reject(id, .unknownMethod, arrival: arrival, into: &output)
-        } else if request.action != .cancel, ClusterVersion(request.version) == nil {
-            reject(id, .wrongDowngradeFormat, arrival: arrival, into: &output)
-        } else if isCurrent {
-            serveDowngrade(request, id, arrival: arrival, into: &output)
-        } else {
-            waitForReadIndex(.downgrade, message, id, arrival, into: &output)
-        }
+enum Downgrades {
+    /// The error for a request that is wrong in any cluster.
+    static func rejection(of request: DowngradeRequest) -> APIError? {
+        if case .unrecognized = request.action { return .unknownMethod }
+        return request.action != .cancel && ClusterVersion(request.version) == nil ? .wrongDowngradeFormat : nil
     }
 
-    mutating func serveDowngrade(
-        _ request: DowngradeRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
+    /// The member must be up to date.
+    static func serve(
+        _ request: DowngradeRequest, _ call: Call, _ proposals: inout Proposals, _ shared: inout SharedState,
+        into output: inout Output
     ) {
-        guard let version = state.membership.version else {
-            return reject(id, .notCapable, arrival: arrival, into: &output)
+        guard let version = shared.state.membership.version else {
+            return shared.reject(call, .notCapable, into: &output)
         }
-        let (target, isDowngrading) = (version.previous, versions.downgrade != nil)
+        let (target, isDowngrading) = (version.previous, shared.versions.downgrade != nil)
+        func propose(_ target: ClusterVersion?) {
+            let number = shared.numbers.next()
+            proposals.queueEntry(
+                Membership.downgradeCommand(target, requestID: number), number, of: call, &shared, into: &output)
+        }
         switch request.action {
-        case .cancel where isDowngrading: proposeDowngrade(to: nil, id, arrival, into: &output)
-        case .cancel where !versions.announced.has(.newReplies):
-            reject(id, .noDowngradeInProgress, arrival: arrival, into: &output)
+        case .cancel where isDowngrading: propose(nil)
+        case .cancel where !shared.versions.announced.has(.newReplies):
+            shared.reject(call, .noDowngradeInProgress, into: &output)
         case .validate where ClusterVersion(request.version) != target,
             .enable where ClusterVersion(request.version) != target:
-            reject(id, .invalidDowngradeTarget, arrival: arrival, into: &output)
+            shared.reject(call, .invalidDowngradeTarget, into: &output)
         case .validate where isDowngrading, .enable where isDowngrading:
-            reject(id, .downgradeInProgress, arrival: arrival, into: &output)
+            shared.reject(call, .downgradeInProgress, into: &output)
         // As in etcd 3.5, there is no way back to 3.4.
-        case .enable where !ClusterVersion.supported.contains(target): output.effects.append(.unimplemented(id))
-        case .enable: proposeDowngrade(to: target, id, arrival, into: &output)
+        case .enable where !ClusterVersion.supported.contains(target): output.effects.append(.unimplemented(call.id))
+        case .enable: propose(target)
         default:
-            let start = output.bytes.count
-            state.membership.downgradeResponse(responseHeader).encode(into: &output.bytes)
-            reply(id, since: start, arrival: arrival, because: trace.cause, into: &output)
+            let response = shared.state.membership.downgradeResponse(shared.responseHeader)
+            shared.reply(to: call, with: response, because: shared.trace.cause, into: &output)
         }
-    }
-
-    private mutating func proposeDowngrade(
-        to target: ClusterVersion?, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
-    ) {
-        let number = numbers.next()
-        queueEntry(
-            Membership.downgradeCommand(target, requestID: number), number, id, arrival, for: .client, into: &output)
     }
 }

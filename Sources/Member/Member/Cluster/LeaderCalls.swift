@@ -27,8 +27,8 @@ import MVCC
 import Membership
 import Protobuf
 import Raft
+import RaftMessages
 import StateMachine
-import Trace
 
 /// A request that waits for a leader.
 enum LeaderCall {
@@ -39,55 +39,85 @@ enum LeaderCall {
 }
 
 struct LeaderCalls {
-    fileprivate var waiting: [RequestID] = []
+    private var waiting: [RequestID] = []
     /// When to examine them.
-    fileprivate var nextAttempt = Int64.max
+    private var nextAttempt = Int64.max
     /// Whether the shell has asked for a shutdown that has not begun yet.
-    fileprivate var mustStop = false
+    private var mustStop = false
     /// When this member began to transfer the leadership in order to shut down.
-    fileprivate var stoppingSince: Int64?
+    private var stoppingSince: Int64?
 
     /// The time between two attempts to forward a request.
-    fileprivate static let retryMilliseconds: Int64 = 100
+    private static let retryMilliseconds: Int64 = 100
 
     var nextWake: Int64? { waiting.isEmpty || nextAttempt == .max ? nil : nextAttempt }
-}
 
-extension ServingHalf {
-    // MARK: Leadership
+    // MARK: Requests
 
-    mutating func moveLeader(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
-        let target = try MoveLeaderRequest(decoding: message).targetID
-        let arrival = recordArrival(RequestReceivedOf(method: .moveLeader, call: id.rawValue, sizeBytes: message.count))
-        if let error = rejection() ?? (isLeader ? nil : .notLeader) {
-            reject(id, error, arrival: arrival, into: &output)
-        } else if !state.membership.voters.contains(target) {
-            reject(id, .badLeaderTransferee, arrival: arrival, into: &output)
-        } else {
-            waitForLeader(.move(to: target, hasBegun: false), id, arrival)
+    /// Begins a call that changes the members or the leader.
+    mutating func begin(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, _ proposals: inout Proposals,
+        _ shared: inout SharedState, into output: inout Output
+    ) throws(WireError) {
+        if let error = shared.rejection() { return shared.reject(call, error, into: &output) }
+        let changes = MemberChanges(shared)
+        let change: Result<ConfChange, APIError>
+        switch method {
+        case .memberAdd: change = changes.addition(try MemberAddRequest(decoding: message), &shared.numbers)
+        case .memberRemove: change = changes.removal(of: try MemberRemoveRequest(decoding: message).id)
+        case .memberUpdate: change = changes.update(try MemberUpdateRequest(decoding: message))
+        case .memberPromote:
+            return wait(call, to: .promote(try MemberPromoteRequest(decoding: message).id, isForwarded: false), &shared)
+        default:
+            let target = try MoveLeaderRequest(decoding: message).targetID
+            guard shared.isLeader, shared.state.membership.voters.contains(target) else {
+                return shared.reject(call, shared.isLeader ? .badLeaderTransferee : .notLeader, into: &output)
+            }
+            return wait(call, to: .move(to: target, hasBegun: false), &shared)
+        }
+        Self.queue(change, of: call, &proposals, &shared, into: &output)
+    }
+
+    private static func queue(
+        _ change: Result<ConfChange, APIError>, of call: Call, _ proposals: inout Proposals,
+        _ shared: inout SharedState,
+        into output: inout Output
+    ) {
+        switch change {
+        case .failure(let error): shared.reject(call, error, into: &output)
+        case .success(var change):
+            change.id = shared.numbers.next()
+            proposals.queueEntry(change.encoded(), change.id, of: call, as: .confChange, &shared, into: &output)
         }
     }
 
-    mutating func beginStopping() { leaderCalls.mustStop = true }
+    // MARK: Shutting down
 
-    /// Closes the database when another member leads, or when the transfer has failed. If the whole cluster stops,
-    /// there is no voter left that could lead.
-    mutating func continueStopping(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        if exchange(&leaderCalls.mustStop, with: false) {
-            guard isLeader, let target = transferee(consensus) else { return closeDatabase() }
-            leaderCalls.stoppingSince = now
+    mutating func beginStopping() { mustStop = true }
+
+    /// Returns true when the database may be closed: another member leads, or the transfer has failed. If the whole
+    /// cluster stops, there is no voter left that could lead.
+    mutating func mayClose(_ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output)
+        -> Bool
+    {
+        if exchange(&mustStop, with: false) {
+            guard shared.isLeader, let target = transferee(shared, consensus) else { return true }
+            stoppingSince = shared.now
             consensus.step(.transferLeadership(to: target), into: &output)
         }
-        guard let since = leaderCalls.stoppingSince else { return }
-        let isMoving = transferee(consensus) != nil && (raft.leader == .none || consensus.isTransferringLeadership)
-        if isMoving, now < since + options.requestMilliseconds { return }
-        leaderCalls.stoppingSince = nil
-        closeDatabase()
+        guard let since = stoppingSince else { return false }
+        let isMoving = shared.raft.leader == .none || consensus.isTransferringLeadership
+        if isMoving, transferee(shared, consensus) != nil, shared.now < since + shared.options.requestMilliseconds {
+            return false
+        }
+        stoppingSince = nil
+        return true
     }
 
     /// The voter that should lead after this member. Nil if none is connected.
-    private func transferee(_ consensus: ConsensusHalf) -> MemberID? {
-        let connected = state.membership.voters.filter { $0 != id }.compactMap { voter in
+    private func transferee(_ shared: borrowing SharedState, _ consensus: ConsensusHalf) -> MemberID? {
+        let (id, raft) = (shared.id, shared.raft)
+        let connected = shared.state.membership.voters.filter { $0 != id }.compactMap { voter in
             raft.connectedSince[voter].map { (lags: consensus.match(of: voter) < raft.committed, since: $0, id: voter) }
         }
         return connected.min { $0.lags == $1.lags ? $0.since < $1.since : $1.lags }?.id
@@ -95,83 +125,65 @@ extension ServingHalf {
 
     // MARK: Waiting
 
-    /// Lets a request wait until another member leads, or the leader has promoted a learner.
-    mutating func waitForLeader(_ call: LeaderCall, _ id: RequestID, _ arrival: EventSequence) {
-        waiting.add(id, arrival, at: now, .leader(call))
-        leaderCalls.waiting.append(id)
-        leaderCalls.nextAttempt = now
+    private mutating func wait(_ call: Call, to task: LeaderCall, _ shared: inout SharedState) {
+        shared.wait(call, for: .leader(task))
+        waiting.append(call.id)
+        nextAttempt = shared.now
     }
 
     /// Examines the waiting requests in this turn, because the leader has changed.
-    mutating func retryLeaderCalls() { leaderCalls.nextAttempt = now }
+    mutating func retry(at now: Int64) { nextAttempt = now }
 
     /// Continues the requests that wait for a leader, if that is possible now.
-    mutating func serveLeaderCalls(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        guard !leaderCalls.waiting.isEmpty, now >= leaderCalls.nextAttempt else { return }
-        leaderCalls.nextAttempt = .max
-        var requests: [RequestID] = []
-        swap(&requests, &leaderCalls.waiting)
-        for id in requests {
-            guard let request = waiting[id], case .leader(let call) = request.work else { continue }
-            if !serve(call, request, &consensus, into: &output) { leaderCalls.waiting.append(id) }
-        }
-    }
-
-    /// Returns false if the request must continue to wait here.
-    private mutating func serve(
-        _ call: LeaderCall, _ request: WaitingRequests.Request, _ consensus: inout ConsensusHalf,
+    mutating func serve(
+        _ proposals: inout Proposals, _ shared: inout SharedState, _ consensus: inout ConsensusHalf,
         into output: inout Output
-    ) -> Bool {
-        let (id, arrival) = (request.id, request.arrival)
-        switch call {
-        case .move(let target, let hasBegun):
-            if !hasBegun, isLeader {
-                waiting.update(id, .leader(.move(to: target, hasBegun: true)))
-                consensus.step(.transferLeadership(to: target), into: &output)
+    ) {
+        guard !waiting.isEmpty, shared.now >= nextAttempt else { return }
+        nextAttempt = .max
+        for id in exchange(&waiting, with: []) {
+            guard let request = shared.waiting[id], case .leader(let task) = request.work else { continue }
+            switch task {
+            case .move(let target, let hasBegun):
+                if !hasBegun, shared.isLeader {
+                    shared.waiting.update(id, .leader(.move(to: target, hasBegun: true)))
+                    consensus.step(.transferLeadership(to: target), into: &output)
+                }
+                guard shared.raft.leader == target else { break }
+                shared.waiting.take(id)
+                // The response is an empty message, in etcd too.
+                shared.reply(to: request.call, since: output.bytes.count, into: &output)
+                continue
+            case .promote(let learner, _) where shared.isLeader:
+                shared.waiting.take(id)
+                let change = MemberChanges(shared).promotion(of: learner, whichHas: consensus.match(of: learner))
+                Self.queue(change, of: request.call, &proposals, &shared, into: &output)
+                continue
+            case .promote(_, isForwarded: true): break
+            case .promote where shared.raft.leader == .none: nextAttempt = shared.now + Self.retryMilliseconds
+            case .promote(let learner, _):
+                shared.waiting.update(id, .leader(.promote(learner, isForwarded: true)))
+                output.effects.append(.forwardPromotion(id, of: learner))
             }
-            guard raft.leader == target else { return false }
-            waiting.take(id)
-            // The response is an empty message, in etcd too.
-            reply(id, since: output.bytes.count, arrival: arrival, into: &output)
-        case .promote(let learner, _) where isLeader:
-            waiting.take(id)
-            switch promotion(of: learner, whichHas: consensus.match(of: learner)) {
-            case .failure(let error): reject(id, error, arrival: arrival, into: &output)
-            case .success(let change): queueChange(change, id, arrival, into: &output)
-            }
-        case .promote(_, isForwarded: true): return false
-        case .promote(let learner, _):
-            guard raft.leader != .none else {
-                leaderCalls.nextAttempt = now + LeaderCalls.retryMilliseconds
-                return false
-            }
-            waiting.update(id, .leader(.promote(learner, isForwarded: true)))
-            output.effects.append(.forwardPromotion(id, of: learner))
-            return false
+            waiting.append(id)
         }
-        return true
     }
-
-    // MARK: Forwarded promotions
 
     mutating func promotionForwarded(
-        _ id: RequestID, status: Int, body: ByteView, into output: inout Output
+        _ id: RequestID, status: Int, body: ByteView, _ shared: inout SharedState, into output: inout Output
     ) {
-        guard let request = waiting[id], case .leader(.promote(let learner, _)) = request.work else {
-            return
-        }
+        guard let request = shared.waiting[id], case .leader(.promote(let learner, _)) = request.work else { return }
         if status == 200, let members = try? ClusterPeer.list(json: body) {
-            waiting.take(id)
-            let start = output.bytes.count
-            MemberPromoteResponse(header: header.response(at: .zero), members: members.map(\.message))
-                .encode(into: &output.bytes)
-            reply(id, since: start, arrival: request.arrival, into: &output)
+            shared.waiting.take(id)
+            let response = MemberPromoteResponse(
+                header: shared.header.response(at: .zero), members: members.map(\.message))
+            shared.reply(to: request.call, with: response, into: &output)
         } else if let error = APIError(promotionStatus: status, body.lossyText) {
-            waiting.take(id)
-            reject(id, error, arrival: request.arrival, into: &output)
+            shared.waiting.take(id)
+            shared.reject(request.call, error, into: &output)
         } else {
-            waiting.update(id, .leader(.promote(learner, isForwarded: false)))
-            leaderCalls.nextAttempt = now + LeaderCalls.retryMilliseconds
+            shared.waiting.update(id, .leader(.promote(learner, isForwarded: false)))
+            nextAttempt = shared.now + Self.retryMilliseconds
         }
     }
 }

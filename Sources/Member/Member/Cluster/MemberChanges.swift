@@ -21,50 +21,37 @@
 // READ NEXT  LeaderCalls.swift
 // SHOWN BY   MemberChangeTests, with the errors of an etcd cluster
 
-import Bytes
+import Backend
 import EtcdAPI
 import Identifiers
+import MVCC
 import Membership
-import Protobuf
 import Raft
 import RaftMessages
 import StateMachine
 import Trace
 
-extension ServingHalf {
-    mutating func changeMembers(
-        _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
-    ) throws(WireError) {
-        let arrival = recordArrival(
-            RequestReceivedOf(method: .memberChange, call: id.rawValue, sizeBytes: message.count))
-        if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
-        let change: Result<ConfChange, APIError>
-        switch method {
-        case .memberAdd: change = addition(try MemberAddRequest(decoding: message))
-        case .memberRemove: change = removal(of: try MemberRemoveRequest(decoding: message).id)
-        case .memberUpdate: change = update(try MemberUpdateRequest(decoding: message))
-        default:
-            let learner = try MemberPromoteRequest(decoding: message).id
-            return waitForLeader(.promote(learner, isForwarded: false), id, arrival)
-        }
-        switch change {
-        case .failure(let error): reject(id, error, arrival: arrival, into: &output)
-        case .success(let change): queueChange(change, id, arrival, into: &output)
-        }
+/// Checks a request against the cluster as it is now, and turns it into a change.
+struct MemberChanges {
+    private let id: MemberID
+    private let members: Membership
+    private let raft: RaftStatus
+    private let now: Int64
+    private let checksReconfiguration: Bool
+
+    init(_ shared: borrowing SharedState) {
+        id = shared.id
+        members = shared.state.membership
+        raft = shared.raft
+        now = shared.now
+        checksReconfiguration = shared.options.checksReconfiguration
     }
 
-    mutating func queueChange(
-        _ change: ConfChange, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
-    ) {
-        var change = change
-        change.id = numbers.next()
-        queueEntry(change.encoded(), change.id, id, arrival, for: .client, as: .confChange, into: &output)
-    }
-
-    private mutating func addition(_ request: MemberAddRequest) -> Result<ConfChange, APIError> {
+    /// The new member's ID is derived from the next of `numbers`.
+    func addition(_ request: MemberAddRequest, _ numbers: inout RequestNumbers) -> Result<ConfChange, APIError> {
         guard let urls = validURLs(request.peerURLs) else { return .failure(.badMemberURLs) }
-        if options.checksReconfiguration {
-            if !request.isLearner, !state.membership.hasStartedQuorum(after: .adding) {
+        if checksReconfiguration {
+            if !request.isLearner, !members.hasStartedQuorum(after: .adding) {
                 return .failure(.notEnoughStartedMembers)
             }
             if !isHealthy { return .failure(.unhealthy) }
@@ -73,7 +60,7 @@ extension ServingHalf {
             id: Bootstrap.memberID(unique: numbers.next()), peerURLs: urls.map(\.description),
             isLearner: request.isLearner)
         // Members with different limits would not agree on this entry. An address in use is reported first, as in etcd.
-        var members = state.membership
+        var members = members
         let change = ConfChange(type: peer.isLearner ? .addLearnerNode : .addNode, nodeID: peer.id, context: peer.json)
         if case .failure(.tooManyLearners) = members.apply(change) { return .failure(.tooManyLearners) }
         return .success(change)
@@ -88,46 +75,85 @@ extension ServingHalf {
     /// Whether this member has been connected to a quorum of the voters for five seconds. The quorum is that of a
     /// cluster with one more voter.
     private var isHealthy: Bool {
-        let voters = state.membership.voters
-        let connected = voters.count { $0 == id || raft.isConnected(to: $0, since: now - Options.healthMilliseconds) }
+        let voters = members.voters
+        let connected = voters.count {
+            $0 == id || raft.isConnected(to: $0, since: now - Member.Options.healthMilliseconds)
+        }
         return voters.count == 1 || connected > (voters.count + 1) / 2
     }
 
-    private func removal(of member: MemberID) -> Result<ConfChange, APIError> {
+    func removal(of member: MemberID) -> Result<ConfChange, APIError> {
         let change = ConfChange(type: .removeNode, nodeID: member)
         // Raft cannot apply this, whatever the options are.
-        if state.membership.voters == [member] { return .failure(.notEnoughStartedMembers) }
-        guard options.checksReconfiguration, state.membership[member]?.isLearner != true else {
+        if members.voters == [member] { return .failure(.notEnoughStartedMembers) }
+        guard checksReconfiguration, members[member]?.isLearner != true else {
             return .success(change)
         }
-        guard state.membership.hasStartedQuorum(after: .removing(member)) else {
+        guard members.hasStartedQuorum(after: .removing(member)) else {
             return .failure(.notEnoughStartedMembers)
         }
         // Removing a member that is down does not change how many are running.
         guard member == id || raft.connectedSince[member] != nil else { return .success(change) }
-        let voters = state.membership.voters
+        let voters = members.voters
         let connected = voters.count { $0 == id || raft.connectedSince[$0] != nil }
         return connected - 1 > (voters.count - 1) / 2 ? .success(change) : .failure(.unhealthy)
     }
 
     /// etcd does not check the URLs here, and then all members except the updated one panic.
-    private func update(_ request: MemberUpdateRequest) -> Result<ConfChange, APIError> {
+    func update(_ request: MemberUpdateRequest) -> Result<ConfChange, APIError> {
         guard validURLs(request.peerURLs) != nil else { return .failure(.badMemberURLs) }
         // Before 3.5.31, etcd turns a learner into a voter in its list of members if the entry does not say what it is.
-        let isLearner = state.membership[request.id]?.isLearner ?? false
+        let isLearner = members[request.id]?.isLearner ?? false
         let peer = ClusterPeer(id: request.id, peerURLs: request.peerURLs, isLearner: isLearner)
         return .success(ConfChange(type: .updateNode, nodeID: peer.id, context: peer.json))
     }
 
     /// Only the leader can call this, because only it knows how much of the log the learner has.
     func promotion(of learner: MemberID, whichHas match: LogIndex) -> Result<ConfChange, APIError> {
-        guard state.membership[learner] != nil else { return .failure(.memberNotFound) }
+        guard members[learner] != nil else { return .failure(.memberNotFound) }
         guard 10 * match.rawValue >= 9 * raft.last.rawValue else {
             return .failure(.learnerNotReady)
         }
-        if options.checksReconfiguration, !state.membership.hasStartedQuorum(after: .promoting) {
+        if checksReconfiguration, !members.hasStartedQuorum(after: .promoting) {
             return .failure(.notEnoughStartedMembers)
         }
         return .success(ConfChange(promoting: learner))
+    }
+
+    // MARK: Applied entries
+
+    /// Raft changes its configuration, or learns that a rejected change has no effect.
+    static func report(
+        _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf,
+        into output: inout Output
+    ) {
+        guard case .single(var change) = Raft.Change(copy entry) else {
+            preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
+        }
+        if case .rejected = outcome { change.nodeID = .none }
+        consensus.step(.appliedChange(Raft.Change.single(change).meaning, at: entry.index), into: &output)
+    }
+
+    /// A joint change replaces several voters in one step (Raft thesis, 4.3). etcd never proposes one, so no format
+    /// exists for the names and addresses of its members. It reaches Raft's configuration and the database, but not the
+    /// list of members. Returns false if it has stopped this member.
+    static func applyJoint(
+        _ entry: Entry, _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
+    ) -> Bool {
+        guard let change = Raft.Change(entry) else {
+            shared.fail("entry \(entry.index) is a membership change that cannot be decoded", into: &output)
+            return false
+        }
+        consensus.step(.appliedChange(change.meaning, at: entry.index), into: &output)
+        shared.applied = entry.index
+        if entry.index > shared.state.backend.applied.index {
+            shared.state.backend.setConfState(consensus.metadata(at: entry.index).confState)
+            shared.state.backend.setApplied(entry.index, term: entry.term)
+        }
+        shared.trace.emit(
+            EntryApplied(
+                index: entry.index, term: entry.term, id: 0, method: .memberChange,
+                revision: shared.state.store.revision))
+        return true
     }
 }

@@ -41,7 +41,7 @@ package struct Versions: Sendable {
     /// The cluster version, as soon as the snapshot that it needs is on disk (Member-V2).
     package private(set) var storage: ClusterVersion?
     /// The target of the downgrade in progress.
-    package fileprivate(set) var downgrade: ClusterVersion?
+    package private(set) var downgrade: ClusterVersion?
 
     /// The entries up to this one must leave the log, for etcd of the cluster's version or of the next one.
     private(set) var lastOutdated = LogIndex.zero
@@ -116,7 +116,7 @@ package struct Versions: Sendable {
     }
 
     /// `isCurrent` says whether the members in memory are as new as those in the database.
-    fileprivate mutating func follow(_ members: Membership, isCurrent: Bool) {
+    private mutating func follow(_ members: Membership, isCurrent: Bool) {
         replayed = members.version
         guard isCurrent, members.own != nil else { return }
         isMember = true
@@ -147,15 +147,16 @@ extension Command.Kind {
     }
 }
 
-extension ServingHalf {
+extension Versions {
     /// Call this when the membership may have changed, and when the replay ends. Returns whether the cluster version
     /// has changed.
     @discardableResult
-    mutating func updateVersions() -> Bool {
-        let before = versions.cluster
-        versions.follow(state.membership, isCurrent: hasReplayed)
-        versions.downgrade = (try? Membership.storedDowngrade(in: state.backend)) ?? nil
-        _ = versions.noteSnapshot(at: options.flaws.contains(.reportsStorageEarly) ? applied : snapshots.stored)
-        return versions.cluster != before
+    static func update(_ shared: inout SharedState, lastSnapshot: LogIndex) -> Bool {
+        var versions = shared.versions
+        versions.follow(shared.state.membership, isCurrent: shared.hasReplayed)
+        versions.downgrade = (try? Membership.storedDowngrade(in: shared.state.backend)) ?? nil
+        _ = versions.noteSnapshot(
+            at: shared.options.flaws.contains(.reportsStorageEarly) ? shared.applied : lastSnapshot)
+        return exchange(&shared.versions, with: versions).cluster != versions.cluster
     }
 }

@@ -5,7 +5,7 @@
 //
 //     log               1 ... 900 (old)      -->   snapshot at 5000 | 5001 ...
 //     database          up to entry 890      -->   the leader's, up to entry 5000
-//     requests          reads of the old data are rejected; everything else continues to wait
+//     requests          reads in slices end when the database is replaced; everything else continues to wait
 //
 // Raft replaces the log first. The shell then opens the received file, restores the state from it, and calls `adopt`.
 // With millions of keys, restoring takes seconds, so it happens on another thread. Meanwhile the member continues as a
@@ -17,7 +17,6 @@
 import Auth
 package import Backend
 import Bytes
-import Containers
 import Identifiers
 import MVCC
 import Membership
@@ -25,13 +24,12 @@ import Raft
 package import RaftMessages
 package import StateMachine
 import Trace
-import Watch
 
 /// The state that a leader's database contains.
 package final class RestoredState {
     /// After `adopt`, this is the member's old state. Freeing it can take long, so the shell decides where.
     fileprivate var state: StateMachine
-    fileprivate let index: LogIndex
+    let index: LogIndex
 
     fileprivate init(_ state: consuming StateMachine, at index: LogIndex) {
         self.state = consume state
@@ -68,32 +66,19 @@ extension Member {
     package func needs(_ snapshot: Snapshot) -> Bool { snapshot.metadata.index >= raft.log.base.index }
 }
 
-extension ServingHalf {
-    mutating func adopt(_ restored: RestoredState, into output: inout Output) {
-        expensive.entry = nil
-        endLongReads(into: &output)
-        endCompactions(into: &output)
-        restartDefragmentation()
-        notePinsOfReplacedDatabase()
-        restartBatches()
-        swapState(with: &restored.state)
-        hub.storeReplaced(state.store)
-        applied = restored.index
-        noteReplacement(at: applied)
-        noteMembership(into: &output)
-    }
-
-    private mutating func swapState(with other: inout StateMachine) {
-        let (authRevision, tokens) = (state.auth.revision, state.auth.tokens)
-        state.report(to: .off)
-        swap(&state, &other)
-        state.report(to: trace)
-        trace.emit(
+extension RestoredState {
+    func replaceState(in shared: inout SharedState) {
+        shared.state.report(to: .off)
+        swap(&shared.state, &state)
+        shared.state.report(to: shared.trace)
+        shared.applied = index
+        shared.trace.emit(
             StoreRestored(
-                revision: state.store.revision, compacted: state.store.compacted, keys: state.store.keyCount,
-                revisions: state.store.keyCount + state.store.olderChangeCount))
-        state.auth.tokens = tokens
+                revision: shared.state.store.revision, compacted: shared.state.store.compacted,
+                keys: shared.state.store.keyCount,
+                revisions: shared.state.store.keyCount + shared.state.store.olderChangeCount))
+        shared.state.auth.tokens = state.auth.tokens
         // Some entries were skipped. One of them may have changed a password, which invalidates the user's tokens.
-        if state.auth.revision != authRevision { state.auth.tokens.removeAll() }
+        if shared.state.auth.revision != state.auth.revision { shared.state.auth.tokens.removeAll() }
     }
 }

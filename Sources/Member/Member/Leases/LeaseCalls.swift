@@ -30,18 +30,16 @@ import Identifiers
 import Leases
 import MVCC
 import Protobuf
+import StateMachine
 import Trace
 import Work
 
 /// A renewal or a question.
 struct LeaseCall {
-    let request: RequestID
-    let arrival: EventSequence
+    let client: Call
     let lease: LeaseID
     /// Nil for a renewal. Otherwise the client wants to know the remaining time, and perhaps the attached keys.
     var wantsKeys: Bool?
-    /// The user who must be allowed to read the keys in the response.
-    var identity = Identity()
     /// The leader's response to a forwarded question.
     fileprivate(set) var response: LeaderResponse?
     /// The leader's commit index and its next ReadIndex request when it first examined the call (`knowsAllEntries`).
@@ -53,9 +51,8 @@ struct LeaseCall {
         case found(ByteSlice, at: Revision)
     }
 
-    init(_ lease: LeaseID, _ request: RequestID, _ arrival: EventSequence) {
-        self.request = request
-        self.arrival = arrival
+    init(_ lease: LeaseID, for client: Call) {
+        self.client = client
         self.lease = lease
     }
 
@@ -78,10 +75,22 @@ struct LeaseFacts {
     var hasKeys = true
     /// Leases that are known to have a revocation in the log after `applied`.
     var revoked: Set<LeaseID> = []
+
+    init(_ shared: borrowing SharedState) {
+        now = shared.now
+        raft = shared.raft
+        header = shared.header
+        trace = shared.trace
+        confirmations = shared.confirmations
+        leases = shared.state.leases
+        applied = shared.applied
+        revision = shared.state.store.revision
+        checksUsers = shared.checksUsers
+    }
 }
 
 struct LeaseCalls {
-    /// What the serving half has to do for the calls.
+    /// What `LeaseRequests` has to do for the calls.
     struct Needs {
         /// A ReadIndex request, whose response shows that this member still leads.
         var confirmation = false
@@ -132,7 +141,7 @@ struct LeaseCalls {
 
     /// Replies if that is possible now. Otherwise, the call waits.
     mutating func begin(
-        _ call: LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output
+        _ call: LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Output
     ) {
         var call = call
         switch serve(&call, facts, &clock, into: &output) {
@@ -144,13 +153,13 @@ struct LeaseCalls {
 
     /// Lets a new call wait, or a question that the serving half has no time for.
     mutating func postpone(
-        _ call: LeaseCall, by milliseconds: Int64, _ facts: LeaseFacts, into output: inout Member.Output
+        _ call: LeaseCall, by milliseconds: Int64, _ facts: LeaseFacts, into output: inout Output
     ) {
         guard retries.count < options.waitingRequests else {
-            return facts.trace.reject(call.request, .tooManyRequests, arrival: call.arrival, into: &output)
+            return call.client.reject(.tooManyRequests, facts.trace, into: &output)
         }
         nextAttempt = min(retries.isEmpty ? .max : nextAttempt, facts.now + milliseconds)
-        retries.append(call.request)
+        retries.append(call.client.id)
         add(call, at: facts.now)
     }
 
@@ -158,7 +167,7 @@ struct LeaseCalls {
     mutating func retry(at now: Int64) { nextAttempt = now }
 
     /// Tries again to serve a slice of the waiting calls.
-    mutating func examine(_ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output) {
+    mutating func examine(_ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Output) {
         if unexamined == 0 {
             guard !retries.isEmpty, facts.now >= nextAttempt else { return }
             unexamined = retries.count
@@ -176,10 +185,10 @@ struct LeaseCalls {
     }
 
     /// Rejects a slice of the calls that have waited too long.
-    mutating func expire(at now: Int64, hasLeader: Bool, _ trace: Tracer, into output: inout Member.Output) {
+    mutating func expire(at now: Int64, hasLeader: Bool, _ trace: Tracer, into output: inout Output) {
         for _ in 0..<options.work.slice {
             guard let first = oldest, first.deadline <= now, let call = remove(first.request) else { return }
-            trace.reject(call.request, hasLeader ? .timeout : .noLeader, arrival: call.arrival, into: &output)
+            call.client.reject(hasLeader ? .timeout : .noLeader, trace, into: &output)
         }
     }
 
@@ -197,15 +206,15 @@ struct LeaseCalls {
     }
 
     private mutating func add(_ call: LeaseCall, at now: Int64) {
-        calls[call.request.rawValue] = call
-        let expiry = (call.request, now + options.requestMilliseconds)
+        calls[call.client.id.rawValue] = call
+        let expiry = (call.client.id, now + options.requestMilliseconds)
         if oldest == nil { oldest = expiry } else { younger.append(expiry) }
     }
 
     private enum Progress { case finished, forwarded, blocked }
 
     private mutating func serve(
-        _ call: inout LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output
+        _ call: inout LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Output
     ) -> Progress {
         if call.response != nil { return passOn(call, facts) }
         if clock.isRunning(for: facts.raft) { return answer(&call, facts, &clock, into: &output) }
@@ -224,21 +233,21 @@ struct LeaseCalls {
     }
 
     /// Replies to a renewal. A TTL of 0 means that the lease does not exist, which is not an error.
-    private func reply(to renewal: LeaseCall, ttl: Int64, _ facts: LeaseFacts, into output: inout Member.Output) {
+    private func reply(to renewal: LeaseCall, ttl: Int64, _ facts: LeaseFacts, into output: inout Output) {
         let start = output.bytes.count
         LeaseKeepAliveResponse(header: facts.header.response(at: facts.revision), id: renewal.lease, ttl: ttl)
             .encode(into: &output.bytes)
         let size = output.bytes.count - start
         facts.trace.emit(
-            RequestCompleted(request: renewal.arrival, revision: facts.revision, code: 0, sizeBytes: size),
-            because: renewal.arrival)
-        output.reply(renewal.request, since: start)
+            RequestCompleted(request: renewal.client.arrival, revision: facts.revision, code: 0, sizeBytes: size),
+            because: renewal.client.arrival)
+        output.reply(renewal.client.id, since: start)
     }
 
     // MARK: The leader
 
     private mutating func answer(
-        _ call: inout LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Member.Output
+        _ call: inout LeaseCall, _ facts: LeaseFacts, _ clock: inout LeaseClock, into output: inout Output
     ) -> Progress {
         let found = facts.leases[call.lease]
         // This comes first, because the lease must not expire while its renewal waits.
@@ -263,7 +272,7 @@ struct LeaseCalls {
         }
         guard isRenewed, !facts.revoked.contains(call.lease) else { return .blocked }
         renewedCount += 1
-        facts.trace.emit(LeaseRenewed(lease: call.lease), because: call.arrival)
+        facts.trace.emit(LeaseRenewed(lease: call.lease), because: call.client.arrival)
         reply(to: call, ttl: lease.ttl, facts, into: &output)
         return .finished
     }
@@ -282,11 +291,10 @@ struct LeaseCalls {
 
     // MARK: Forwarding
 
-    private mutating func forward(_ call: LeaseCall, _ facts: LeaseFacts, into output: inout Member.Output) -> Progress
-    {
+    private mutating func forward(_ call: LeaseCall, _ facts: LeaseFacts, into output: inout Output) -> Progress {
         let isRenewal = call.isRenewal && facts.leases.contains(call.lease)
         guard (isRenewal ? forwardedRenewals : forwardedOthers).count < Self.forwardLimit else { return .blocked }
-        if isRenewal { forwardedRenewals.append(call.request) } else { forwardedOthers.append(call.request) }
+        if isRenewal { forwardedRenewals.append(call.client.id) } else { forwardedOthers.append(call.client.id) }
         let start = output.bytes.count
         if let keys = call.wantsKeys {
             LeaseInternalRequest(leaseTimeToLiveRequest: LeaseTimeToLiveRequest(id: call.lease, keys: keys))
@@ -295,7 +303,7 @@ struct LeaseCalls {
             LeaseKeepAliveRequest(id: call.lease).encode(into: &output.bytes)
         }
         output.effects.append(
-            .forwardLease(call.request, isRenewal: call.isRenewal, from: start, count: output.bytes.count - start))
+            .forwardLease(call.client.id, isRenewal: call.isRenewal, from: start, count: output.bytes.count - start))
         return .forwarded
     }
 
@@ -306,7 +314,7 @@ struct LeaseCalls {
 
     /// Continues a call with the leader's HTTP response.
     mutating func forwarded(
-        _ id: RequestID, status: Int, body: ByteSlice, _ facts: LeaseFacts, into output: inout Member.Output
+        _ id: RequestID, status: Int, body: ByteSlice, _ facts: LeaseFacts, into output: inout Output
     ) {
         guard var call = calls[id.rawValue] else { return }
         // The next waiting call can use the connection.

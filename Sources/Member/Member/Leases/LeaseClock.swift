@@ -15,27 +15,17 @@
 //
 // A new leader can be elected that soon after a leadership transfer, which does not wait for an election timeout.
 //
-// A DEPOSED LEADER MUST NOT REVOKE, because clients may have renewed their leases at the new one (`revokeExpired`).
+// A DEPOSED LEADER MUST NOT REVOKE, because clients may have renewed their leases at the new one (LeaseExpiry.swift).
 //
 // COST     a renewal: one lookup. About 50 bytes for each lease.
 // RULES    Member-L1  no lease expires before its TTL has passed since the last acknowledged renewal.
 //          Member-L2  revocations and checkpoints enter the log only through the leader that measured the time.
 // IN ETCD    server/lease/lessor.go: the lessor of the leader, which is `primary`.
-// READ NEXT  LeaseRequests.swift
+// READ NEXT  LeaseExpiry.swift
 // SHOWN BY   LeaseTests; random runs of the simulator
 
-import BoltFile
-import Bytes
 import Containers
-import EtcdAPI
 import Identifiers
-import Leases
-import MVCC
-import Protobuf
-import Raft
-import RaftMessages
-import StateMachine
-import Trace
 import Work
 
 /// A walk over all leases in the order of their IDs. It continues in the next turn.
@@ -43,8 +33,8 @@ import Work
 /// A million leases are not examined in one turn. A new leader adds them to its clock in slices, and measures the time
 /// when all of them are there.
 struct LeaseWalk {
-    fileprivate var last: LeaseID?
-    fileprivate(set) var isDone = false
+    var last: LeaseID?
+    var isDone = false
 }
 
 /// When each lease expires. All times are in milliseconds.
@@ -66,10 +56,10 @@ struct LeaseClock {
     /// The term in which this member measures the time as leader. Zero while it does not.
     private(set) var term = Term.zero
     /// Adds the leases that exist at the beginning of the term.
-    fileprivate var start = LeaseWalk(isDone: true)
+    var start = LeaseWalk(isDone: true)
     /// When the next checkpoints are due, and which leases have theirs.
     var nextCheckpoint = Int64.max
-    fileprivate var checkpoints = LeaseWalk(isDone: true)
+    var checkpoints = LeaseWalk(isDone: true)
     /// The last entry with checkpoints.
     var lastCheckpoint = LogIndex.zero
     private var times = GradualDictionary<LeaseID, Time>()
@@ -182,167 +172,5 @@ struct LeaseClock {
     mutating func putBack(_ leases: [LeaseID], at now: Int64) {
         for lease in leases { times[lease]?.deadline = now }
         expired = leases + expired
-    }
-}
-
-/// What has happened to leases since this member was started, for the metrics.
-package struct LeaseCounts: Sendable {
-    package internal(set) var revoked = 0
-    /// The leases that this member has revoked as leader, because they had expired.
-    package internal(set) var expired = 0
-    /// The number of granted leases, by TTL: up to 1 s, 2 s, 4 s, ... 2^23 s, and longer.
-    package private(set) var granted = [Int](repeating: 0, count: 25)
-    /// The sum of their TTLs, in seconds.
-    package private(set) var grantedSeconds: Int64 = 0
-
-    mutating func addGrant(_ ttl: Int64) {
-        granted[min(Int64.bitWidth - (ttl - 1).leadingZeroBitCount, granted.count - 1)] += 1
-        grantedSeconds += ttl
-    }
-}
-
-extension ServingHalf {
-    /// Every five minutes, the leader stores the remaining time of leases that have more than that left.
-    private static let checkpointMilliseconds = Int64(threshold(300_000, atLeast: 1_000))
-    private static let checkpointsPerEntry = threshold(1000, atLeast: 1)
-
-    var measuresLeases: Bool { leaseClock.isRunning(for: raft) }
-
-    /// Starts or stops the clock after a change of the leader, and revokes the leases that have expired.
-    mutating func updateLeases(
-        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Output
-    ) {
-        guard isLeader else {
-            guard leaseClock.term != .zero else { return }
-            if options.flaws.contains(.revokesWhenDeposed) { forwardExpiredLeases() }
-            leaseClock = LeaseClock()
-            return
-        }
-        if leaseClock.term != raft.term {
-            guard consensus.isOfCurrentTerm(applied) else { return }
-            leaseClock = LeaseClock(term: raft.term, at: now, seed: state.store.seed)
-            if options.checkpointsLeases { leaseClock.nextCheckpoint = now + Self.checkpointMilliseconds }
-        }
-        if !leaseClock.isComplete { addLeases(into: &output) }
-        guard leaseClock.isComplete else { return }
-        var slice = turn.rest
-        defer { turn.count(slice) }
-        if leaseClock.hasExpired(at: now, &slice) {
-            if hasRecentQuorum {
-                revokeExpired(sparing: renewals, &consensus, into: &output)
-            } else {
-                confirmLeadership()
-            }
-        }
-        if now >= leaseClock.nextCheckpoint {
-            leaseClock.nextCheckpoint = now + Self.checkpointMilliseconds
-            leaseClock.checkpoints = LeaseWalk()
-        }
-        if !leaseClock.checkpoints.isDone { writeCheckpoints(&consensus, into: &output) }
-    }
-
-    private var hasRecentQuorum: Bool { confirmations.areRecent(at: now, raft, options) }
-
-    /// Appends the revocations of expired leases to this leader's own log.
-    ///
-    /// Suppose that a leader was paused for a minute, and another one was elected. When the old one continues, all
-    /// leases have expired by its clock, but clients have renewed them at the new leader. The leader that measured the
-    /// time therefore never forwards a revocation to another leader, and never keeps one for a later term: Raft commits
-    /// it only if a majority still follows this leader. (Releases of etcd before 3.5.13 forward it: issue 15247.) If
-    /// the last contact with a majority is older than an election timeout, the leader first confirms that it still
-    /// leads, and then proposes the revocation.
-    private mutating func revokeExpired(
-        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Output
-    ) {
-        let expired = leaseClock.takeExpired(at: now, sparing: renewals)
-        guard !expired.isEmpty else { return }
-        if proposeHere(expired.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, &consensus, into: &output) != nil {
-            leaseCounts.expired += expired.count
-        } else {
-            leaseClock.putBack(expired, at: now)
-        }
-    }
-
-    private mutating func addLeases(into output: inout Output) {
-        let (next, walk) = continueWalk(leaseClock.start, limit: turn.rest.limit, into: &output)
-        leaseClock.start = walk
-        for id in next {
-            // It may have been granted since the beginning of the walk.
-            guard leaseClock.deadline(of: id) == nil, let lease = state.leases[id] else { continue }
-            let seconds = lease.remaining > 0 ? lease.remaining : lease.ttl
-            leaseClock.add(id, until: now + seconds * 1000 + options.electionMilliseconds)
-        }
-    }
-
-    /// Returns the next leases of a walk, and where it is after them.
-    private mutating func continueWalk(
-        _ walk: LeaseWalk, limit: Int, into output: inout Output
-    ) -> ([LeaseID], LeaseWalk) {
-        do throws(BoltError) {
-            let ids = try state.leases.ids(after: walk.last, limit: limit, in: state.backend)
-            turn.budget.spend(ids.count)
-            return (ids, LeaseWalk(last: ids.last, isDone: ids.count < limit))
-        } catch {
-            fail("the database cannot be read: \(error)", into: &output)
-            return ([], walk)
-        }
-    }
-
-    /// Updates the clock after an entry has granted or revoked a lease, or has stored checkpoints.
-    mutating func noteLeases() {
-        leaseCalls.retry(at: now)
-        guard isLeader, leaseClock.term == raft.term else { return }
-        let id = state.leases.changed
-        if let lease = state.leases[id] {
-            if leaseClock.deadline(of: id) == nil { leaseClock.add(id, until: now + lease.ttl * 1000) }
-        } else {
-            leaseClock.remove(id)
-        }
-    }
-
-    /// Updates the clock and the metrics after the entry of a new lease.
-    mutating func noteGrant(_ outcome: StateMachine.Outcome) {
-        noteLeases()
-        if case .applied = outcome, let lease = state.leases[state.leases.changed] { leaseCounts.addGrant(lease.ttl) }
-    }
-
-    /// Updates the clock after the entry of a revocation. All members reject it if users or roles have changed since it
-    /// was proposed (Auth), or while the alarm CORRUPT is active. The leader then proposes it again, after an alarm
-    /// only every three seconds, so that the log does not fill with rejected entries.
-    mutating func noteRevocation(_ command: Command, _ outcome: StateMachine.Outcome) throws(StopReason) {
-        noteLeases()
-        if case .applied = outcome { leaseCounts.revoked += 1 }
-        if measuresLeases, case .rejected(let error) = outcome {
-            let delay: Int64 = error == .authOldRevision ? 0 : 3000
-            leaseClock.retry(try command.request(LeaseRevokeRequest.self).id, at: now, after: delay)
-        }
-    }
-
-    /// Proposes an entry with the next checkpoints.
-    ///
-    /// Without checkpoints, a lease of one hour starts again after each election, and may never expire. With the
-    /// feature gate `LeaseCheckpoint`, the leader writes the remaining time of long leases to the log every
-    /// five minutes, and a new leader continues from there. A renewal of such a lease must first delete its checkpoint,
-    /// because the next leader would otherwise continue from the time before the renewal. If checkpoints were proposed
-    /// but are not applied yet, renewals wait for them.
-    private mutating func writeCheckpoints(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        let (next, walk) = continueWalk(leaseClock.checkpoints, limit: Self.checkpointsPerEntry, into: &output)
-        leaseClock.checkpoints = walk
-        let checkpoints = next.compactMap { id in
-            let left = (leaseClock.deadline(of: id) ?? 0) - now
-            return left > Self.checkpointMilliseconds ? LeaseCheckpoint(id: id, remainingTTL: left / 1000) : nil
-        }
-        proposeCheckpoints(checkpoints, &consensus, into: &output)
-    }
-
-    /// If Raft rejects them, the older checkpoints remain valid.
-    mutating func proposeCheckpoints(
-        _ checkpoints: [LeaseCheckpoint], _ consensus: inout ConsensusHalf, into output: inout Output
-    ) {
-        guard !checkpoints.isEmpty else { return }
-        let request = LeaseCheckpointRequest(checkpoints: checkpoints)
-        if let index = proposeHere([.leaseCheckpoint(request)], &consensus, into: &output) {
-            leaseClock.lastCheckpoint = index
-        }
     }
 }

@@ -20,93 +20,132 @@ import Leases
 import MVCC
 import Protobuf
 import StateMachine
-import Trace
 import Work
 
 /// Whether a user may access all keys of a lease, or of all leases.
-struct LeaseCheck {
+private struct LeaseCheck {
     /// Nil for all leases.
     let lease: LeaseID?
     let access: Access
     let identity: Identity
     /// All keys before this one were checked.
-    fileprivate var resumeAt = ByteSlice()
+    var resumeAt = ByteSlice()
 
-    init(_ lease: LeaseID?, _ access: Access, for identity: Identity) {
-        self.lease = lease
-        self.access = access
-        self.identity = identity
+    /// Checks the next keys, and passes each one on.
+    mutating func runSlice(_ shared: inout SharedState, _ budget: inout Budget, _ body: (ByteView) -> Void = { _ in })
+        throws(StoreError) -> Completion
+    {
+        var error: APIError?
+        let (wanted, access, caller) = (lease, access, identity.caller)
+        let progress = shared.state.store.forEachKey(from: &resumeAt, &budget) { (row, key) in
+            guard let lease = shared.state.leases.lease(of: row), lease == wanted ?? lease else { return }
+            if shared.checksUsers { error = error ?? shared.state.auth.rejection(of: caller, access, key) }
+            body(key)
+        }
+        if let error { throw .rejected(error) }
+        return progress
     }
 }
 
-/// A list of all leases, which is sorted in slices.
-final class LeaseList {
+/// A list of all leases, sorted by their deadlines. Only the leader knows these; the other members list the leases in
+/// the order of their IDs.
+final class LeaseList: LongRead {
     /// Nil when it is finished.
-    fileprivate var check: LeaseCheck?
-    /// The leases that are not in `merge` yet.
-    fileprivate let rest: AnyIterator<[LeaseID]>
-    /// Deadlines and leases.
-    fileprivate var merge = GradualMerge<(Int64, LeaseID)>()
-    let reply = ReplyParts()
+    private var check: LeaseCheck?
+    /// The leases that are not in `merge` yet, and a copy of the clock. Nil when there are none.
+    private var rest: (ids: AnyIterator<[LeaseID]>, clock: LeaseClock)?
+    /// Deadlines and leases. Nil when all of them are in the response.
+    private var merge: GradualMerge<(Int64, LeaseID)>? = GradualMerge()
+    private var mergedBytes = 0
+    private let reply = ReplyParts()
 
-    fileprivate init(of leases: Leases, _ check: LeaseCheck?, _ header: ResponseHeader) {
-        rest = leases.idsInParts
-        self.check = check
-        LeaseLeasesResponse(header: header).encode(into: &reply.bytes)
+    init(for identity: Identity, _ clock: LeaseClock, _ shared: borrowing SharedState) {
+        check = shared.checksUsers ? LeaseCheck(lease: nil, access: .read, identity: identity) : nil
+        rest = (shared.state.leases.idsInParts, clock)
+        LeaseLeasesResponse(header: shared.responseHeader).encode(into: &reply.bytes)
     }
 
-    /// Continues the merge, and adds the leases that it returns to the response.
-    fileprivate func continueMerge(_ budget: inout Budget) -> Completion {
-        var next: [LeaseStatus] = []
-        defer {
-            LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
-            reply.endPart()
+    var heldBytes: Int { reply.byteCount + (merge == nil ? 0 : mergedBytes) }
+
+    func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
+        -> SliceOutput
+    {
+        guard try check?.runSlice(&shared, &budget) != .unfinished else { return .nothing }
+        check = nil
+        while !budget.isSpent, let (ids, clock) = rest {
+            let part = ids.next()
+            if part == nil { rest = nil }
+            merge?.add((part ?? []).map { (clock.deadline(of: $0) ?? 0, $0) }.sorted(by: <))
+            mergedBytes += (part?.count ?? 0) * MemoryLayout<(Int64, LeaseID)>.stride
+            budget.spend(part?.count ?? 0)
         }
-        while !budget.isSpent {
+        continueMerge(&budget)
+        return merge == nil ? reply.takeNext(&budget, into: &bytes) : .nothing
+    }
+
+    /// Adds the leases that the merge returns to the response.
+    private func continueMerge(_ budget: inout Budget) {
+        var next: [LeaseStatus] = []
+        while !budget.isSpent, merge != nil {
             budget.spend()
             // Moving a lease is much faster than visiting a key.
             for _ in 0..<8 {
-                switch merge.next(by: <) {
-                case .moved: break
+                switch merge?.next(by: <) {
+                case .moved, nil: break
                 case .next((_, let lease)): next.append(LeaseStatus(id: lease))
-                case .finished: return .finished
+                case .finished: merge = nil
                 }
             }
         }
-        return .unfinished
+        LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
+        reply.endPart()
     }
+
+    func end(_: inout SharedState) {}
 }
 
-/// The renewal of a lease with many keys, while auth is on.
-final class LeaseRenewal {
+/// Checks whether a user may renew a lease with many keys. It has no response, because the renewal follows.
+final class LeaseRenewal: LongRead {
     let call: LeaseCall
-    var check: LeaseCheck
+    let heldBytes = 0
+    private(set) var isAllowed = false
+    private var check: LeaseCheck
 
-    init(_ call: LeaseCall, for identity: Identity) {
+    init(_ call: LeaseCall) {
         self.call = call
-        check = LeaseCheck(call.lease, .write, for: identity)
+        check = LeaseCheck(lease: call.lease, access: .write, identity: call.client.identity)
     }
+
+    func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into _: inout ByteBuffer) throws(StoreError)
+        -> SliceOutput
+    {
+        isAllowed = try check.runSlice(&shared, &budget) == .finished
+        return .nothing
+    }
+
+    func end(_: inout SharedState) {}
 }
 
-/// The response to a request for the keys of a lease, which is written in slices.
-final class LeaseKeys {
+/// The response to a request for the keys of a lease.
+final class LeaseKeys: LongRead {
     /// Shorter responses of the leader are decoded at once.
     static let shortBytes = threshold(64 << 10, atLeast: 0)
 
-    fileprivate enum Source {
-        /// The keys of a lease in this member's data, beginning at this one.
-        case store(LeaseID, from: ByteSlice)
+    private enum Source {
+        /// The keys of a lease in this member's data.
+        case store(LeaseCheck)
         /// The rest of the keys in the leader's response, which contains their bytes.
         case leader(RepeatedBytes.Iterator, ByteSlice)
     }
 
-    fileprivate var source: Source
-    fileprivate let identity: Identity
-    let reply = ReplyParts()
+    /// Nil when all keys are in the response.
+    private var source: Source?
+    private let identity: Identity
+    private let reply = ReplyParts()
 
     /// `start` is the response without keys.
     init(of lease: LeaseID, after start: LeaseTimeToLiveResponse, for identity: Identity) {
-        source = .store(lease, from: ByteSlice())
+        source = .store(LeaseCheck(lease: lease, access: .read, identity: identity))
         self.identity = identity
         start.encode(into: &reply.bytes)
     }
@@ -120,100 +159,35 @@ final class LeaseKeys {
             .encode(into: &reply.bytes)
     }
 
-    fileprivate func add(_ key: ByteView) {
+    var heldBytes: Int { reply.byteCount }
+
+    func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
+        -> SliceOutput
+    {
+        if source != nil, let error = identity.rejection(of: .leaseTimeToLive, in: shared.state) {
+            throw .rejected(error)
+        }
+        switch source {
+        case .store(var check): source = try check.runSlice(&shared, &budget, add) == .finished ? nil : .store(check)
+        case .leader(var rest, let body):
+            while !budget.isSpent, let key = rest.next() {
+                budget.spend(bytes: key.count)
+                if shared.checksUsers, let error = shared.state.auth.rejection(of: identity.caller, .read, key) {
+                    throw .rejected(error)
+                }
+                add(key)
+            }
+            source = budget.isSpent ? .leader(rest, body) : nil
+        case nil: break
+        }
+        return source == nil ? reply.takeNext(&budget, into: &bytes) : .nothing
+    }
+
+    private func add(_ key: ByteView) {
         // A field of a list may follow the other fields of its message.
         LeaseTimeToLiveResponse(keys: [ByteSlice(copying: key)]).encode(into: &reply.bytes)
         reply.endPart()
     }
-}
 
-extension ServingHalf {
-    mutating func listLeases(_ id: RequestID, _ arrival: EventSequence, into output: inout Output) {
-        if checksUsers, let error = state.auth.rejectionUnlessUser(identity.caller) {
-            return reject(id, error, arrival: arrival, into: &output)
-        }
-        let check = checksUsers ? LeaseCheck(nil, .read, for: identity) : nil
-        let list = LeaseList(of: state.leases, check, responseHeader)
-        var slice = turn.firstSlice
-        defer { turn.count(slice) }
-        do throws(StoreError) {
-            guard try runSlice(list, &slice) == .finished else {
-                return read(.leases(list), id, arrival, because: arrival)
-            }
-            let start = output.bytes.count
-            list.reply.takeAll(into: &output.bytes)
-            reply(id, since: start, arrival: arrival, because: arrival, into: &output)
-        } catch { readFailed(error, id, since: output.bytes.count, arrival: arrival, into: &output) }
-    }
-
-    /// Renews a lease if the user may write all of its keys.
-    mutating func checkAndBegin(_ call: LeaseCall, into output: inout Output) {
-        var error = state.auth.rejectionUnlessUser(identity.caller)
-        if error == nil, state.auth.rejectionUnlessRoot(identity.caller) != nil {
-            let count = state.leases[call.lease]?.keyCount ?? 0
-            guard count <= (turn.isOverworked ? 16 : options.work.slice) else {
-                return read(
-                    .renewal(LeaseRenewal(call, for: identity)), call.request, call.arrival, because: call.arrival)
-            }
-            turn.budget.spend(2 * count)
-            error = state.rejection(of: identity.caller, writingKeysOf: [call.lease])
-        }
-        if let error { return reject(call.request, error, arrival: call.arrival, into: &output) }
-        begin(call, into: &output)
-    }
-
-    // MARK: Slices
-
-    /// Checks the next keys.
-    func runSlice(_ check: inout LeaseCheck, _ budget: inout Budget) throws(StoreError) -> Completion {
-        var error: APIError?
-        let (wanted, access, caller) = (check.lease, check.access, check.identity.caller)
-        let progress = state.store.forEachKey(from: &check.resumeAt, &budget) { (row, key) in
-            guard let lease = state.leases.lease(of: row), lease == wanted ?? lease else { return }
-            error = error ?? state.auth.rejection(of: caller, access, key)
-        }
-        if let error { throw .rejected(error) }
-        return progress
-    }
-
-    /// Sorts the next leases by their deadlines. Only the leader knows these; the other members list the leases in the
-    /// order of their IDs.
-    func runSlice(_ list: LeaseList, _ budget: inout Budget) throws(StoreError) -> Completion {
-        if var check = list.check.take(), try runSlice(&check, &budget) != .finished {
-            list.check = check
-            return .unfinished
-        }
-        while !budget.isSpent, let part = list.rest.next() {
-            list.merge.add(part.map { (leaseClock.deadline(of: $0) ?? 0, $0) }.sorted(by: <))
-            budget.spend(part.count)
-        }
-        return list.continueMerge(&budget)
-    }
-
-    /// Adds the next keys to the response.
-    func runSlice(_ keys: LeaseKeys, _ budget: inout Budget) throws(StoreError) -> Completion {
-        if let error = rejection(ofWaiting: .leaseTimeToLive, by: keys.identity) { throw .rejected(error) }
-        var error: APIError?
-        let (checksUsers, caller) = (checksUsers, keys.identity.caller)
-        var progress = Completion.unfinished
-        switch keys.source {
-        case .store(let lease, var next):
-            progress = state.store.forEachKey(from: &next, &budget) { (row, key) in
-                guard state.leases.lease(of: row) == lease else { return }
-                if checksUsers { error = error ?? state.auth.rejection(of: caller, .read, key) }
-                keys.add(key)
-            }
-            keys.source = .store(lease, from: next)
-        case .leader(var rest, let body):
-            while !budget.isSpent, error == nil {
-                guard let key = rest.next() else { return .finished }
-                budget.spend(bytes: key.count)
-                if checksUsers { error = state.auth.rejection(of: caller, .read, key) }
-                keys.add(key)
-            }
-            keys.source = .leader(rest, body)
-        }
-        if let error { throw .rejected(error) }
-        return progress
-    }
+    func end(_: inout SharedState) {}
 }

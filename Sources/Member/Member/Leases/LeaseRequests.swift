@@ -17,85 +17,137 @@ import Identifiers
 import Leases
 import MVCC
 import Protobuf
-import Raft
 import StateMachine
-import Trace
 import Work
 
-extension ServingHalf {
+struct LeaseRequests {
+    // A stand-in takes both during a job (LeaseStandIn.swift).
+    var calls: LeaseCalls
+    var expiry = LeaseExpiry()
+
+    init(_ options: Member.Options) { calls = LeaseCalls(options) }
+
     // MARK: Requests
 
-    mutating func leaseCall(
-        _ method: Method, _ message: ByteView, _ id: RequestID, into output: inout Output
+    /// Proposes a grant or a revocation.
+    static func propose(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, _ proposals: inout Proposals,
+        _ shared: inout SharedState, into output: inout Output
     ) throws(WireError) {
-        let arrival = recordArrival(RequestReceivedOf(method: .lease, call: id.rawValue, sizeBytes: message.count))
-        if method == .leaseGrant { return try grantLease(message, id, arrival, into: &output) }
-        if method == .leaseRevoke {
+        guard method == .leaseGrant else {
             // The keys are checked when the entry is applied.
-            let error = checksUsers ? state.auth.rejectionUnlessUser(identity.caller) : nil
-            return try queueRequest(.leaseRevoke, message, id, arrival, unless: error, into: &output)
+            let error = shared.checksUsers ? shared.state.auth.rejectionUnlessUser(call.identity.caller) : nil
+            return try proposals.queueRequest(.leaseRevoke, message, of: call, unless: error, &shared, into: &output)
         }
-        if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
-        if method == .leaseLeases {
-            _ = try LeaseLeasesRequest(decoding: message)
-            return listLeases(id, arrival, into: &output)
+        var request = try LeaseGrantRequest(decoding: message)
+        guard Quota.hasSpace(for: Quota.leaseBytes, shared) else {
+            return Quota.reject(call, &proposals, &shared, into: &output)
         }
-        if method == .leaseTimeToLive {
-            let request = try LeaseTimeToLiveRequest(decoding: message)
-            var call = LeaseCall(request.id, id, arrival)
-            (call.wantsKeys, call.identity) = (request.keys, identity)
-            return begin(call, into: &output)
-        }
-        let call = LeaseCall(try LeaseKeepAliveRequest(decoding: message).id, id, arrival)
-        let isAllowed = !checksUsers || state.leasePermissions.surelyAllow(identity.caller, toChange: call.lease)
-        if isAllowed { begin(call, into: &output) } else { checkAndBegin(call, into: &output) }
+        while request.id == .none { request.id = LeaseID(rawValue: Int64(shared.numbers.next() & UInt64(Int64.max))) }
+        proposals.queueRewritten(.leaseGrant, request, of: call, &shared, into: &output)
     }
 
-    private mutating func grantLease(
-        _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
+    /// Begins a renewal, a question about a lease, or a list of all.
+    mutating func begin(
+        _ method: Member.Method, _ message: ByteView, _ client: Call, _ reads: inout LongReads,
+        _ shared: inout SharedState, into output: inout Output
     ) throws(WireError) {
-        var request = try LeaseGrantRequest(decoding: message)
-        guard hasSpace(for: Quota.leaseBytes) else { return rejectForSpace(id, arrival, into: &output) }
-        while request.id == .none { request.id = LeaseID(rawValue: Int64(numbers.next() & UInt64(Int64.max))) }
-        let command = request.encoded()
-        try queueRequest(.leaseGrant, command.view, id, arrival, into: &output)
+        if let error = shared.rejection() { return shared.reject(client, error, into: &output) }
+        switch method {
+        case .leaseLeases:
+            _ = try LeaseLeasesRequest(decoding: message)
+            if shared.checksUsers, let error = shared.state.auth.rejectionUnlessUser(client.identity.caller) {
+                return shared.reject(client, error, into: &output)
+            }
+            let list = LeaseList(for: client.identity, expiry.clock, shared)
+            reads.begin(list, for: client, because: client.arrival, &shared, into: &output)
+        case .leaseTimeToLive:
+            let request = try LeaseTimeToLiveRequest(decoding: message)
+            var call = LeaseCall(request.id, for: client)
+            call.wantsKeys = request.keys
+            begin(call, &reads, &shared, into: &output)
+        default:
+            renew(
+                LeaseCall(try LeaseKeepAliveRequest(decoding: message).id, for: client), &reads, &shared, into: &output)
+        }
+    }
+
+    /// Renews a lease if the user may write all of its keys.
+    private mutating func renew(
+        _ call: LeaseCall, _ reads: inout LongReads, _ shared: inout SharedState, into output: inout Output
+    ) {
+        let caller = call.client.identity.caller
+        guard shared.checksUsers, !shared.state.leasePermissions.surelyAllow(caller, toChange: call.lease) else {
+            return begin(call, &reads, &shared, into: &output)
+        }
+        var error = shared.state.auth.rejectionUnlessUser(caller)
+        if error == nil, shared.state.auth.rejectionUnlessRoot(caller) != nil {
+            let count = shared.state.leases[call.lease]?.keyCount ?? 0
+            guard count <= (shared.turn.isOverworked ? 16 : shared.options.work.slice) else {
+                return reads.enqueue(LeaseRenewal(call), for: call.client, &shared)
+            }
+            shared.turn.budget.spend(2 * count)
+            error = shared.state.rejection(of: caller, writingKeysOf: [call.lease])
+        }
+        if let error { return shared.reject(call.client, error, into: &output) }
+        begin(call, &reads, &shared, into: &output)
     }
 
     // MARK: The calls for the leader
 
-    var leaseFacts: LeaseFacts {
-        LeaseFacts(
-            now: now, raft: raft, header: header, trace: trace, confirmations: confirmations, leases: state.leases,
-            applied: applied, revision: state.store.revision, checksUsers: checksUsers)
+    mutating func begin(
+        _ call: LeaseCall, _ reads: inout LongReads, _ shared: inout SharedState, into output: inout Output
+    ) {
+        calls.begin(call, LeaseFacts(shared), &expiry.clock, into: &output)
+        meetNeeds(&reads, &shared, into: &output)
     }
 
-    mutating func begin(_ call: LeaseCall, into output: inout Output) {
-        leaseCalls.begin(call, leaseFacts, &leaseClock, into: &output)
-        meetNeedsOfLeaseCalls(into: &output)
-    }
-
-    mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
-        leaseCalls.forwarded(id, status: status, body: body, leaseFacts, into: &output)
-        meetNeedsOfLeaseCalls(into: &output)
+    mutating func forwarded(
+        _ id: RequestID, status: Int, body: ByteSlice, _ reads: inout LongReads, _ shared: inout SharedState,
+        into output: inout Output
+    ) {
+        calls.forwarded(id, status: status, body: body, LeaseFacts(shared), into: &output)
+        meetNeeds(&reads, &shared, into: &output)
     }
 
     /// Continues the waiting calls, and deletes the checkpoints that renewals wait for.
-    mutating func serveLeaseCalls(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        guard !leaseCalls.isEmpty else { return }
-        leaseCalls.examine(leaseFacts, &leaseClock, into: &output)
-        meetNeedsOfLeaseCalls(into: &output)
-        let leases = leaseCalls.takeCheckpointed()
-        if measuresLeases { proposeCheckpoints(leases.map { LeaseCheckpoint(id: $0) }, &consensus, into: &output) }
+    mutating func continueCalls(
+        _ proposals: inout Proposals, _ reads: inout LongReads, _ shared: inout SharedState,
+        _ consensus: inout ConsensusHalf, into output: inout Output
+    ) {
+        guard !calls.isEmpty else { return }
+        calls.examine(LeaseFacts(shared), &expiry.clock, into: &output)
+        meetNeeds(&reads, &shared, into: &output)
+        let deletions = calls.takeCheckpointed().map { LeaseCheckpoint(id: $0) }
+        expiry.propose(deletions, &proposals, &shared, &consensus, into: &output)
     }
 
-    private mutating func meetNeedsOfLeaseCalls(into output: inout Output) {
-        let needs = leaseCalls.takeNeeds()
-        if needs.confirmation { confirmLeadership() }
+    mutating func retry(at now: Int64) { calls.retry(at: now) }
+    mutating func cancel(_ id: RequestID) -> Call? { calls.remove(id)?.client }
+
+    mutating func expireCalls(_ shared: borrowing SharedState, into output: inout Output) {
+        if !calls.isEmpty {
+            calls.expire(at: shared.now, hasLeader: shared.raft.leader != .none, shared.trace, into: &output)
+        }
+    }
+
+    private mutating func meetNeeds(_ reads: inout LongReads, _ shared: inout SharedState, into output: inout Output) {
+        let needs = calls.takeNeeds()
+        if needs.confirmation { shared.confirmations.request() }
         for question in needs.questions {
             switch question.response {
-            case nil: answer(question, into: &output)
-            case .notFound: reply(to: question, nil, into: &output)
-            case .found(let body, _): passOn(body, to: question, into: &output)
+            case nil: answer(question, &reads, &shared, into: &output)
+            case .notFound: reply(to: question, nil, shared, into: &output)
+            case .found(let body, _):
+                if body.count > LeaseKeys.shortBytes,
+                    let keys = try? LeaseKeys(forwarded: body, for: question.client.identity, shared.responseHeader)
+                {
+                    reads.enqueue(keys, for: question.client, &shared)
+                } else {
+                    reply(
+                        to: question, (try? LeaseInternalResponse(decoding: body))?.leaseTimeToLiveResponse, shared,
+                        into: &output)
+                }
             }
         }
     }
@@ -103,52 +155,50 @@ extension ServingHalf {
     // MARK: Questions
 
     /// Answers as the leader.
-    private mutating func answer(_ question: LeaseCall, into output: inout Output) {
-        guard let lease = state.leases[question.lease] else { return reply(to: question, nil, into: &output) }
+    private mutating func answer(
+        _ question: LeaseCall, _ reads: inout LongReads, _ shared: inout SharedState, into output: inout Output
+    ) {
+        guard let lease = shared.state.leases[question.lease] else {
+            return reply(to: question, nil, shared, into: &output)
+        }
         let wantsKeys = question.wantsKeys == true
-        if wantsKeys, turn.isOverworked { return leaseCalls.postpone(question, by: 1, leaseFacts, into: &output) }
+        if wantsKeys, shared.turn.isOverworked {
+            return calls.postpone(question, by: 1, LeaseFacts(shared), into: &output)
+        }
         // Subtract 1 ms and round down to seconds, so that a new lease of 10 s has 9 s left, as in etcd.
-        let left = (leaseClock.deadline(of: question.lease) ?? now) - now - 1
+        let left = (expiry.clock.deadline(of: question.lease) ?? shared.now) - shared.now - 1
         var response = LeaseTimeToLiveResponse(id: question.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
-        if wantsKeys, lease.keyCount > options.work.slice {
-            response.header = responseHeader
-            let keys = LeaseKeys(of: question.lease, after: response, for: question.identity)
-            return read(.leaseKeys(keys), question.request, question.arrival, because: question.arrival)
+        let rows =
+            wantsKeys && lease.keyCount <= shared.options.work.slice ? shared.state.leases.keys(of: question.lease) : []
+        let keys = rows.map { shared.state.store.key($0) }
+        if wantsKeys, keys.count < lease.keyCount || keys.reduce(0, { $0 + $1.count }) > 1 << 20 {
+            response.header = shared.responseHeader
+            let keys = LeaseKeys(of: question.lease, after: response, for: question.client.identity)
+            return reads.enqueue(keys, for: question.client, &shared)
         }
-        let keys = wantsKeys ? state.leases.keys(of: question.lease) : []
-        turn.budget.spend(8 * keys.count)
-        response.keys = keys.map { ByteSlice(copying: state.store.key($0)) }.sorted { $0.view < $1.view }
-        reply(to: question, response, into: &output)
-    }
-
-    /// Answers with the response of the leader.
-    private mutating func passOn(_ body: ByteSlice, to question: LeaseCall, into output: inout Output) {
-        if body.count > LeaseKeys.shortBytes,
-            let keys = try? LeaseKeys(forwarded: body, for: question.identity, responseHeader)
-        {
-            return read(.leaseKeys(keys), question.request, question.arrival, because: question.arrival)
-        }
-        reply(to: question, (try? LeaseInternalResponse(decoding: body))?.leaseTimeToLiveResponse, into: &output)
+        shared.turn.budget.spend(8 * keys.count, bytes: 8 * keys.reduce(0) { $0 + $1.count })
+        response.keys = keys.sorted().map { ByteSlice(copying: $0) }
+        reply(to: question, response, shared, into: &output)
     }
 
     /// Replies with the state of the lease. Nil if it does not exist, which is not an error.
-    private mutating func reply(to question: LeaseCall, _ state: LeaseTimeToLiveResponse?, into output: inout Output) {
-        if checksUsers, let error = rejection(of: question, state) {
-            return reject(question.request, error, arrival: question.arrival, into: &output)
+    private func reply(
+        to question: LeaseCall, _ lease: LeaseTimeToLiveResponse?, _ shared: borrowing SharedState,
+        into output: inout Output
+    ) {
+        var response = lease ?? LeaseTimeToLiveResponse(id: question.lease, ttl: -1)
+        if shared.checksUsers, let error = rejection(of: question.client.identity, reading: response.keys, shared.state)
+        {
+            return shared.reject(question.client, error, into: &output)
         }
-        let start = output.bytes.count
-        var response = state ?? LeaseTimeToLiveResponse(id: question.lease, ttl: -1)
-        response.header = responseHeader
-        response.encode(into: &output.bytes)
-        reply(question.request, since: start, arrival: question.arrival, because: question.arrival, into: &output)
+        response.header = shared.responseHeader
+        shared.reply(to: question.client, with: response, because: question.client.arrival, into: &output)
     }
 
-    /// The error for a client that may not read all keys in the response.
-    private func rejection(of question: LeaseCall, _ response: LeaseTimeToLiveResponse?) -> APIError? {
-        let user = question.identity
-        if let error = rejection(ofWaiting: .leaseTimeToLive, by: user) { return error }
+    private func rejection(of user: Identity, reading keys: [ByteSlice], _ state: borrowing StateMachine) -> APIError? {
+        if let error = user.rejection(of: .leaseTimeToLive, in: state) { return error }
         if let error = state.auth.rejectionUnlessUser(user.caller) { return error }
-        for key in response?.keys ?? [] {
+        for key in keys {
             if let error = state.auth.rejection(of: user.caller, .read, key.view) { return error }
         }
         return nil

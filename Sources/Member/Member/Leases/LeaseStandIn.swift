@@ -28,7 +28,6 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Protobuf
-import Raft
 import RaftMessages
 import StateMachine
 import Trace
@@ -57,32 +56,32 @@ struct LeaseStandIn {
 
     /// Takes the parts for leases from the serving half, which must not use them until `giveBack`.
     init(for serving: inout ServingHalf) {
-        options = serving.options
-        takesRenewals = serving.rejection() == nil
-        calls = exchange(&serving.leaseCalls, with: LeaseCalls(options))
-        clock = exchange(&serving.leaseClock, with: LeaseClock())
-        numbers = serving.numbers
-        facts = serving.leaseFacts
+        options = serving.shared.options
+        takesRenewals = serving.shared.rejection() == nil
+        calls = exchange(&serving.leases.calls, with: LeaseCalls(options))
+        clock = exchange(&serving.leases.expiry.clock, with: LeaseClock())
+        numbers = serving.shared.numbers
+        facts = LeaseFacts(serving.shared)
         facts.hasKeys = false
-        permissions = serving.checksUsers ? serving.state.leasePermissions : nil
-        searched = serving.applied
+        permissions = serving.shared.checksUsers ? serving.shared.state.leasePermissions : nil
+        searched = serving.shared.applied
     }
 
     mutating func giveBack(to serving: inout ServingHalf) {
-        serving.leaseCalls = calls
-        serving.leaseClock = clock
-        serving.numbers = numbers
-        serving.leaseCounts.expired += expiredCount
+        serving.leases.calls = calls
+        serving.leases.expiry.clock = clock
+        serving.leases.expiry.counts.expired += expiredCount
+        serving.shared.numbers = numbers
         // Otherwise the tokens would still be shared, and a change would copy all of them.
         permissions = nil
-        for (token, time) in usedTokens { serving.state.auth.tokens.noteUse(of: token, at: time) }
+        for (token, time) in usedTokens { serving.shared.state.auth.tokens.noteUse(of: token, at: time) }
     }
 
     var nextWake: Int64? { calls.nextWake }
 
     // MARK: Inputs
 
-    mutating func advance(toMilliseconds now: Int64, into output: inout Member.Output) {
+    mutating func advance(toMilliseconds now: Int64, into output: inout Output) {
         facts.now = now
         calls.expire(at: now, hasLeader: facts.raft.leader != .none, facts.trace, into: &output)
     }
@@ -90,7 +89,7 @@ struct LeaseStandIn {
     /// Begins a renewal. Returns false if the serving half has to check it, which includes all wrong ones.
     mutating func renew(
         _ message: ByteView, as id: RequestID, from credentials: Credentials, _ raft: RaftStatus,
-        into output: inout Member.Output
+        into output: inout Output
     ) -> Bool {
         guard takesRenewals, let lease = try? LeaseKeepAliveRequest(decoding: message).id else { return false }
         if let permissions {
@@ -100,19 +99,20 @@ struct LeaseStandIn {
             if let token = user.token { usedTokens[token] = facts.now }
         }
         note(raft)
-        let arrival = facts.trace.emit(
+        var client = Call(id)
+        client.arrival = facts.trace.emit(
             RequestReceivedOf<ByteView>(method: .lease, call: id.rawValue, sizeBytes: message.count))
-        calls.begin(LeaseCall(lease, id, arrival), facts, &clock, into: &output)
+        calls.begin(LeaseCall(lease, for: client), facts, &clock, into: &output)
         return true
     }
 
-    mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Member.Output) {
+    mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
         calls.forwarded(id, status: status, body: body, facts, into: &output)
     }
 
     /// `renewals` wait in the inbox, so their leases do not expire (Job.swift).
     mutating func finishTurn(
-        _ consensus: inout ConsensusHalf, sparing renewals: [LeaseID: Int], into output: inout Member.Output
+        _ consensus: inout ConsensusHalf, sparing renewals: [LeaseID: Int], into output: inout Output
     ) {
         // The serving half may be back for a single turn, and then needs a recent confirmation, too.
         consensus.confirmLeadership(every: options.electionMilliseconds / 4, into: &output)
@@ -145,7 +145,7 @@ struct LeaseStandIn {
 
     /// Appends revocations to this leader's own log, like the serving half (Member-L2).
     private mutating func revokeExpired(
-        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Member.Output
+        sparing renewals: [LeaseID: Int], _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
         var slice = Budget(options.work.turn)
         guard clock.hasExpired(at: facts.now, &slice), facts.confirmations.areRecent(at: facts.now, facts.raft, options)

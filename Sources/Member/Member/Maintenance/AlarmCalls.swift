@@ -11,36 +11,31 @@
 
 import Alarms
 import Auth
-import Bytes
 import EtcdAPI
 import Identifiers
-import Protobuf
 import StateMachine
-import Trace
 
-extension ServingHalf {
-    mutating func alarm(
-        _ message: ByteView, _ id: RequestID, arrival: EventSequence, into output: inout Output
-    ) throws(WireError) {
-        let request = try AlarmRequest(decoding: message)
-        var error: APIError?
-        if case .unrecognized = request.action { error = .unknownAlarm }
-        if case .unrecognized = request.alarm { error = .unknownAlarm }
+enum AlarmCalls {
+    static func rejection(of request: AlarmRequest, _ call: Call, _ shared: borrowing SharedState) -> APIError? {
+        if case .unrecognized = request.action { return .unknownAlarm }
+        if case .unrecognized = request.alarm { return .unknownAlarm }
         // Every user may list alarms.
-        if checksUsers, request.action != .get { error = error ?? state.auth.rejectionUnlessRoot(identity.caller) }
-        try queueRequest(.alarm, message, id, arrival, unless: error, into: &output)
+        guard shared.checksUsers, request.action != .get else { return nil }
+        return shared.state.auth.rejectionUnlessRoot(call.identity.caller)
     }
 
-    /// Raises or clears an alarm.
-    mutating func queueAlarm(_ action: AlarmRequest.AlarmAction, _ alarm: AlarmType, of member: MemberID) {
-        queueOwnCommand(.alarm(AlarmRequest(action: action, memberID: member, alarm: alarm)))
+    /// The command that raises or clears an alarm.
+    static func command(_ action: AlarmRequest.AlarmAction, _ alarm: AlarmType, of member: MemberID)
+        -> InternalRaftRequest.Command
+    {
+        .alarm(AlarmRequest(action: action, memberID: member, alarm: alarm))
     }
 
     /// Logs that an alarm was raised or cleared, and what the operator should do.
-    func reportAlarm(into output: inout Output) {
-        guard let alarm = state.alarms.changed else { return }
+    static func reportChange(in alarms: Alarms, into output: inout Output) {
+        guard let alarm = alarms.changed else { return }
         let subject = alarm.memberID == .none ? "an unknown member" : "member \(alarm.memberID)"
-        guard state.alarms.active.contains(alarm) else {
+        guard alarms.active.contains(alarm) else {
             return output.warn("alarm disarmed: \(alarm.alarm.name) of \(subject)")
         }
         let advice =

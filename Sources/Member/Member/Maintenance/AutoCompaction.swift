@@ -21,7 +21,6 @@
 // READ NEXT  Callers.swift
 // SHOWN BY   AutoCompactionTests
 
-import Backend
 import EtcdAPI
 import Identifiers
 import MVCC
@@ -94,14 +93,11 @@ struct AutoCompaction {
         records.append(revision)
         if records.count > Int(period / interval) + 1 { records.removeFirst() }
     }
-}
 
-extension ServingHalf {
-    /// Proposes a compaction if one is due.
-    mutating func compactAutomatically() {
-        let (revision, compacted) = (state.store.revision, state.store.compacted)
-        if let target = autoCompaction.target(at: now, revision, compacted: compacted, isLeader: isLeader) {
-            queueOwnCommand(.compaction(CompactionRequest(revision: target)))
+    mutating func proposeIfDue(_ proposals: inout Proposals, _ shared: inout SharedState) {
+        let (revision, compacted) = (shared.state.store.revision, shared.state.store.compacted)
+        if let target = target(at: shared.now, revision, compacted: compacted, isLeader: shared.isLeader) {
+            proposals.queueOwnCommand(.compaction(CompactionRequest(revision: target)), &shared)
         }
     }
 }

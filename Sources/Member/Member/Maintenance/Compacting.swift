@@ -9,9 +9,9 @@
 // old revisions are removed from the file (`physical`). It gets its response when the page batch with the last removal
 // is on disk.
 //
-// A client that reads its response slowly can delay a compaction for a while (PacedReads.swift).
+// A client that reads its response slowly can delay a compaction for a while (LongReads.swift).
 //
-// READ NEXT  Watching.swift
+// READ NEXT  Quota.swift
 
 import Backend
 import Bytes
@@ -52,82 +52,87 @@ private struct CompactionPace {
 }
 
 struct Compacting {
-    fileprivate var pace = CompactionPace()
+    private var pace = CompactionPace()
     /// When the current compaction began.
-    fileprivate var since: Int64?
+    private var since: Int64?
     /// The requests of physical compactions.
-    fileprivate(set) var physical: [RequestID] = []
-}
+    private var clients: [RequestID] = []
 
-extension ServingHalf {
-    /// When the next slice is due. Nil without a compaction, or if it waits for a client or for the disk.
-    var nextCompaction: Int64? {
-        guard state.store.isCompacting else { return nil }
-        guard compacting.pace.isDue(at: now) else { return compacting.pace.next }
-        let waitsForClient = !pausedReads.isEmpty && state.store.isCompactionWaiting
-        return state.backend.mayCompact && !waitsForClient ? .atOnce : nil
+    var clientCount: Int { clients.count }
+
+    /// When the next slice is due. Nil without a compaction, or if it waits for a read or for the disk.
+    func nextWake(_ shared: borrowing SharedState) -> Int64? {
+        guard shared.state.store.isCompacting else { return nil }
+        guard pace.isDue(at: shared.now) else { return pace.next }
+        if shared.state.store.isCompactionWaiting { return nil }
+        return shared.state.backend.mayCompact ? .atOnce : nil
     }
+
+    /// Deletes the next old revisions if they are due. Returns `.finished` once for each compaction.
+    mutating func runSlice(_ shared: inout SharedState, into output: inout Output) -> Completion {
+        let now = shared.now
+        if shared.turn.hasApplied { pace.noteWrites(at: now) }
+        guard shared.state.store.isCompacting, shared.state.backend.mayCompact, pace.isDue(at: now) else {
+            return .unfinished
+        }
+        pace.countSlice(at: now)
+        since = since ?? now
+        output.hasCompacted = true
+        var slice = Budget(shared.options.work.slice)
+        defer { shared.turn.count(slice) }
+        do throws(StoreError) {
+            guard try shared.state.store.compactionStep(in: &shared.state.backend, &slice) == .finished else {
+                return .unfinished
+            }
+        } catch {
+            shared.fail("old revisions cannot be deleted from the database: \(error)", into: &output)
+            return .unfinished
+        }
+        output.effects.append(
+            .compacted(at: shared.state.store.finishedCompaction, milliseconds: now - (since.take() ?? now)))
+        return .finished
+    }
+
+    // MARK: Physical compactions
 
     /// Lets the client of an applied compaction wait for the removal. The response is everything in `output.bytes` from
     /// `start` on.
     mutating func waitForRemoval(
-        _ id: RequestID, _ arrival: EventSequence, since start: Int, because cause: EventSequence,
+        _ call: Call, since start: Int, because cause: EventSequence, _ shared: inout SharedState,
         in output: inout Output
     ) {
         let reply = ByteSlice(copying: output.bytes.view.dropFirst(start))
-        let compaction = PhysicalCompaction(reply: reply, revision: state.store.compacted, cause: cause)
         output.bytes.truncate(to: start)
-        waiting.add(id, arrival, at: now, .compaction(compaction))
-        compacting.physical.append(id)
+        let compaction = PhysicalCompaction(reply: reply, revision: shared.state.store.compacted, cause: cause)
+        shared.wait(call, for: .compaction(compaction))
+        clients.append(call.id)
     }
 
-    /// Deletes the next old revisions if they are due.
-    mutating func stepCompaction(into output: inout Output) {
-        endSlowReads(into: &output)
-        if turn.hasApplied { compacting.pace.noteWrites(at: now) }
-        if state.store.isCompacting, state.backend.mayCompact, !hasFailed, compacting.pace.isDue(at: now) {
-            compacting.pace.countSlice(at: now)
-            let start = compacting.since ?? now
-            compacting.since = start
-            output.hasCompacted = true
-            var slice = Budget(options.work.slice)
-            do throws(StoreError) {
-                if try state.compactionStep(&slice) == .finished { endCompaction(since: start, into: &output) }
-            } catch { fail("old revisions cannot be deleted from the database: \(error)", into: &output) }
-            turn.count(slice)
+    /// Removes and returns the requests whose history is removed, though not yet on disk.
+    mutating func takeFinishedClients(_ shared: borrowing SharedState) -> [RequestID] {
+        var finished: [RequestID] = []
+        for id in exchange(&clients, with: []) {
+            guard case .compaction(let compaction)? = shared.waiting[id]?.work else { continue }
+            if compaction.revision <= shared.state.store.finishedCompaction {
+                finished.append(id)
+            } else {
+                clients.append(id)
+            }
         }
-        if !compacting.physical.isEmpty { awaitRemovedPages() }
+        return finished
     }
 
-    private mutating func endCompaction(since start: Int64, into output: inout Output) {
-        compacting.since = nil
-        output.effects.append(.compacted(at: state.store.finishedCompaction, milliseconds: now - start))
-        noteFreedPages()
-    }
-
-    /// The response must wait until the removal is durable, so each finished compaction waits for a page batch.
-    private mutating func awaitRemovedPages() {
-        let finished = state.store.finishedCompaction
-        var unfinished: [RequestID] = []
-        for id in compacting.physical {
-            guard case .compaction(let compaction)? = waiting[id]?.work else { continue }
-            if compaction.revision <= finished { waitForPages(to: .reply(id)) } else { unfinished.append(id) }
-        }
-        compacting.physical = unfinished
-    }
-
-    mutating func replyAfterRemoval(_ id: RequestID, into output: inout Output) {
-        guard let request = waiting.take(id), case .compaction(let compaction) = request.work else { return }
+    static func reply(to id: RequestID, _ shared: inout SharedState, into output: inout Output) {
+        guard let request = shared.waiting.take(id), case .compaction(let compaction) = request.work else { return }
         let start = output.bytes.count
         output.bytes.append(compaction.reply)
-        reply(id, since: start, arrival: request.arrival, because: compaction.cause, into: &output)
+        shared.reply(to: request.call, since: start, because: compaction.cause, into: &output)
     }
 
-    /// Ends the requests of physical compactions, because the database is replaced.
-    mutating func endCompactions(into output: inout Output) {
-        for id in compacting.physical {
-            if let request = waiting.take(id) { reject(id, .leaderChanged, arrival: request.arrival, into: &output) }
+    /// Ends the requests, because the database is replaced.
+    mutating func rejectClients(_ shared: inout SharedState, into output: inout Output) {
+        for id in exchange(&clients, with: []) {
+            if let request = shared.waiting.take(id) { shared.reject(request.call, .leaderChanged, into: &output) }
         }
-        compacting.physical = []
     }
 }

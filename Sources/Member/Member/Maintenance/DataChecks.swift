@@ -31,9 +31,8 @@ import Identifiers
 import MVCC
 import Membership
 import StateMachine
-import Trace
+import Work
 
-/// When the checks are due.
 struct DataChecks {
     struct Schedule {
         /// In milliseconds; 0 if the check is off.
@@ -53,32 +52,48 @@ struct DataChecks {
         }
     }
 
-    fileprivate var newest: Schedule
-    fileprivate var compactions: Schedule
-
-    var next: Int64 { min(newest.next, compactions.next) }
+    private var newest: Schedule
+    private var compactions: Schedule
+    /// The hash of the newest data, while it is computed.
+    private var hash: HashCursor?
 
     init(_ options: Member.Options) {
         newest = Schedule(every: options.dataCheckMilliseconds)
         compactions = Schedule(every: options.compactionCheckMilliseconds)
     }
-}
 
-extension ServingHalf {
-    /// Begins the checks that are due.
-    mutating func checkData(into output: inout Output) {
-        guard now >= dataChecks.next else { return }
-        let (isNewestDue, areCompactionsDue) = (dataChecks.newest.isDue(at: now), dataChecks.compactions.isDue(at: now))
-        guard isLeader, state.membership.peers.count > 1 else { return }
-        if areCompactionsDue { compareCompaction(before: nil, into: &output) }
-        if isNewestDue, !longReads.isComparing, let cursor = try? state.store.openHash(at: .zero) {
-            longReads.beginComparison(cursor)
-        }
+    func nextWake(_ shared: borrowing SharedState) -> Int64? {
+        if hash != nil { return .atOnce }
+        return shared.isLeader ? min(newest.next, compactions.next) : nil
     }
 
+    /// Begins the checks that are due, and computes a slice of the hash.
+    mutating func check(_ shared: inout SharedState, into output: inout Output) {
+        let (isNewestDue, areCompactionsDue) = (newest.isDue(at: shared.now), compactions.isDue(at: shared.now))
+        if isNewestDue || areCompactionsDue, shared.isLeader, shared.state.membership.peers.count > 1 {
+            if areCompactionsDue { Self.compareCompaction(before: nil, shared, into: &output) }
+            if isNewestDue, hash == nil { hash = try? shared.state.store.openHash(at: .zero) }
+        }
+        guard let cursor = hash else { return }
+        var slice = Budget(shared.options.work.slice)
+        defer { shared.turn.count(slice) }
+        do throws(StoreError) {
+            guard try shared.state.store.runSlice(cursor, from: shared.state.backend, &slice) == .finished else {
+                return
+            }
+            output.effects.append(.compareHash(cursor.result))
+            hash = nil
+        } catch { shared.fail("the database cannot be read: \(error)", into: &output) }
+    }
+
+    /// Ends the hash, because the database is replaced.
+    mutating func abandon(_ shared: inout SharedState) { hash.take()?.end(&shared) }
+
     /// Compares the hash of the last compaction before this revision.
-    private func compareCompaction(before revision: Revision?, into output: inout Output) {
-        let hash = state.store.compactionHashes.last { hash in revision.map { hash.revision < $0 } ?? true }
+    private static func compareCompaction(
+        before revision: Revision?, _ shared: borrowing SharedState, into output: inout Output
+    ) {
+        let hash = shared.state.store.compactionHashes.last { hash in revision.map { hash.revision < $0 } ?? true }
         if let hash { output.effects.append(.compareHash(hash)) }
     }
 
@@ -87,19 +102,20 @@ extension ServingHalf {
     /// The hash also depends on the revision of the last compaction. A member that was compacted at another revision
     /// has another hash although its data is right, so it is not compared (MVCC/KeyspaceHash.swift). If the check of a
     /// compaction had to leave out a member, the leader also compares the hashes of the compaction before that one.
-    mutating func hashesReported(
-        _ others: [MemberID: KeyspaceHash], comparedWith own: KeyspaceHash, into output: inout Output
+    static func compare(
+        _ others: [MemberID: KeyspaceHash], with own: KeyspaceHash, _ proposals: inout Proposals,
+        _ shared: inout SharedState, into output: inout Output
     ) {
-        guard isLeader else { return }
+        guard shared.isLeader else { return }
         var hashes = others.filter { $0.value.compacted == own.compacted }.mapValues(\.hash)
-        hashes[id] = own.hash
-        let count = state.membership.peers.count
-        let suspects = Self.suspects(in: hashes, of: count)
-        for member in suspects where !state.alarms.contains(.corrupt, of: member) {
-            queueAlarm(.activate, .corrupt, of: member)
+        hashes[shared.id] = own.hash
+        let count = shared.state.membership.peers.count
+        let suspects = suspects(in: hashes, of: count)
+        for member in suspects where !shared.state.alarms.contains(.corrupt, of: member) {
+            proposals.queueOwnCommand(AlarmCalls.command(.activate, .corrupt, of: member), &shared)
         }
-        if suspects.isEmpty, hashes.count < count, state.store.compactionHashes.contains(own) {
-            compareCompaction(before: own.revision, into: &output)
+        if suspects.isEmpty, hashes.count < count, shared.state.store.compactionHashes.contains(own) {
+            compareCompaction(before: own.revision, shared, into: &output)
         }
     }
 

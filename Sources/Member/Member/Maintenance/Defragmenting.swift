@@ -28,107 +28,99 @@ import Backend
 import BoltFile
 import Bytes
 import EtcdAPI
-import Identifiers
-import MVCC
 import StateMachine
-import Trace
 import Work
 
 /// The defragmentation in progress, if there is one.
 struct Defragmenting {
     /// Nil while the database is not being defragmented.
-    fileprivate var work: Defragmentation?
+    private var work: Defragmentation?
     /// The clients that wait for the end.
-    fileprivate(set) var clients: [RequestID] = []
+    private var clients: [RequestID] = []
     /// Whether the next slice has to wait for a page batch.
-    fileprivate var isWriting = false
+    private var isWriting = false
     /// Whether the work cannot continue because a pinned version, which is still being read, keeps too many pages.
-    /// Every turn tries again, but the member does not request a turn only for that (`mayDefragment`).
-    fileprivate var isBlocked = false
+    /// Every turn tries again, but the member does not request a turn only for that (`mayContinue`).
+    private var isBlocked = false
     /// The time and the size of the database at the start.
-    fileprivate var start: (time: Int64, bytes: Int) = (0, 0)
+    private var start: (time: Int64, bytes: Int) = (0, 0)
     /// Whether to defragment a full database. False after an attempt, until the next compaction.
-    fileprivate var startsWhenFull = true
-}
+    private var startsWhenFull = true
 
-extension ServingHalf {
-    /// Whether the database file is being made smaller.
-    var isDefragmenting: Bool { defragmenting.work != nil }
+    var isInProgress: Bool { work != nil }
+    var clientCount: Int { clients.count }
 
-    /// Whether the next turn can do a slice.
-    var mayDefragment: Bool {
-        isDefragmenting && !defragmenting.isWriting && !defragmenting.isBlocked && mayIssuePages && !pages.isClosing
-    }
+    // MARK: Beginning
 
-    mutating func defragment(for id: RequestID, arrival: EventSequence) {
-        waiting.add(id, arrival, at: now, .defragmentation)
-        defragmenting.clients.append(id)
-        beginDefragmentation()
+    mutating func begin(for call: Call, _ shared: inout SharedState) {
+        shared.wait(call, for: .defragmentation)
+        clients.append(call.id)
+        begin(shared)
     }
 
     /// Begins in the background if at least `threshold` bytes are free. 0 means never.
-    mutating func defragment(above threshold: Int) {
-        if threshold > 0, state.backend.byteCount - state.backend.usedByteCount >= threshold { beginDefragmentation() }
+    mutating func begin(above threshold: Int, _ shared: borrowing SharedState) {
+        if threshold > 0, shared.state.backend.byteCount - shared.state.backend.usedByteCount >= threshold {
+            begin(shared)
+        }
     }
 
     /// Begins after a compaction, if it has made a defragmentation worthwhile.
-    mutating func noteFreedPages() {
-        defragmenting.startsWhenFull = true
-        defragment(above: options.defragmentsAbove)
+    mutating func noteCompaction(_ shared: borrowing SharedState) {
+        startsWhenFull = true
+        begin(above: shared.options.defragmentsAbove, shared)
     }
 
-    private mutating func defragmentIfFull() {
-        guard options.quotaCountsPagesInUse, defragmenting.startsWhenFull, defragmenting.work == nil,
-            state.alarms.contains(.nospace, of: id), !hasSpace(for: options.quotaBytes / 10)
+    private mutating func beginIfFull(_ shared: borrowing SharedState) {
+        guard shared.options.quotaCountsPagesInUse, startsWhenFull, work == nil,
+            shared.state.alarms.contains(.nospace, of: shared.id),
+            !Quota.hasSpace(for: shared.options.quotaBytes / 10, shared)
         else { return }
-        defragmenting.startsWhenFull = false
-        beginDefragmentation()
+        startsWhenFull = false
+        begin(shared)
     }
 
-    private mutating func beginDefragmentation() {
-        guard defragmenting.work == nil else { return }
-        defragmenting.work = Defragmentation()
-        defragmenting.start = (now, state.backend.byteCount)
+    private mutating func begin(_ shared: borrowing SharedState) {
+        guard work == nil else { return }
+        work = Defragmentation()
+        start = (shared.now, shared.state.backend.byteCount)
     }
 
     /// Begins again, because the database was replaced.
-    mutating func restartDefragmentation() {
-        if defragmenting.work != nil { defragmenting.work = Defragmentation() }
+    mutating func restart() { if work != nil { work = Defragmentation() } }
+
+    // MARK: Slices
+
+    /// Whether the next turn can do a slice.
+    func mayContinue(_ pages: PageBatches, _ shared: borrowing SharedState) -> Bool {
+        guard isInProgress, !isWriting, !isBlocked, !pages.isClosing else { return false }
+        return pages.mayIssue(shared)
     }
 
-    mutating func stepDefragmentation(into output: inout Output) {
-        defragmentIfFull()
-        guard defragmenting.work != nil, !defragmenting.isWriting, mayIssuePages, !pages.isClosing, !hasFailed,
-            var work = defragmenting.work.take()
-        else { return }
+    mutating func runSlice(_ pages: inout PageBatches, _ shared: inout SharedState, into output: inout Output) {
+        beginIfFull(shared)
+        guard isInProgress, !isWriting, pages.mayIssue(shared), !pages.isClosing, var work = work.take() else { return }
+        var slice = Budget(shared.options.work.slice)
+        defer { shared.turn.count(slice) }
         do throws(BoltError) {
-            var slice = Budget(options.work.slice)
-            defer { turn.count(slice) }
-            if try state.backend.defragment(&work, &slice) == .finished { return endDefragmentation(into: &output) }
-            defragmenting.work = work
-            defragmenting.isBlocked = work.pause == .forReaders
-            guard work.pause == .forCommit else { return }
-            defragmenting.isWriting = true
-            waitForPages(to: .defragmentation)
-        } catch {
-            fail("the database cannot be defragmented: \(error)", into: &output)
-        }
+            if try shared.state.backend.defragment(&work, &slice) == .finished { return end(&shared, into: &output) }
+        } catch { return shared.fail("the database cannot be defragmented: \(error)", into: &output) }
+        self.work = work
+        (isBlocked, isWriting) = (work.pause == .forReaders, work.pause == .forCommit)
+        if isWriting { pages.wait(to: .defragmentation) }
     }
 
     /// Continues after a page batch.
-    mutating func continueDefragmentation() { defragmenting.isWriting = false }
+    mutating func noteBatch() { isWriting = false }
 
-    private mutating func endDefragmentation(into output: inout Output) {
-        let (time, bytes) = defragmenting.start
+    private mutating func end(_ shared: inout SharedState, into output: inout Output) {
         output.effects.append(
-            .defragmented(from: bytes, to: state.backend.byteCount, milliseconds: now - time))
-        for id in defragmenting.clients {
+            .defragmented(from: start.bytes, to: shared.state.backend.byteCount, milliseconds: shared.now - start.time))
+        for id in exchange(&clients, with: []) {
             // The response is an empty message, in etcd too.
-            guard let request = waiting.take(id) else { continue }
-            reply(id, since: output.bytes.count, arrival: request.arrival, into: &output)
+            guard let request = shared.waiting.take(id) else { continue }
+            shared.reply(to: request.call, since: output.bytes.count, into: &output)
         }
-        let startsWhenFull = defragmenting.startsWhenFull
-        defragmenting = Defragmenting()
-        defragmenting.startsWhenFull = startsWhenFull
+        isBlocked = false
     }
 }

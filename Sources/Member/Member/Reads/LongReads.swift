@@ -1,434 +1,246 @@
-// LongReads.swift: reading a million keys without delaying other requests.
+// LongReads.swift: how reads of any size share the member's thread, and how their bytes reach slow clients.
 //
 // One thread owns the member. If it served a range of a million keys in one go, heartbeats would wait for half a
-// second. After a few such reads in a row, the followers could elect another leader. Instead, a long range or hash is a
-// cursor, and each turn advances a few cursors by one slice:
+// second. Instead, a read works for one slice at a time (MVCC/Ranges/Reader.swift), and after each slice it
 //
-//     turn 1   get a | put b |  range, keys 1-1000      | respond to a
-//     turn 2   get c |       |  range, keys 1001-2000   | respond to b, c
-//     ...
-//     turn 900                  range, keys ...-900000  | respond to the range
+//     has nothing to send yet      it joins the queue, in which connections take turns
+//     has its whole response       the call ends. Most reads do so in their first slice, at their arrival
+//     has a size, or a piece       it is PAUSED until its client has read that, and the shell calls `continueStream`
 //
-// ONE REVISION. A range shows the keys at a single revision, whatever is written between its slices, because the store
-// keeps the revisions that an open cursor needs. The same applies to the hash of all keys. The hash of the whole file
-// reads a pinned version: the database as of one transaction, whose pages are kept until the hash is finished
-// (PinnedVersions.swift).
+// MEMORY. If all reads together exceed their limit, the one that has just grown gets `too many requests`. If its
+// connection has only a few short requests, the connections that use the most memory lose their reads instead.
 //
-// THE RESULT OF A WRITE may contain ranges, too (MVCC/Responses/Answers.swift). They are read in the same way, after the entry is
-// applied. Only the comparisons of a transaction cannot be split: if they are expensive, they need a job.
+// TIME. No compaction can remove what a read still needs, so the file grows meanwhile. A client therefore loses its
+// response, and has to ask again:
 //
-// MEMORY. A cursor keeps at most 128 KB of pairs, and the keys that it sorts. If all cursors together exceed their limit,
-// the one that has just begun or grown gets `too many requests`. If its connection holds little, the connections with
-// the most memory lose their reads instead.
+//     if it has read nothing for 70 s (ten request timeouts)
+//     if it has read nothing for 7 s, and a compaction waits for it
+//     if it has delayed a compaction for 70 s; a paused RangeStream, for 7 s
 //
 // IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
-// READ NEXT  PacedReads.swift
+// READ NEXT  ReadKinds.swift
+// SHOWN BY   LongReadTests, StreamTests, ExpensiveRequestTests
 
-import Auth
-import Backend
-import BoltFile
 import Bytes
 import Containers
 import EtcdAPI
-import Identifiers
 import MVCC
-import Membership
-import Protobuf
 import StateMachine
 import Trace
 import Work
 
-/// A read that is executed in slices.
-struct LongRead {
-    enum Operation {
-        /// The response to a range, a transaction or a deletion.
-        case response(ResponseCursor)
-        /// A range whose response has several messages, and the header for the last one.
-        case stream(RangeCursor, ResponseHeader)
-        /// The hash of all keys at a revision.
-        case keys(HashCursor)
-        /// The hash of the whole file.
-        case file(FileHash)
-        /// A list of all leases (LeaseLists.swift).
-        case leases(LeaseList)
-        /// The keys of a lease that has very many.
-        case leaseKeys(LeaseKeys)
-        /// Whether a user may renew such a lease.
-        case renewal(LeaseRenewal)
-
-        /// The error if it cannot get its memory. `too many requests` would claim that a write was not executed.
-        fileprivate var lackOfMemory: APIError {
-            if case .response(let cursor) = self, cursor.isWrite { .timeout } else { .tooManyRequests }
-        }
-    }
-
-    let operation: Operation
-    /// The trace event that caused the read.
-    let cause: EventSequence
-    /// The connection of its client. Connections take turns with their slices.
-    fileprivate let connection: ClientConnection
-
-    /// The memory that it holds now.
-    fileprivate var heldBytes: Int {
-        switch operation {
-        case .response(let cursor): cursor.heldBytes
-        case .stream(let cursor, _): cursor.pairs.capacity
-        case .leases(let list): list.reply.byteCount
-        case .leaseKeys(let keys): keys.reply.byteCount
-        case .keys, .file, .renewal: 0
-        }
-    }
-}
-
-/// The hash of a pinned version of the file.
-final class FileHash {
-    fileprivate var hash: WholeHash
-    fileprivate let version: FrozenVersion
-
-    init(of version: FrozenVersion) throws(BoltError) {
-        hash = try WholeHash(of: version, .server)
-        self.version = version
-    }
-}
-
-/// A read-only transaction whose comparisons a job has evaluated.
-struct EvaluatedTransaction {
-    fileprivate let id: RequestID
-    fileprivate let result: Result<OperationResult, StoreError>
-}
-
-extension ReplyParts {
-    /// A long response is not copied into the turn's output. The shell sends it part by part.
-    var isLong: Bool { byteCount > Self.shortBytes }
-    private static let shortBytes = threshold(1 << 20, atLeast: 1)
+/// A read that works in slices.
+protocol LongRead: AnyObject {
+    /// Continues until the budget is spent, and appends what is ready to be sent.
+    func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
+        -> SliceOutput
+    /// The memory that it keeps until its next slice.
+    var heldBytes: Int { get }
+    /// Releases its revisions and pages, after its last slice or earlier.
+    func end(_ shared: inout SharedState)
 }
 
 struct LongReads {
-    /// The reads that can continue. Some may have been cancelled.
-    fileprivate var queue = FairQueue<UInt64, RequestID>()
-    /// The memory that all reads hold.
-    fileprivate(set) var heldBytes = 0
-    /// The hash that the leader compares with those of the other members (DataChecks.swift).
-    fileprivate var comparison: HashCursor?
+    /// A read in the table of waiting requests.
+    final class Read {
+        fileprivate let operation: any LongRead
+        /// The trace event that caused it.
+        fileprivate let cause: EventSequence
+        /// Its share of `LongReads.heldBytes`.
+        fileprivate var heldBytes = 0
+        /// The size of its response, once the shell knows it.
+        fileprivate var byteCount: Int?
+        /// Since when it has waited for its client. Nil while it is in the queue.
+        fileprivate var pausedSince: Int64?
 
-    var hasWork: Bool { !queue.isEmpty || comparison != nil }
-    var isComparing: Bool { comparison != nil }
+        var isRenewal: Bool { operation is LeaseRenewal }
 
-    mutating func beginComparison(_ cursor: HashCursor) { comparison = cursor }
-}
-
-extension ServingHalf {
-    // MARK: Beginning
-
-    /// Serves a range from this member's data: at once if it is short, otherwise in slices.
-    mutating func serveRange(
-        _ request: RangeRequest.View, _ id: RequestID, isStream: Bool, arrival: EventSequence,
-        because cause: EventSequence = .none, into output: inout Output
-    ) {
-        if checksUsers, let error = state.auth.rejection(of: identity.caller, request) {
-            return reject(id, error, arrival: arrival, into: &output)
-        }
-        let (start, header) = (output.bytes.count, header)
-        var slice = turn.firstSlice
-        do throws(StoreError) {
-            if isStream {
-                return read(
-                    .stream(try state.store.openRange(streaming: request), responseHeader), id, arrival, because: cause)
-            }
-            let cursor = try state.range(request, header, &slice, into: &output.bytes)
-            reply(id, arrival, since: start, orContinue: cursor, because: cause, into: &output)
-        } catch { readFailed(error, id, since: start, arrival: arrival, into: &output) }
-        turn.count(slice)
-    }
-
-    /// Serves a transaction that only reads.
-    mutating func serveTxn(
-        _ request: TxnRequest.View, _ message: ByteView, _ id: RequestID, arrival: EventSequence,
-        because cause: EventSequence = .none, into output: inout Output
-    ) {
-        if checksUsers, let error = state.auth.rejection(of: identity.caller, request) {
-            return reject(id, error, arrival: arrival, into: &output)
-        }
-        // In a long turn, even comparisons that would be cheap by themselves add up to too much.
-        var cost = Budget(turn.isOverworked ? min(options.work.expensive, 50) : options.work.expensive)
-        state.store.estimate(request, &cost)
-        turn.count(cost)
-        guard !cost.isSpent else {
-            if expensive.add(transaction: id, message, over: connection) {
-                return waiting.add(id, arrival, at: now, .job(for: identity))
-            }
-            return reject(id, .tooManyRequests, arrival: arrival, into: &output)
-        }
-        do throws(StoreError) {
-            respond(with: try state.readTxn(request), to: id, arrival, because: cause, into: &output)
-        } catch { readFailed(error, id, since: output.bytes.count, arrival: arrival, into: &output) }
-    }
-
-    /// In a job: evaluates the next transaction whose client still waits, if its user may still read the keys.
-    mutating func evaluateExpensiveTransaction() -> EvaluatedTransaction? {
-        while let (id, message) = expensive.takeTransaction() {
-            guard case .job(let identity)? = waiting[id]?.work,
-                let request = try? TxnRequest.View(decoding: message.view)
-            else { continue }
-            defer { withExtendedLifetime(message) {} }
-            if checksUsers,
-                let error = rejection(ofWaiting: .txn, by: identity)
-                    ?? state.auth.rejection(of: identity.caller, request)
-            {
-                return EvaluatedTransaction(id: id, result: .failure(.rejected(error)))
-            }
-            return EvaluatedTransaction(id: id, result: Result { () throws(StoreError) in try state.readTxn(request) })
-        }
-        return nil
-    }
-
-    /// Continues with such a transaction on the event loop.
-    mutating func finish(_ transaction: EvaluatedTransaction, into output: inout Output) {
-        guard let request = waiting.take(transaction.id) else { return }
-        switch transaction.result {
-        case .success(let result):
-            respond(with: result, to: request.id, request.arrival, because: request.arrival, into: &output)
-        case .failure(let error):
-            readFailed(error, request.id, since: output.bytes.count, arrival: request.arrival, into: &output)
+        fileprivate init(_ operation: any LongRead, because cause: EventSequence) {
+            self.operation = operation
+            self.cause = cause
         }
     }
 
-    /// Responds with the result of the operation that the store has executed last.
-    mutating func respond(
-        with result: OperationResult, to id: RequestID, _ arrival: EventSequence, because cause: EventSequence,
+    /// The reads that have needed more than one slice, and those of them that can continue. The queue may also contain
+    /// some that have been cancelled.
+    private var all: Set<RequestID> = []
+    private var queue = FairQueue<UInt64, RequestID>()
+    private(set) var heldBytes = 0
+    /// Since when a compaction has waited for reads.
+    private var compactionWaitsSince: Int64?
+    /// There can be thousands of reads, so their times are checked only once per tick.
+    private var nextCheck = Int64.min
+
+    var count: Int { all.count }
+    var hasWork: Bool { !queue.isEmpty }
+
+    /// Runs the first slice.
+    mutating func begin(
+        _ operation: any LongRead, for call: Call, because cause: EventSequence, _ shared: inout SharedState,
         into output: inout Output
     ) {
-        let (start, header) = (output.bytes.count, header)
-        var slice = turn.firstSlice
-        do throws(StoreError) {
-            let cursor = try state.respond(with: result, header, &slice, into: &output.bytes)
-            reply(id, arrival, since: start, orContinue: cursor, because: cause, into: &output)
-        } catch { readFailed(error, id, since: start, arrival: arrival, into: &output) }
-        turn.count(slice)
+        var slice = shared.turn.firstSlice
+        runSlice(Read(operation, because: cause), call, &slice, &shared, into: &output)
+        shared.turn.count(slice)
     }
 
-    /// Sends what was written since `start`, or lets the cursor write the response in slices.
-    private mutating func reply(
-        _ id: RequestID, _ arrival: EventSequence, since start: Int, orContinue cursor: ResponseCursor?,
-        because cause: EventSequence, into output: inout Output
-    ) {
-        guard let cursor else { return reply(id, since: start, arrival: arrival, because: cause, into: &output) }
-        read(.response(cursor), id, arrival, because: cause)
-        if cursor.heldBytes > 0 { limitMemory(after: id, into: &output) }
+    /// The same for a read that begins in the queue.
+    mutating func enqueue(_ operation: any LongRead, for call: Call, _ shared: inout SharedState) {
+        all.insert(call.id)
+        shared.wait(call, for: .slices(Read(operation, because: call.arrival)))
+        queue.append(call.id, of: call.connection.number)
     }
 
-    /// Begins to compute the hash of all keys.
-    mutating func beginHash(
-        _ request: HashKVRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
-    ) {
-        do throws(StoreError) {
-            read(.keys(try state.store.openHash(at: request.revision)), id, arrival, because: arrival)
-        } catch {
-            readFailed(error, id, since: output.bytes.count, arrival: arrival, into: &output)
-        }
-    }
-
-    /// Begins to compute the hash of the whole file, which contains everything applied before the request.
-    mutating func hashFile(for id: RequestID, into output: inout Output) {
-        guard let request = takeReader(id, of: .hash, into: &output) else { return }
-        let version = pinned()
-        do throws(BoltError) {
-            read(.file(try FileHash(of: version)), id, request.arrival, because: request.arrival)
-        } catch {
-            fail("the database cannot be read: \(error)", into: &output)
-        }
-    }
-
-    /// Executes an operation in slices, from the next turn on.
-    mutating func read(
-        _ operation: LongRead.Operation, _ id: RequestID, _ arrival: EventSequence, because cause: EventSequence
-    ) {
-        let read = LongRead(operation: operation, cause: cause, connection: connection)
-        waiting.add(id, arrival, at: now, .slices(read))
-        longReads.heldBytes += read.heldBytes
-        schedule(read, id)
-    }
-
-    mutating func schedule(_ read: LongRead, _ id: RequestID) {
-        longReads.queue.append(id, of: read.connection.number)
-    }
-
-    /// Rejects an invalid read. If the file could not be read, stops the member.
-    mutating func readFailed(
-        _ error: StoreError, _ id: RequestID, since start: Int, arrival: EventSequence, into output: inout Output
-    ) {
-        output.bytes.truncate(to: start)
-        if case .rejected(let rejection) = error {
-            reject(id, rejection, arrival: arrival, into: &output)
-        } else {
-            fail("the database cannot be read: \(error)", into: &output)
-        }
-    }
-
-    // MARK: Slices
-
-    /// Advances the next reads by one slice each, until the turn's budget is spent. The connections take turns,
-    /// whatever number of reads they have, so a turn does not take longer when more reads wait.
-    mutating func stepLongReads(into output: inout Output) {
-        guard longReads.hasWork else { return }
-        stepComparison(into: &output)
-        var rest = turn.rest
-        while !rest.isSpent, !hasFailed, let (_, id) = longReads.queue.popFirst() {
-            var slice = Budget(options.work.slice)
-            if let request = waiting[id], case .slices(let read) = request.work {
-                runSlice(read, request, &slice, into: &output)
+    /// Runs one slice of each of the next reads, until the turn's budget is spent. A turn thus takes no longer when
+    /// more reads wait. Returns the renewals whose check has succeeded (LeaseLists.swift).
+    mutating func runSlices(_ shared: inout SharedState, into output: inout Output) -> [LeaseCall] {
+        endSlowReads(&shared, into: &output)
+        var (rest, renewals) = (shared.turn.rest, [LeaseCall]())
+        while !rest.isSpent, !shared.hasFailed, let (_, id) = queue.popFirst() {
+            rest.spend()
+            guard let request = shared.waiting[id], case .slices(let read) = request.work else { continue }
+            var slice = Budget(read.byteCount == nil ? shared.options.work.slice : Self.pieceWork(shared))
+            runSlice(read, request.call, &slice, &shared, into: &output)
+            rest.spend(slice.spent)
+            if let renewal = read.operation as? LeaseRenewal, renewal.isAllowed {
+                end(request.call.id, &shared)
+                renewals.append(renewal.call)
             }
-            rest.spend(1 + slice.spent)
         }
-        turn.count(rest)
+        shared.turn.count(rest)
+        return renewals
     }
+
+    /// The work for one piece, which limits it to 500 KB and one more pair.
+    private static func pieceWork(_ shared: borrowing SharedState) -> Int { max(1, shared.options.work.slice / 2) }
 
     private mutating func runSlice(
-        _ read: LongRead, _ request: WaitingRequests.Request, _ slice: inout Budget, into output: inout Output
+        _ read: Read, _ call: Call, _ slice: inout Budget, _ shared: inout SharedState, into output: inout Output
     ) {
-        let (before, start) = (read.heldBytes, output.bytes.count)
-        let result = Result { () throws(StoreError) in try runSlice(read.operation, request.id, &slice, into: &output) }
-        longReads.heldBytes += read.heldBytes - before
-        switch result {
-        case .success(.finished): finish(read, request, into: &output)
-        case .success where isPaused(request.id): break
-        case .success:
-            schedule(read, request.id)
-            if read.heldBytes > before { limitMemory(after: request.id, into: &output) }
-        case .failure(let error):
-            end(read, request.id)
-            readFailed(error, request.id, since: start, arrival: request.arrival, into: &output)
-        }
-    }
-
-    private mutating func runSlice(
-        _ operation: LongRead.Operation, _ id: RequestID, _ slice: inout Budget, into output: inout Output
-    ) throws(StoreError) -> Completion {
-        switch operation {
-        case .response(let cursor) where cursor.byteCount != nil:
-            return try sendPiece(of: cursor, to: id, &slice, into: &output)
-        case .response(let cursor):
-            guard try state.runSlice(cursor, &slice) == .finished else { return .unfinished }
-            guard cursor.isLong else { return .finished }
-            announce(cursor, to: id, into: &output)
-            return .unfinished
-        case .stream(let cursor, _):
-            let progress = try state.runSlice(cursor, &slice)
-            if progress != .finished { sendMessage(of: cursor, to: id, into: &output) }
-            return progress
-        case .keys(let cursor): return try state.runSlice(cursor, &slice)
-        case .file(let file): return try file.runSlice(&slice)
-        case .leases(let list): return try runSlice(list, &slice)
-        case .leaseKeys(let keys): return try runSlice(keys, &slice)
-        case .renewal(let renewal): return try runSlice(&renewal.check, &slice)
-        }
-    }
-
-    /// Sends the response of a read that is finished.
-    private mutating func finish(_ read: LongRead, _ request: WaitingRequests.Request, into output: inout Output) {
-        end(read, request.id)
-        var response = ReplyParts()
-        switch read.operation {
-        case .response(let cursor):
-            guard let size = cursor.byteCount else {
-                cursor.writeResponse(into: &response.bytes)
-                break
-            }
-            // The last piece was its reply.
-            return reportCompletion(of: request.arrival, byteCount: size, because: read.cause)
-        case .stream(let cursor, let header): cursor.takePiece(header: header, into: &response.bytes)
-        case .keys(let cursor):
-            var hash = cursor.response(header)
-            if !versions.announced.has(.newReplies) { hash.hashRevision = .zero }
-            hash.encode(into: &response.bytes)
-        case .file(let file): HashResponse(header: responseHeader, hash: file.hash.hash).encode(into: &response.bytes)
-        case .leases(let list): response = list.reply
-        case .leaseKeys(let keys): response = keys.reply
-        case .renewal(let renewal): return begin(renewal.call, into: &output)
-        }
-        if response.isLong {
-            return reply(request.id, with: response, arrival: request.arrival, because: read.cause, into: &output)
-        }
         let start = output.bytes.count
-        response.takeAll(into: &output.bytes)
-        reply(request.id, since: start, arrival: request.arrival, because: read.cause, into: &output)
-    }
-
-    private mutating func stepComparison(into output: inout Output) {
-        guard let cursor = longReads.comparison else { return }
-        var slice = Budget(options.work.slice)
-        defer { turn.count(slice) }
         do throws(StoreError) {
-            guard try state.runSlice(cursor, &slice) == .finished else { return }
-            output.effects.append(.compareHash(cursor.result))
-            longReads.comparison = nil
-        } catch { fail("the database cannot be read: \(error)", into: &output) }
+            let result = try read.operation.runSlice(&shared, &slice, into: &output.bytes)
+            let count = output.bytes.count - start
+            guard result.isLast || keep(read, call, isPaused: result != .nothing, &shared, into: &output) else {
+                return output.bytes.truncate(to: start)
+            }
+            switch result {
+            case .nothing: break
+            case .whole: output.reply(call.id, since: start)
+            case .size(let byteCount, let excess):
+                read.byteCount = byteCount
+                let pieceBytes = min(byteCount, Self.pieceWork(shared) << 10 + excess)
+                output.effects.append(.measured(call.id, byteCount: byteCount, pieceBytes: pieceBytes))
+            case .piece(let isLast): output.effects.append(.piece(call.id, from: start, count: count, isLast: isLast))
+            case .message: output.effects.append(.streamMessage(call.id, from: start, count: count))
+            }
+            guard result.isLast else { return }
+            shared.reportCompletion(of: call, byteCount: read.byteCount ?? count, because: read.cause)
+        } catch {
+            output.bytes.truncate(to: start)
+            shared.readFailed(error, for: call, into: &output)
+        }
+        shared.waiting.take(call.id)
+        forget(read, of: call.id, &shared)
     }
 
-    // MARK: Memory
+    /// Returns false if the read was rejected for lack of memory.
+    private mutating func keep(
+        _ read: Read, _ call: Call, isPaused: Bool, _ shared: inout SharedState, into output: inout Output
+    ) -> Bool {
+        if all.insert(call.id).inserted { shared.wait(call, for: .slices(read)) }
+        if isPaused { read.pausedSince = shared.now } else { queue.append(call.id, of: call.connection.number) }
+        let growth = read.operation.heldBytes - read.heldBytes
+        read.heldBytes += growth
+        heldBytes += growth
+        if growth > 0, heldBytes > shared.options.readBytes { freeMemory(for: read, call, &shared, into: &output) }
+        return all.contains(call.id)
+    }
 
-    /// Call this when a read has begun or grown. It ends reads if all of them together exceed their limit.
-    private mutating func limitMemory(after id: RequestID, into output: inout Output) {
-        guard longReads.heldBytes > options.readBytes, case .slices(let grown)? = waiting[id]?.work else { return }
-        guard grown.connection.holdsLittle, grown.heldBytes <= options.readBytes / 2 else {
-            return endForLackOfMemory(id, into: &output)
+    /// Call this when the client is ready for the next piece or message.
+    mutating func resume(_ id: RequestID, _ shared: borrowing SharedState) {
+        guard let request = shared.waiting[id], case .slices(let read) = request.work, read.pausedSince.take() != nil
+        else { return }
+        queue.append(id, of: request.call.connection.number)
+    }
+
+    // MARK: Limits
+
+    private mutating func freeMemory(
+        for grown: Read, _ call: Call, _ shared: inout SharedState, into output: inout Output
+    ) {
+        let limit = shared.options.readBytes
+        var victims = [(call: call, read: grown)]
+        if call.connection.holdsLittle, grown.heldBytes <= limit / 2 {
+            victims = inOrder(shared).filter { $0.read.heldBytes > 0 }
+            let bytes = Dictionary(victims.map { ($0.call.connection.number, $0.read.heldBytes) }, uniquingKeysWith: +)
+            victims.sort { bytes[$0.call.connection.number, default: 0] > bytes[$1.call.connection.number, default: 0] }
         }
-        var (reads, bytes) = ([(id: RequestID, connection: UInt64)](), [UInt64: Int]())
-        for request in waiting.all {
-            guard case .slices(let read) = request.work, read.heldBytes > 0 else { continue }
-            reads.append((request.id, read.connection.number))
-            bytes[read.connection.number, default: 0] += read.heldBytes
-        }
-        reads.sort { bytes[$0.connection, default: 0] > bytes[$1.connection, default: 0] }
         // It frees an eighth of the limit, so that the reads need not be sorted again for the next one.
-        for read in reads where longReads.heldBytes > options.readBytes - options.readBytes / 8 {
-            endForLackOfMemory(read.id, into: &output)
+        for (call, read) in victims where heldBytes > limit - limit / 8 {
+            end(call.id, &shared)
+            // `too many requests` would claim that a write was not executed.
+            let hasWritten = (read.operation as? Response)?.isWrite ?? (read.operation is ReplyParts)
+            shared.reject(call, hasWritten ? .timeout : .tooManyRequests, into: &output)
         }
     }
 
-    private mutating func endForLackOfMemory(_ id: RequestID, into output: inout Output) {
-        guard let request = waiting[id], case .slices(let read) = request.work else { return }
-        end(read, id)
-        reject(id, read.operation.lackOfMemory, arrival: request.arrival, into: &output)
+    /// Ends the reads that take too long, by the table above.
+    private mutating func endSlowReads(_ shared: inout SharedState, into output: inout Output) {
+        let isAwaited = shared.state.store.isCompacting && shared.state.store.isCompactionWaiting
+        compactionWaitsSince = isAwaited ? compactionWaitsSince ?? shared.now : nil
+        guard !all.isEmpty, shared.now >= nextCheck else { return }
+        nextCheck = shared.now + shared.options.tickMilliseconds
+        for id in all.filter({ error(forSlow: $0, shared) != nil }).sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let error = error(forSlow: id, shared), let call = end(id, &shared) else { continue }
+            shared.reject(call, error, into: &output)
+        }
+    }
+
+    private func error(forSlow id: RequestID, _ shared: borrowing SharedState) -> APIError? {
+        guard case .slices(let read)? = shared.waiting[id]?.work else { return nil }
+        let (now, soon) = (shared.now, shared.options.requestMilliseconds)
+        let paused = now - (read.pausedSince ?? now)
+        if paused > 10 * soon { return .timeout }
+        guard let since = compactionWaitsSince, let response = read.operation as? Response,
+            response.oldestRevision < shared.state.store.compacted
+        else { return nil }
+        if response.isStream, read.pausedSince != nil { return max(paused, now - since) > soon ? .compacted : nil }
+        return paused > soon || now - since > 10 * soon ? .timeout : nil
     }
 
     // MARK: Ending
 
-    private mutating func end(_ read: LongRead, _ id: RequestID) {
-        waiting.take(id)
-        abandon(read, id)
-    }
-
     /// Releases the memory, revisions and pages of a read that has left the table of waiting requests.
-    mutating func abandon(_ read: LongRead, _ id: RequestID) {
-        pausedReads.remove(id)
-        longReads.heldBytes -= read.heldBytes
-        switch read.operation {
-        case .stream(let cursor, _): state.store.abandon(cursor)
-        case .response(let cursor): state.store.abandon(cursor)
-        case .keys(let cursor): state.store.abandon(cursor)
-        case .file(let file): unpin(file.version)
-        case .leases, .leaseKeys, .renewal: break
+    mutating func forget(_ read: Read, of id: RequestID, _ shared: inout SharedState) {
+        if !all.isEmpty { all.remove(id) }
+        heldBytes -= read.heldBytes
+        read.operation.end(&shared)
+    }
+
+    /// Rejects all reads, because the database is replaced.
+    mutating func endAll(_ shared: inout SharedState, into output: inout Output) {
+        for (call, _) in inOrder(shared) {
+            end(call.id, &shared)
+            shared.reject(call, .leaderChanged, into: &output)
         }
     }
 
-    /// Ends all long reads, because the database is replaced.
-    mutating func endLongReads(into output: inout Output) {
-        var ids = pausedReads.requests
-        while let (_, id) = longReads.queue.popFirst() { ids.append(id) }
-        for id in ids {
-            guard let request = waiting.take(id), case .slices(let read) = request.work else { continue }
-            abandon(read, id)
-            reject(id, .leaderChanged, arrival: request.arrival, into: &output)
-        }
-        if let cursor = longReads.comparison { state.store.abandon(cursor) }
-        longReads = LongReads()
+    @discardableResult
+    private mutating func end(_ id: RequestID, _ shared: inout SharedState) -> Call? {
+        guard let request = shared.waiting.take(id), case .slices(let read) = request.work else { return nil }
+        forget(read, of: id, &shared)
+        return request.call
     }
-}
 
-extension FileHash {
-    /// Hashes the next keys.
-    fileprivate func runSlice(_ budget: inout Budget) throws(StoreError) -> Completion {
-        do throws(BoltError) { return try hash.runSlice(&budget) } catch { throw .file(error) }
+    /// All reads, in an order that is the same in every run of a simulation.
+    private func inOrder(_ shared: borrowing SharedState) -> [(call: Call, read: Read)] {
+        var reads: [(call: Call, read: Read)] = []
+        for id in all.sorted(by: { $0.rawValue < $1.rawValue }) {
+            if let request = shared.waiting[id], case .slices(let read) = request.work {
+                reads.append((request.call, read))
+            }
+        }
+        return reads
     }
 }

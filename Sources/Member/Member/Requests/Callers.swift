@@ -9,7 +9,7 @@
 //     own       UserGet, RoleGet: users may ask about themselves and their own roles, and root about all
 //     root      everything else: users with the role root
 //
-// `request` checks this before it does anything else. A call without a rule in the table needs the role root, so a new
+// `Admission` checks this before anything else happens. A call without a rule in the table needs the role root, so a new
 // call cannot be open to all users by mistake.
 //
 // PERMISSIONS MAY CHANGE while a request waits. A read is therefore checked when it chooses the state that it reads, and
@@ -30,7 +30,6 @@ import Identifiers
 import Membership
 package import Protobuf
 import StateMachine
-import Trace
 import Watch
 import Work
 
@@ -77,212 +76,131 @@ extension Identity {
             self.init(name: name, revision: .max, token: token)
         }
     }
+
+    /// The user and the auth revision for the header of an entry.
+    func caller(atAuthRevision current: UInt64) -> Caller {
+        revision > 0 ? Caller(name: name.view, revision: min(revision, current)) : Caller()
+    }
+
+    /// The error if this user may not make the call now. The caller checks its keys.
+    ///
+    /// A read is checked again after it has waited (Member-C3). The user's name is not enough then: a token ends with a
+    /// new password, and a deleted user's name may belong to another person by now.
+    func rejection(of method: Member.Method, in state: borrowing StateMachine) -> APIError? {
+        guard state.auth.isEnabled else { return nil }
+        if let token, state.auth.tokens.user(of: token) == nil { return .invalidAuthToken }
+        switch method.permission {
+        case .anyone, .keys, .own: return nil
+        case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): return nil
+        case .user: return state.auth.rejectionUnlessUser(caller)
+        case .root, nil: return state.auth.rejectionUnlessRoot(caller)
+        }
+    }
 }
 
-/// The requests that wait until this member has applied the login of their token.
+/// Identifies the users of requests, and keeps those that are too EARLY.
 ///
 /// A client may log in at another member, and use its token here before this member has applied the login. The token
 /// contains the index of the login's entry, and the request waits until that entry is applied. After the request
 /// timeout, the token is rejected, because it may be forged.
-struct EarlyRequests {
-    fileprivate enum Kind {
-        case call(Member.Method, RequestID)
-        case watch(WatchStreamID)
+struct Admission {
+    /// A call or a message of a watch stream, before its user is known.
+    struct Request {
+        enum Kind {
+            case call(Member.Method, RequestID)
+            case watch(WatchStreamID)
+        }
+
+        let kind: Kind
+        let credentials: Credentials
+        let connection: ClientConnection
     }
 
-    fileprivate struct Waiting {
-        var kind: Kind
+    struct Early {
+        let request: Request
         /// A copy, because the network reuses its buffer.
-        var message: ByteSlice
-        var credentials: Credentials
-        var connection: ClientConnection
-        var login: LogIndex
-        var since: Int64
+        let message: ByteSlice
+        fileprivate let login: LogIndex
+        fileprivate let since: Int64
     }
 
-    fileprivate private(set) var waiting: [Waiting] = []
-    private var streams: Set<WatchStreamID> = []
-    private var byteCount = 0
-
-    /// When the first of them began to wait.
-    var oldestSince: Int64? { waiting.first?.since }
-
-    func contains(_ stream: WatchStreamID) -> Bool { streams.contains(stream) }
-
-    fileprivate mutating func append(_ request: Waiting) {
-        waiting.append(request)
-        byteCount += request.message.count
-        if case .watch(let stream) = request.kind { streams.insert(stream) }
-    }
-
-    /// Whether they need so much memory that further ones are rejected. A client without a user can send them, too.
-    fileprivate func areFull(for connection: ClientConnection) -> Bool {
-        waiting.count >= connection.limit(Self.limit) || byteCount >= connection.limit(16 << 20)
+    enum Verdict {
+        case admitted(Identity)
+        case rejected(APIError)
+        /// The request is early, and waits here.
+        case waits
     }
 
     private static let limit = threshold(1000, atLeast: 1)
-}
 
-extension ServingHalf {
-    /// Whether requests need credentials.
-    var checksUsers: Bool { state.auth.isEnabled }
-    /// Counts the changes of users and roles. It is part of the replicated data, and shows whether a decision about
-    /// permissions is outdated.
-    var authRevision: UInt64 { state.auth.revision }
+    private var early: [Early] = []
+    private var streams: Set<WatchStreamID> = []
+    private var byteCount = 0
 
-    /// The user and the auth revision for the header of an entry.
-    var caller: Caller {
-        guard identity.revision > 0 else { return Caller() }
-        return Caller(name: identity.name.view, revision: min(identity.revision, state.auth.revision))
-    }
-
-    private enum Identification {
-        case known(Identity)
-        case rejected
-        /// The token may become valid when this entry is applied.
-        case early(LogIndex)
-    }
-
-    private mutating func identify(_ credentials: Credentials) -> Identification {
-        if let known = Identity(credentials, state.auth.tokens) {
-            if let token = known.token { state.auth.tokens.noteUse(of: token, at: now) }
-            return .known(known)
-        }
-        guard case .token(let token) = credentials, let login = Tokens.index(of: token), login > applied else {
-            return .rejected
-        }
-        return .early(login)
-    }
-
-    // MARK: Calls
-
-    /// Sets `identity`. Returns false if the request was rejected, or has to wait.
-    mutating func admit(
-        _ method: Method, _ message: ByteView, _ id: RequestID, _ credentials: Credentials, into output: inout Output
-    ) -> Bool {
+    /// Call this only while auth is enabled.
+    mutating func admit(_ request: Request, _ message: ByteView, _ shared: inout SharedState) -> Verdict {
         // A client whose token has expired sends it once more with the login for the next one.
-        if method.permission == .anyone {
-            identity = Identity()
-            return true
+        if case .call(let method, _) = request.kind, method.permission == .anyone { return .admitted(Identity()) }
+        if let identity = Self.identify(request.credentials, &shared) {
+            guard case .call(let method, _) = request.kind, let error = identity.rejection(of: method, in: shared.state)
+            else { return .admitted(identity) }
+            return .rejected(error)
         }
-        var error: APIError?
-        switch identify(credentials) {
-        case .known(let known):
-            identity = known
-            error = rejection(of: method, by: known)
-        case .rejected: error = .invalidAuthToken
-        case .early(let login):
-            error = postpone(.call(method, id), message, credentials, until: login)
-            if error == nil { return false }
-        }
-        guard var error else { return true }
-        // The first checks of Requests.swift come before those of the user. A learner serves only these calls, so it
-        // checks their user.
-        if ![.range, .rangeStream, .status, .snapshot].contains(method), let first = rejection() { error = first }
-        identity = Identity()
-        let arrival = recordArrival(
-            RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
-        reject(id, error, arrival: arrival, into: &output)
-        trace.cause = .none
-        return false
-    }
-
-    /// Checks a read again after it has waited (Member-C3). The caller checks its keys.
-    ///
-    /// The user's name is not enough: a token ends with a new password, and a deleted user's name may belong to another
-    /// person by now.
-    func rejection(ofWaiting method: Method, by identity: Identity) -> APIError? {
-        guard checksUsers else { return nil }
-        if let token = identity.token, state.auth.tokens.user(of: token) == nil { return .invalidAuthToken }
-        return rejection(of: method, by: identity)
-    }
-
-    private func rejection(of method: Method, by identity: Identity) -> APIError? {
-        switch method.permission {
-        case .anyone, .keys, .own: nil
-        case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): nil
-        case .user: state.auth.rejectionUnlessUser(identity.caller)
-        case .root, nil: state.auth.rejectionUnlessRoot(identity.caller)
-        }
+        guard case .token(let token) = request.credentials, let login = Tokens.index(of: token), login > shared.applied
+        else { return .rejected(.invalidAuthToken) }
+        return postpone(request, message, until: login, &shared) ? .waits : .rejected(.tooManyRequests)
     }
 
     /// Never waits for a login.
-    mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
-        guard checksUsers else { return nil }
-        guard case .known(let known) = identify(credentials) else { return .invalidAuthToken }
-        return state.auth.rejectionUnlessRoot(known.caller)
+    static func rejectionUnlessRoot(_ credentials: Credentials, _ shared: inout SharedState) -> APIError? {
+        guard shared.checksUsers else { return nil }
+        guard let identity = identify(credentials, &shared) else { return .invalidAuthToken }
+        return shared.state.auth.rejectionUnlessRoot(identity.caller)
     }
 
-    // MARK: Watches
-
-    /// The error if the user may not create this watcher. Nil if the message is allowed.
-    private func rejection(ofWatch message: ByteView) throws(WireError) -> APIError? {
-        guard case .createRequest(let request) = try WatchRequest(decoding: message).requestUnion else { return nil }
-        // An empty key means the first possible key, a single zero byte.
-        let key: ByteSlice = request.key.isEmpty ? [0] : request.key
-        return state.auth.rejection(of: identity.caller, .read, key.view, request.rangeEnd.view)
-    }
-
-    /// Checks a message on a watch stream. Sets `error` if it is rejected. Returns false if it has to wait.
-    mutating func admitWatch(
-        _ stream: WatchStreamID, _ message: ByteView, _ credentials: Credentials, _ error: inout APIError?
-    ) throws(WireError) -> Bool {
-        switch identify(credentials) {
-        case .known(let known):
-            identity = known
-            error = try rejection(ofWatch: message)
-            identity = Identity()
-        case .rejected: error = .invalidAuthToken
-        case .early(let login):
-            error = postpone(.watch(stream), message, credentials, until: login)
-            return error != nil
-        }
-        return true
-    }
-
-    /// Lets a message wait after earlier ones of its stream, because only the order of the responses tells a client which
-    /// watcher has which ID. For the same reason, a message that cannot wait ends the stream.
-    mutating func keepOrder(
-        on stream: WatchStreamID, _ message: ByteView, _ credentials: Credentials, into output: inout Output
-    ) {
-        guard let error = postpone(.watch(stream), message, credentials, until: applied) else { return }
-        output.effects.append(.rejectWatch(stream, error))
+    private static func identify(_ credentials: Credentials, _ shared: inout SharedState) -> Identity? {
+        let identity = Identity(credentials, shared.state.auth.tokens)
+        if let token = identity?.token { shared.state.auth.tokens.noteUse(of: token, at: shared.now) }
+        return identity
     }
 
     // MARK: Waiting for a login
 
-    /// Lets a request wait until this entry is applied. Returns an error if too many are waiting.
-    private mutating func postpone(
-        _ kind: EarlyRequests.Kind, _ message: ByteView, _ credentials: Credentials, until login: LogIndex
-    ) -> APIError? {
-        if early.areFull(for: connection) { return .tooManyRequests }
-        if case .call(_, let id) = kind { waiting.add(id, .none, at: now, .login) }
-        early.append(
-            .init(
-                kind: kind, message: ByteSlice(copying: message), credentials: credentials, connection: connection,
-                login: login, since: now))
+    func hasMessages(of stream: WatchStreamID) -> Bool { streams.contains(stream) }
+
+    func nextWake(_ shared: borrowing SharedState) -> Int64? {
+        guard let first = early.first else { return nil }
+        return first.since + shared.options.requestMilliseconds
+    }
+
+    /// Lets a request wait until this entry is applied. Returns false if too many wait. A client without a user can
+    /// send them, too.
+    mutating func postpone(_ request: Request, _ message: ByteView, until login: LogIndex, _ shared: inout SharedState)
+        -> Bool
+    {
+        guard early.count < request.connection.limit(Self.limit), byteCount < request.connection.limit(16 << 20) else {
+            return false
+        }
+        if case .call(_, let id) = request.kind { shared.wait(Call(id), for: .login) }
+        keep(Early(request: request, message: ByteSlice(copying: message), login: login, since: shared.now))
+        return true
+    }
+
+    /// Removes all early requests. Pass each of them to `credentials(ifDue:)`, in their order.
+    mutating func takeEarly() -> [Early] { early.isEmpty ? [] : exchange(&self, with: Admission()).early }
+
+    /// The credentials with which to try a request again. Nil if it continues to wait.
+    mutating func credentials(ifDue waiting: Early, _ shared: borrowing SharedState) -> Credentials? {
+        if shared.now >= waiting.since + shared.options.requestMilliseconds { return .invalid }
+        if waiting.login <= shared.applied { return waiting.request.credentials }
+        keep(waiting)
         return nil
     }
 
-    /// Continues the requests whose login is applied, and rejects those that have waited too long.
-    mutating func continueEarlyRequests(into output: inout Output) {
-        guard !early.waiting.isEmpty else { return }
-        for request in exchange(&early, with: EarlyRequests()).waiting {
-            let isLate = now >= request.since + options.requestMilliseconds
-            guard isLate || request.login <= applied else {
-                early.append(request)
-                continue
-            }
-            let (message, credentials) = (request.message.view, isLate ? .invalid : request.credentials)
-            switch request.kind {
-            case .call(let method, let id):
-                guard waiting.take(id) != nil else { continue }
-                self.request(method, message, as: id, from: credentials, over: request.connection, into: &output)
-            case .watch(let stream):
-                watchRequest(stream, message, from: credentials, over: request.connection, into: &output)
-            }
-            withExtendedLifetime(request) {}
-        }
+    private mutating func keep(_ waiting: Early) {
+        early.append(waiting)
+        byteCount += waiting.message.count
+        if case .watch(let stream) = waiting.request.kind { streams.insert(stream) }
     }
 }
 

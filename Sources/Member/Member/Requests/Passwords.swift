@@ -21,7 +21,6 @@
 import Auth
 package import Bytes
 import EtcdAPI
-import Identifiers
 import Protobuf
 import StateMachine
 import Trace
@@ -52,15 +51,12 @@ struct PasswordCall {
     }
 
     var kind: Kind
-    var request: RequestID
-    var arrival: EventSequence
-    /// The user who sent the request. The entry is proposed in this user's name.
-    var identity: Identity
+    /// The entry is proposed in the name of its user.
+    var client: Call
     /// For a login: the auth revision when the user's stored hash was read.
     var revision: UInt64 = 0
     /// For a login: whether the shell signs the token.
     var isSigned = false
-    fileprivate var connection = ClientConnection()
 
     /// The size of the texts in the request, in bytes.
     fileprivate var byteCount: Int {
@@ -74,143 +70,111 @@ struct PasswordCall {
 
 /// How many passwords are being hashed or compared, and how long they are. A client without a user can send them, too.
 struct Passwords {
-    fileprivate(set) var count = 0
-    fileprivate(set) var byteCount = 0
+    private(set) var count = 0
+    private(set) var byteCount = 0
 
     private static let limit = threshold(1000, atLeast: 2)
 
-    fileprivate func areFull(for connection: ClientConnection) -> Bool {
-        count >= connection.limit(Self.limit) || byteCount >= connection.limit(16 << 20)
-    }
-}
-
-extension ServingHalf {
-    /// Begins a call that contains a password.
-    mutating func takePassword(
-        _ kind: Command.Kind, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence, into output: inout Output
+    /// Begins a call that gives a user a password.
+    mutating func set(
+        _ kind: Command.Kind, _ message: ByteView, for client: Call, _ proposals: inout Proposals,
+        _ shared: inout SharedState, into output: inout Output
     ) throws(WireError) {
-        if let error = rejection() { return reject(id, error, arrival: arrival, into: &output) }
-        switch kind {
-        case .authenticate:
-            let request = try AuthenticateRequest(decoding: message)
-            guard isCurrent else { return waitForReadIndex(.command(kind), message, id, arrival, into: &output) }
-            logIn(request, id, arrival: arrival, into: &output)
-        case .authUserAdd:
+        let (call, password): (PasswordCall.Kind, String?)
+        if kind == .authUserAdd {
             let request = try AuthUserAddRequest(decoding: message)
-            if let error = Auth.check(newName: request.name) {
-                return reject(id, error, arrival: arrival, into: &output)
-            }
-            guard request.options?.noPassword != true else {
-                return try queueRequest(kind, message, id, arrival, into: &output)
-            }
-            let call = PasswordCall(kind: .addUser(request), request: id, arrival: arrival, identity: identity)
-            begin(call, .hash(ByteSlice(wire: request.password)), into: &output)
-        default:
+            if let error = Auth.check(newName: request.name) { return shared.reject(client, error, into: &output) }
+            (call, password) = (.addUser(request), request.options?.noPassword == true ? nil : request.password)
+        } else {
             let request = try AuthUserChangePasswordRequest(decoding: message)
-            guard !request.password.isEmpty else { return try queueRequest(kind, message, id, arrival, into: &output) }
-            let call = PasswordCall(kind: .changePassword(request), request: id, arrival: arrival, identity: identity)
-            begin(call, .hash(ByteSlice(wire: request.password)), into: &output)
+            (call, password) = (.changePassword(request), request.password.isEmpty ? nil : request.password)
         }
-    }
-
-    private mutating func begin(_ call: PasswordCall, _ task: PasswordTask, into output: inout Output) {
-        guard !passwords.areFull(for: connection) else {
-            return reject(call.request, .tooManyRequests, arrival: call.arrival, into: &output)
-        }
-        var call = call
-        call.connection = connection
-        passwords.count += 1
-        passwords.byteCount += call.byteCount
-        waiting.add(call.request, call.arrival, at: now, .password(call))
-        output.effects.append(.password(call.request, output.passwords.count))
-        output.passwords.append(task)
+        guard let password else { return try proposals.queueRequest(kind, message, of: client, &shared, into: &output) }
+        begin(PasswordCall(kind: call, client: client), .hash(ByteSlice(wire: password)), &shared, into: &output)
     }
 
     /// Begins to compare the password with the user's stored hash.
     mutating func logIn(
-        _ request: AuthenticateRequest, _ id: RequestID, arrival: EventSequence, into output: inout Output
+        _ request: AuthenticateRequest, for client: Call, _ shared: inout SharedState, into output: inout Output
     ) {
         do throws(APIError) {
-            let hash = try state.auth.password(of: request.name)
-            let call = PasswordCall(
-                kind: .logIn(request), request: id, arrival: arrival, identity: Identity(),
-                revision: state.auth.revision)
-            begin(call, .compare(ByteSlice(wire: request.password), with: hash), into: &output)
-        } catch { reject(id, error, arrival: arrival, into: &output) }
+            let hash = try shared.state.auth.password(of: request.name)
+            let call = PasswordCall(kind: .logIn(request), client: client, revision: shared.state.auth.revision)
+            begin(call, .compare(ByteSlice(wire: request.password), with: hash), &shared, into: &output)
+        } catch { shared.reject(client, error, into: &output) }
     }
 
-    private mutating func takeCall(_ id: RequestID) -> PasswordCall? {
-        guard let request = waiting.take(id), case .password(let call) = request.work else { return nil }
+    private mutating func begin(
+        _ call: PasswordCall, _ task: PasswordTask, _ shared: inout SharedState, into output: inout Output
+    ) {
+        let connection = call.client.connection
+        guard count < connection.limit(Self.limit), byteCount < connection.limit(16 << 20) else {
+            return shared.reject(call.client, .tooManyRequests, into: &output)
+        }
+        count += 1
+        byteCount += call.byteCount
+        shared.wait(call.client, for: .password(call))
+        output.effects.append(.password(call.client.id, output.passwords.count))
+        output.passwords.append(task)
+    }
+
+    private mutating func take(_ id: RequestID, _ shared: inout SharedState) -> PasswordCall? {
+        guard let request = shared.waiting.take(id), case .password(let call) = request.work else { return nil }
         forget(call)
-        connection = call.connection
         return call
     }
 
     /// Updates the limits after a password was hashed or compared, or its call was cancelled.
     mutating func forget(_ call: PasswordCall) {
-        passwords.count -= 1
-        passwords.byteCount -= call.byteCount
+        count -= 1
+        byteCount -= call.byteCount
     }
 
-    mutating func passwordHashed(_ id: RequestID, _ hash: ByteSlice?, into output: inout Output) {
-        guard let call = takeCall(id) else { return }
-        guard let hash else { return reject(id, .invalidAuthManagement, arrival: call.arrival, into: &output) }
-        identity = call.identity
-        defer { identity = Identity() }
+    mutating func hashed(
+        _ id: RequestID, _ hash: ByteSlice?, _ proposals: inout Proposals, _ shared: inout SharedState,
+        into output: inout Output
+    ) {
+        guard let call = take(id, &shared) else { return }
+        guard let hash else { return shared.reject(call.client, .invalidAuthManagement, into: &output) }
         let text = Base64.encode(hash.view)
         switch call.kind {
         case .logIn: preconditionFailure("a login compares a password and never hashes one")
         case .addUser(var request):
             request.hashedPassword = text
-            if !hasOlderMembers { request.password = "" }
-            queueRewritten(.authUserAdd, request, call, into: &output)
+            if !shared.hasOlderMembers { request.password = "" }
+            proposals.queueRewritten(.authUserAdd, request, of: call.client, &shared, into: &output)
         case .changePassword(var request):
             request.hashedPassword = text
-            if !hasOlderMembers { request.password = "" }
-            queueRewritten(.authUserChangePassword, request, call, into: &output)
+            if !shared.hasOlderMembers { request.password = "" }
+            proposals.queueRewritten(.authUserChangePassword, request, of: call.client, &shared, into: &output)
         }
     }
 
-    mutating func passwordCompared(
-        _ id: RequestID, isRight: Bool, token: String, into output: inout Output
+    mutating func compared(
+        _ id: RequestID, isRight: Bool, token: String, _ proposals: inout Proposals, _ shared: inout SharedState,
+        into output: inout Output
     ) {
-        guard var call = takeCall(id), case .logIn(let request) = call.kind else { return }
-        guard isRight else { return reject(id, .authenticationFailed, arrival: call.arrival, into: &output) }
+        guard var call = take(id, &shared), case .logIn(let request) = call.kind else { return }
+        guard isRight else { return shared.reject(call.client, .authenticationFailed, into: &output) }
         call.isSigned = token.isEmpty
         let login = InternalAuthenticateRequest(name: request.name, simpleToken: token)
         // The entry keeps the call: if users change before it is applied, the password must be compared again.
-        queueRewritten(.authenticate, login, call, for: .login(call), into: &output)
-    }
-
-    private mutating func queueRewritten(
-        _ kind: Command.Kind, _ request: some WireMessage, _ call: PasswordCall,
-        for purpose: ProposedEntry.Purpose = .client,
-        into output: inout Output
-    ) {
-        let message = request.encoded()
-        do throws(WireError) {
-            try queueRequest(kind, message.view, call.request, call.arrival, for: purpose, into: &output)
-        } catch { preconditionFailure("a request of this member cannot be decoded: \(error)") }
-        withExtendedLifetime(message) {}
+        proposals.queueRewritten(.authenticate, login, of: call.client, for: .login(call), &shared, into: &output)
     }
 
     /// Completes a login, unless the password must be compared again. The response is everything in `output.bytes` from
     /// `start` on.
     mutating func finishLogin(
-        _ call: PasswordCall, since start: Int, because event: EventSequence, into output: inout Output
+        _ call: PasswordCall, since start: Int, because event: EventSequence, _ shared: inout SharedState,
+        into output: inout Output
     ) {
-        let id = call.request
         guard case .logIn(let request) = call.kind else { return output.bytes.truncate(to: start) }
-        guard call.revision == state.auth.revision else {
+        guard call.revision == shared.state.auth.revision else {
             output.bytes.truncate(to: start)
-            connection = call.connection
-            return logIn(request, id, arrival: call.arrival, into: &output)
+            return logIn(request, for: call.client, &shared, into: &output)
         }
-        guard call.isSigned else {
-            return reply(id, since: start, arrival: call.arrival, because: event, into: &output)
-        }
-        output.effects.append(.signToken(id, output.logIns.count))
-        output.logIns.append(
-            LogIn(user: request.name, revision: call.revision, response: start..<output.bytes.count))
+        guard call.isSigned else { return shared.reply(to: call.client, since: start, because: event, into: &output) }
+        output.effects.append(.signToken(call.client.id, output.logIns.count))
+        output.logIns.append(LogIn(user: request.name, revision: call.revision, response: start..<output.bytes.count))
     }
 }

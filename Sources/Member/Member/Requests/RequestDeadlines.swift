@@ -12,7 +12,7 @@
 //
 // A client of the crashed member loses its connection. A client of another member continues to wait, and gets a normal
 // reply if the entry is committed within the limit. After a lost connection or a timeout, a client must assume that its
-// write may have happened (`error(for:)` has the one exception).
+// write may have happened (`timeout` has the one exception).
 //
 // MAY THE CLIENT REPEAT THE WRITE? The server does not recognise a repeated request. A second put creates another
 // revision, and replaces a value that another client may have written in the meantime. If that matters, the client
@@ -20,28 +20,12 @@
 //
 // READ NEXT  MemberOutput.swift
 
-import Bytes
 import EtcdAPI
 import Identifiers
-import MVCC
 import Membership
-import Raft
 import StateMachine
-import Trace
-import Work
 
-extension ServingHalf {
-    /// When the next request times out.
-    var nextDeadline: Int64? { waiting.oldestSince.map { $0 + options.requestMilliseconds } }
-
-    /// Rejects a slice of the requests that have waited too long.
-    mutating func expireRequests(into output: inout Output) {
-        for _ in 0..<options.work.slice {
-            guard let request = waiting.takeOldest(since: now - options.requestMilliseconds) else { return }
-            reject(request.id, error(for: request), arrival: request.arrival, into: &output)
-        }
-    }
-
+extension WaitingRequests.Request {
     /// The error names the likely reason, because an operator will read it:
     ///
     ///     there was no leader, so the entry was never proposed       context deadline exceeded
@@ -53,25 +37,24 @@ extension ServingHalf {
     /// Only the first one means that the write did not happen. After any other, or after a lost connection, the client
     /// must assume that it may have. But a client whose own time limit expires often reports the first text, too. In
     /// that case, the write may have happened as well.
-    private mutating func error(for request: WaitingRequests.Request) -> APIError {
-        switch request.work {
-        case .entry(let entry): return drop(entry) ? .contextDeadline : timeout(of: request.since)
-        case .leader(let call): if case .move = call { return .leaderTransferTimeout }
-        default: break
+    func timeout(isNeverApplied: Bool, _ shared: borrowing SharedState) -> APIError {
+        switch work {
+        case .entry: return isNeverApplied ? .contextDeadline : timeoutAfterProposal(shared)
+        case .leader(.move): return .leaderTransferTimeout
+        default: return shared.raft.leader == .none ? .noLeader : .timeout
         }
-        return raft.leader == .none ? .noLeader : .timeout
     }
 
-    /// The error for a proposed request that has waited since `since`.
-    private func timeout(of since: Int64) -> APIError {
-        if let elected = raft.electedAt, since > elected - 2 * options.electionMilliseconds, since < elected {
+    private func timeoutAfterProposal(_ shared: borrowing SharedState) -> APIError {
+        let (raft, id) = (shared.raft, shared.id)
+        if let elected = raft.electedAt, since > elected - 2 * shared.options.electionMilliseconds, since < elected {
             return .timeoutLeaderFail
         }
         let isReached: Bool
         switch raft.leader {
         case .none: return .timeout
         case id:
-            let members = state.membership.peers.map(\.id)
+            let members = shared.state.membership.peers.map(\.id)
             let reached = members.filter { $0 == id || raft.isConnected(to: $0, since: since) }
             isReached = reached.count >= members.count / 2 + 1
         default: isReached = raft.isConnected(to: raft.leader, since: since)

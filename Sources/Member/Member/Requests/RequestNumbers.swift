@@ -23,7 +23,6 @@
 // IN ETCD    pkg/idutil/id.go: Generator.
 // READ NEXT  ClientConnection.swift
 
-import Bytes
 import Identifiers
 import Work
 

@@ -19,7 +19,7 @@
 //     write                 becomes a log entry (ProposalBatches.swift); the response follows when the entry is applied
 //
 // A transaction that contains only reads is a read. A transaction that could write becomes an entry, even if the branch
-// that is then taken writes nothing.
+// that is then taken writes nothing. So does one with a nested transaction, as in etcd (Applying.swift).
 //
 // IN ETCD    server/etcdserver/api/v3rpc/key.go checks a request, and server/etcdserver/v3_server.go serves it.
 // READ NEXT  DisputedWrites.swift
@@ -28,13 +28,11 @@ import Alarms
 import Auth
 import Bytes
 import EtcdAPI
-import Identifiers
 import MVCC
-import Membership
 import Protobuf
-import Raft
 package import StateMachine
 import Trace
+import Watch
 
 extension Member {
     /// The calls with one request and one response.
@@ -53,258 +51,331 @@ extension Member {
 
 extension ServingHalf {
     mutating func request(
-        _ method: Method, _ message: ByteView, as id: RequestID, from credentials: Credentials,
+        _ method: Member.Method, _ message: ByteView, as id: RequestID, from credentials: Credentials,
         over connection: ClientConnection, into output: inout Output
     ) {
-        self.connection = connection
-        if checksUsers {
-            guard admit(method, message, id, credentials, into: &output) else { return }
+        defer { shared.trace.cause = .none }
+        var call = Call(id, over: connection)
+        if shared.checksUsers {
+            let request = Admission.Request(kind: .call(method, id), credentials: credentials, connection: connection)
+            switch admission.admit(request, message, &shared) {
+            case .admitted(let identity): call = Call(id, by: identity, over: connection)
+            case .waits: return
+            case .rejected(let error):
+                // Checks 1 and 2 come before that of the user, except for the four calls that a learner serves.
+                let first = [.range, .rangeStream, .status, .snapshot].contains(method) ? nil : shared.rejection()
+                shared.recordArrival(of: &call, method.traced, message)
+                return shared.reject(call, first ?? error, into: &output)
+            }
         }
         do throws(WireError) {
             switch method {
-            case .range, .rangeStream:
-                try range(message, id, credentials, isStream: method == .rangeStream, into: &output)
-            case .put: try put(message, id, into: &output)
-            case .txn: try txn(message, id, into: &output)
-            case .deleteRange: try deleteRange(message, id, into: &output)
-            case .compact: try compact(message, id, into: &output)
-            case .memberAdd, .memberRemove, .memberUpdate, .memberPromote:
-                try changeMembers(method, message, id, into: &output)
-            case .moveLeader: try moveLeader(message, id, into: &output)
-            case .leaseGrant, .leaseRevoke, .leaseKeepAlive, .leaseTimeToLive, .leaseLeases:
-                try leaseCall(method, message, id, into: &output)
+            case .range, .rangeStream: try range(method, message, &call, isOwn: credentials.isServer, into: &output)
+            case .put: try put(message, &call, into: &output)
+            case .txn: try txn(message, &call, into: &output)
+            case .deleteRange: try deleteRange(message, &call, into: &output)
+            case .compact: try compact(message, &call, into: &output)
             case .snapshot:
                 _ = try SnapshotRequest(decoding: message)
-                guard !isBusyWithFile else { return output.reject(id, .tooManyRequests) }
-                pin(as: id)
-            case .memberList, .status, .hash, .hashKV, .alarm, .downgrade, .defragment:
-                try maintain(method, message, id, credentials, into: &output)
-            case .command(let kind):
-                guard kind.isSupported else { return output.effects.append(.unimplemented(id)) }
-                let arrival = recordArrival(
-                    RequestReceivedOf(method: kind.traced, call: id.rawValue, sizeBytes: message.count))
-                switch kind {
-                case .authenticate, .authUserAdd, .authUserChangePassword:
-                    try takePassword(kind, message, id, arrival, into: &output)
-                case .authRoleAdd:
-                    let error = Auth.check(newName: try AuthRoleAddRequest(decoding: message).name)
-                    try queueRequest(kind, message, id, arrival, unless: error, into: &output)
-                case .authStatus:
-                    // Members with etcd 3.4 would crash when they apply this command.
-                    let error: APIError? = hasOlderMembers ? .notCapable : nil
-                    try queueRequest(kind, message, id, arrival, unless: error, into: &output)
-                default: try queueRequest(kind, message, id, arrival, into: &output)
-                }
+                guard !file.isBusy(for: connection, shared) else { return output.reject(id, .tooManyRequests) }
+                file.pages.wait(to: .copy(id), for: call, &shared)
+            case .command(let kind) where !kind.isSupported: output.effects.append(.unimplemented(id))
+            default:
+                shared.recordArrival(of: &call, method.traced, message)
+                try serveOther(method, message, call, isOwn: credentials.isServer, into: &output)
             }
         } catch {
             output.effects.append(.malformed(id, output.wireErrors.count))
             output.wireErrors.append(error)
         }
-        trace.cause = .none
-        if identity.revision > 0 { identity = Identity() }
     }
 
     mutating func cancel(_ id: RequestID) {
-        let request = waiting.take(id)
-        guard let arrival = request?.arrival ?? leaseCalls.remove(id)?.arrival else { return }
-        if arrival != .none { trace.emit(RequestCancelled(request: arrival), because: arrival) }
-        switch request?.work {
-        case .entry(let entry): drop(entry)
-        case .readIndex(let read): forget(read)
-        case .slices(let read): abandon(read, id)
-        case .password(let call): forget(call)
-        case .pages, .compaction, .defragmentation, .leader, .login, .job, nil: break
+        let request = shared.waiting.take(id)
+        guard let arrival = (request?.call ?? leases.cancel(id))?.arrival else { return }
+        if arrival != .none { shared.trace.emit(RequestCancelled(request: arrival), because: arrival) }
+        if let request { forget(request) }
+    }
+
+    // MARK: Writes
+
+    private mutating func put(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
+        let (request, id) = (try PutRequest.View(decoding: message), call.id.rawValue)
+        shared.recordArrival(
+            of: &call, RequestReceivedOf(method: .put, call: id, key: request.key, sizeBytes: message.count))
+        guard Quota.hasSpace(for: Quota.cost(request), shared) else {
+            let denied =
+                shared.checksUsers ? shared.state.auth.rejection(of: call.identity.caller, .write, request.key) : nil
+            return Quota.reject(call, unless: denied, &proposals, &shared, into: &output)
         }
-    }
-
-    /// Whether some members may run etcd 3.4, which does not know all commands and fields of 3.5. (The version 3.0 only
-    /// means that some members have not replied yet.)
-    var hasOlderMembers: Bool { state.membership.version?.decided.map { !Release($0).has(.newAuthCommands) } ?? false }
-
-    /// Checks 1 and 2 of the table above.
-    func rejection(isSerializable: Bool = false) -> APIError? {
-        if state.membership.version == nil { return .notCapable }
-        if isLearner, !isSerializable { return .notSupportedForLearner }
-        return nil
-    }
-
-    mutating func reject(_ id: RequestID, _ error: APIError, arrival: EventSequence, into output: inout Output) {
-        trace.reject(id, error, arrival: arrival, into: &output)
-    }
-
-    /// Completes a call. The response is everything in `output.bytes` from `start` on.
-    mutating func reply(
-        _ id: RequestID, since start: Int, arrival: EventSequence, because cause: EventSequence = .none,
-        into output: inout Output
-    ) {
-        reportCompletion(of: arrival, byteCount: output.bytes.count - start, because: cause)
-        output.reply(id, since: start)
-    }
-
-    @inline(__always)
-    func reportCompletion(of arrival: EventSequence, byteCount: Int, because cause: EventSequence) {
-        trace.emit(
-            RequestCompleted(request: arrival, revision: state.store.revision, code: 0, sizeBytes: byteCount),
-            because: cause)
-    }
-
-    /// Completes a call with a long response, which stays in the buffers in which it was written.
-    func reply(
-        _ id: RequestID, with parts: ReplyParts, arrival: EventSequence, because cause: EventSequence,
-        into output: inout Output
-    ) {
-        reportCompletion(of: arrival, byteCount: parts.byteCount, because: cause)
-        output.effects.append(.replyLong(id, output.longReplies.count))
-        output.longReplies.append(parts)
-    }
-
-    /// Reports a new request. Its event identifies the request in the trace, and is the cause of all events until the
-    /// call to `request` returns.
-    @inline(__always)
-    func recordArrival(_ event: @autoclosure () -> RequestReceivedOf<ByteView>) -> EventSequence {
-        guard trace.isOn else { return .none }
-        let arrival = trace.emit(event())
-        trace.cause = arrival
-        return arrival
-    }
-
-    // MARK: Keys
-
-    private mutating func range(
-        _ message: ByteView, _ id: RequestID, _ credentials: Credentials, isStream: Bool, into output: inout Output
-    ) throws(WireError) {
-        let request = try RangeRequest.View(decoding: message)
-        let arrival = recordArrival(
-            RequestReceivedOf(
-                method: .range, call: id.rawValue, key: request.key, rangeEnd: request.rangeEnd,
-                revision: request.revision, serializable: request.serializable, sizeBytes: message.count))
-        let problem = isStream ? RequestCheck.checkStream(request) : RequestCheck.check(request)
-        let isAllowed = request.serializable || isLearner && credentials.isServer
-        if let error = rejection(isSerializable: isAllowed) ?? problem {
-            reject(id, error, arrival: arrival, into: &output)
-        } else if request.serializable || isCurrent {
-            // With this event, a diagram can show why the read did not have to wait.
-            if trace.isOn, !request.serializable {
-                trace.emit(ReadIndexKnown(batch: 0, index: raft.committed, applied: applied))
-            }
-            serveRange(request, id, isStream: isStream, arrival: arrival, into: &output)
-        } else {
-            waitForReadIndex(isStream ? .rangeStream : .range, message, id, arrival, into: &output)
+        if let error = shared.rejection() ?? RequestCheck.check(request)
+            ?? proposals.backlogRejection(of: .put, call, shared)
+        {
+            return shared.reject(call, error, into: &output)
         }
+        // `Command.put` is the fastest encoding, but it cannot name a user.
+        if shared.checksUsers { return try proposals.queueRequest(.put, message, of: call, &shared, into: &output) }
+        let number = shared.numbers.next()
+        proposals.queueEntry(Command.put(request, number: number), number, of: call, &shared, into: &output)
     }
 
-    private mutating func put(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
-        let request = try PutRequest.View(decoding: message)
-        let arrival = recordArrival(
-            RequestReceivedOf(method: .put, call: id.rawValue, key: request.key, sizeBytes: message.count))
-        guard hasSpace(for: Quota.cost(request)) else {
-            let denied = checksUsers ? state.auth.rejection(of: identity.caller, .write, request.key) : nil
-            return rejectForSpace(id, arrival, unless: denied, into: &output)
-        }
-        if let error = rejection() ?? RequestCheck.check(request) ?? backlogRejection(of: .put) {
-            reject(id, error, arrival: arrival, into: &output)
-            return
-        }
-        // The fast path has no field for a user.
-        if checksUsers { return try queueRequest(.put, message, id, arrival, into: &output) }
-        let number = numbers.next()
-        queueEntry(Command.put(request, number: number), number, id, arrival, for: .client, into: &output)
-    }
-
-    private mutating func deleteRange(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError)
+    private mutating func deleteRange(_ message: ByteView, _ call: inout Call, into output: inout Output)
+        throws(WireError)
     {
-        let request = try DeleteRangeRequest.View(decoding: message)
-        let arrival = recordArrival(
+        let (request, id) = (try DeleteRangeRequest.View(decoding: message), call.id.rawValue)
+        shared.recordArrival(
+            of: &call,
             RequestReceivedOf(
-                method: .deleteRange, call: id.rawValue, key: request.key,
-                rangeEnd: request.rangeEnd, sizeBytes: message.count))
-        try queueRequest(.deleteRange, message, id, arrival, unless: RequestCheck.check(request), into: &output)
+                method: .deleteRange, call: id, key: request.key, rangeEnd: request.rangeEnd, sizeBytes: message.count))
+        let error = RequestCheck.check(request)
+        try proposals.queueRequest(.deleteRange, message, of: call, unless: error, &shared, into: &output)
     }
 
-    private mutating func txn(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
-        let request = try TxnRequest.View(decoding: message)
-        let arrival = recordArrival(
-            RequestReceivedOf(method: .txn, call: id.rawValue, key: request.firstKey, sizeBytes: message.count))
+    private mutating func txn(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
+        let (request, id) = (try TxnRequest.View(decoding: message), call.id.rawValue)
+        shared.recordArrival(
+            of: &call, RequestReceivedOf(method: .txn, call: id, key: request.firstKey, sizeBytes: message.count))
         let isRead = RequestCheck.isReadOnly(request)
-        guard isRead || hasSpace(for: request, bytes: message.count) else {
-            let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil
-            return rejectForSpace(id, arrival, unless: denied, into: &output)
+        guard isRead || Quota.hasSpace(for: request, bytes: message.count, shared) else {
+            return Quota.reject(call, unless: denial(of: request, call), &proposals, &shared, into: &output)
         }
-        if let error = rejection() ?? RequestCheck.check(request, maximumOperations: options.txnOperations) {
-            reject(id, error, arrival: arrival, into: &output)
-        } else if isRead {
-            if isCurrent || RequestCheck.isSerializable(request) {
-                serveTxn(request, message, id, arrival: arrival, into: &output)
-            } else {
-                waitForReadIndex(.txn, message, id, arrival, into: &output)
+        if let error = shared.rejection()
+            ?? RequestCheck.check(request, maximumOperations: shared.options.txnOperations)
+        {
+            return shared.reject(call, error, into: &output)
+        }
+        if isRead {
+            let isSerializable = RequestCheck.isSerializable(request)
+            return try read(.txn, message, call, isSerializable: isSerializable, into: &output)
+        }
+        // All members reject a put while the database is full. But etcd before 3.5.33 does not find a nested one.
+        let lacksSpace = shared.state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
+        // See "A forbidden read" in StateMachine/AuthRules.swift.
+        let error = lacksSpace ? .noSpace : denial(of: request, call)
+        if error == nil, DisputedWrites.include(request, shared) { return try read(.txn, message, call, into: &output) }
+        try proposals.queueRequest(.txn, message, of: call, unless: error, &shared, into: &output)
+    }
+
+    private func denial(of txn: TxnRequest.View, _ call: Call) -> APIError? {
+        shared.checksUsers ? shared.state.auth.rejection(of: call.identity.caller, txn) : nil
+    }
+
+    private mutating func compact(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError)
+    {
+        let (request, id) = (try CompactionRequest(decoding: message), call.id.rawValue)
+        shared.recordArrival(
+            of: &call,
+            RequestReceivedOf(method: .compact, call: id, revision: request.revision, sizeBytes: message.count))
+        let purpose: ProposedEntry.Purpose = request.physical ? .physicalCompaction : .client
+        try proposals.queueRequest(.compaction, message, of: call, for: purpose, &shared, into: &output)
+    }
+
+    // MARK: Reads
+
+    /// `isOwn` is true for a health check of this server.
+    private mutating func range(
+        _ method: Member.Method, _ message: ByteView, _ call: inout Call, isOwn: Bool, into output: inout Output
+    ) throws(WireError) {
+        let (request, id) = (try RangeRequest.View(decoding: message), call.id.rawValue)
+        shared.recordArrival(
+            of: &call,
+            RequestReceivedOf(
+                method: .range, call: id, key: request.key, rangeEnd: request.rangeEnd, revision: request.revision,
+                serializable: request.serializable, sizeBytes: message.count))
+        let problem = method == .rangeStream ? RequestCheck.checkStream(request) : RequestCheck.check(request)
+        if let error = shared.rejection(isSerializable: request.serializable || isOwn) ?? problem {
+            return shared.reject(call, error, into: &output)
+        }
+        guard request.serializable || shared.isCurrent else {
+            return reads.add(method, message, of: call, &shared, into: &output)
+        }
+        // With this event, a diagram can show why the read did not have to wait.
+        if shared.trace.isOn, !request.serializable {
+            shared.trace.emit(ReadIndexKnown(batch: 0, index: shared.raft.committed, applied: shared.applied))
+        }
+        serve(method, request, call, because: .none, into: &output)
+    }
+
+    /// Serves a read now if this member's data is new enough. Otherwise it waits for a ReadIndex.
+    private mutating func read(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, isSerializable: Bool = false,
+        into output: inout Output
+    ) throws(WireError) {
+        guard isSerializable || shared.isCurrent else {
+            return reads.add(method, message, of: call, &shared, into: &output)
+        }
+        try serveRead(method, message, call, because: .none, into: &output)
+    }
+
+    /// Serves the reads whose ReadIndex is applied now, if their users may still make them (Member-C3).
+    mutating func serveDueReads(into output: inout Output) {
+        let before = shared.trace.cause
+        while let (call, read, event) = reads.takeDue(&shared, into: &output) {
+            if let error = call.identity.rejection(of: read.method, in: shared.state) {
+                shared.reject(call, error, into: &output)
+                continue
             }
-        } else {
-            // All members reject a put while the database is full. But etcd before 3.5.33 does not find a nested one.
-            let lacksSpace = state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
-            // See "A forbidden read" in StateMachine/AuthRules.swift.
-            let denied = checksUsers ? state.auth.rejection(of: identity.caller, request) : nil
-            let error = lacksSpace ? .noSpace : denied
-            if error != nil || !isDisputed(request) {
-                try queueRequest(.txn, message, id, arrival, unless: error, into: &output)
-            } else if isCurrent {
-                try proposeDisputed(request, message, id, arrival, into: &output)
-            } else {
-                waitForReadIndex(.txn, message, id, arrival, into: &output)
-            }
+            shared.trace.cause = event
+            do throws(WireError) {
+                try serveRead(read.method, read.message.view, call, because: read.waitEvent, into: &output)
+            } catch { preconditionFailure("a request that was decoded before cannot be decoded again: \(error)") }
+            shared.trace.cause = before
+            withExtendedLifetime(read) {}
         }
     }
 
-    private mutating func compact(_ message: ByteView, _ id: RequestID, into output: inout Output) throws(WireError) {
-        let request = try CompactionRequest(decoding: message)
-        let arrival = recordArrival(
-            RequestReceivedOf(
-                method: .compact, call: id.rawValue, revision: request.revision, sizeBytes: message.count))
-        try queueRequest(
-            .compaction, message, id, arrival, for: request.physical ? .physicalCompaction : .client, into: &output)
+    /// Serves a read from this member's data as it is now.
+    private mutating func serveRead(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, because cause: EventSequence,
+        into output: inout Output
+    ) throws(WireError) {
+        switch method {
+        case .range, .rangeStream:
+            serve(method, try RangeRequest.View(decoding: message), call, because: cause, into: &output)
+        case .txn:
+            let txn = try TxnRequest.View(decoding: message)
+            let denied = denial(of: txn, call)
+            guard RequestCheck.isReadOnly(txn) else {
+                let error = denied ?? DisputedWrites.rejection(of: txn, &shared)
+                return try proposals.queueRequest(.txn, message, of: call, unless: error, &shared, into: &output)
+            }
+            if let denied { return shared.reject(call, denied, into: &output) }
+            let response = Response(to: try ReadOnlyTxn(message, in: shared.state.store), shared.header)
+            longReads.begin(response, for: call, because: cause, &shared, into: &output)
+        case .downgrade:
+            Downgrades.serve(try DowngradeRequest(decoding: message), call, &proposals, &shared, into: &output)
+        case .command: passwords.logIn(try AuthenticateRequest(decoding: message), for: call, &shared, into: &output)
+        default: shared.reply(to: call, with: MemberListResponse(shared), because: shared.trace.cause, into: &output)
+        }
+    }
+
+    private mutating func serve(
+        _ method: Member.Method, _ request: RangeRequest.View, _ call: Call, because cause: EventSequence,
+        into output: inout Output
+    ) {
+        if shared.checksUsers, let error = shared.state.auth.rejection(of: call.identity.caller, request) {
+            return shared.reject(call, error, into: &output)
+        }
+        let (start, header) = (output.bytes.count, shared.header)
+        var slice = shared.turn.firstSlice
+        do throws(StoreError) {
+            let response =
+                method == .rangeStream
+                ? try shared.state.store.stream(request, header)
+                : try shared.state.store.range(request, header, from: shared.state.backend, &slice, into: &output.bytes)
+            shared.turn.count(slice)
+            guard let response else { return shared.reply(to: call, since: start, because: cause, into: &output) }
+            longReads.begin(response, for: call, because: cause, &shared, into: &output)
+        } catch { shared.readFailed(error, for: call, into: &output) }
+    }
+
+    // MARK: Watches
+
+    mutating func watchRequest(
+        _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials,
+        over connection: ClientConnection, into output: inout Output
+    ) {
+        let request = Admission.Request(kind: .watch(stream), credentials: credentials, connection: connection)
+        guard !admission.hasMessages(of: stream) else {
+            // Only the order of the responses tells a client which watcher has which ID. This message therefore waits
+            // after the earlier ones of its stream, and ends the stream if it cannot.
+            if admission.postpone(request, message, until: shared.applied, &shared) { return }
+            return output.effects.append(.rejectWatch(stream, .tooManyRequests))
+        }
+        switch shared.checksUsers ? admission.admit(request, message, &shared) : .admitted(Identity()) {
+        case .admitted(let user): watchers.request(message, on: stream, by: .success(user), &shared, into: &output)
+        case .rejected(let error): watchers.request(message, on: stream, by: .failure(error), &shared, into: &output)
+        case .waits: break
+        }
+    }
+
+    /// Continues the requests whose login is applied, and rejects those that have waited too long.
+    mutating func continueEarlyRequests(into output: inout Output) {
+        for early in admission.takeEarly() {
+            guard let credentials = admission.credentials(ifDue: early, shared) else { continue }
+            let (message, connection) = (early.message.view, early.request.connection)
+            switch early.request.kind {
+            case .call(let method, let id):
+                guard shared.waiting.take(id) != nil else { continue }
+                request(method, message, as: id, from: credentials, over: connection, into: &output)
+            case .watch(let stream): watchRequest(stream, message, from: credentials, over: connection, into: &output)
+            }
+            withExtendedLifetime(early) {}
+        }
     }
 
     // MARK: Other calls
 
-    private mutating func maintain(
-        _ method: Method, _ message: ByteView, _ id: RequestID, _ credentials: Credentials, into output: inout Output
+    private mutating func serveOther(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, isOwn: Bool, into output: inout Output
     ) throws(WireError) {
-        let arrival = recordArrival(
-            RequestReceivedOf(method: method.traced, call: id.rawValue, sizeBytes: message.count))
-        // Some of these requests have no fields. They must be valid messages all the same.
-        _ = try StatusRequest(decoding: message)
-        // The leader also compares the data of learners.
-        let isLocal = method == .status || method == .hashKV && credentials.isServer
-        if let error = rejection(isSerializable: isLocal) {
-            reject(id, error, arrival: arrival, into: &output)
-            return
-        }
         switch method {
-        case .memberList:
-            let request = try MemberListRequest(decoding: message)
-            if !request.linearizable || isCurrent {
-                serveMembers(id, arrival: arrival, into: &output)
-            } else {
-                waitForReadIndex(.memberList, message, id, arrival, into: &output)
+        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .moveLeader:
+            try leaderCalls.begin(method, message, call, &proposals, &shared, into: &output)
+        case .leaseGrant, .leaseRevoke:
+            try LeaseRequests.propose(method, message, call, &proposals, &shared, into: &output)
+        case .leaseKeepAlive, .leaseTimeToLive, .leaseLeases:
+            try leases.begin(method, message, call, &longReads, &shared, into: &output)
+        case .command(let kind): try command(kind, message, call, into: &output)
+        default:
+            // Some of these requests have no fields. They must be valid messages all the same.
+            _ = try StatusRequest(decoding: message)
+            // The leader also compares the data of learners.
+            if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isOwn) {
+                return shared.reject(call, error, into: &output)
             }
-        case .status: serveStatus(id, arrival: arrival, into: &output)
-        case .hash where isBusyWithFile, .defragment where isBusyWithFile:
-            reject(id, .tooManyRequests, arrival: arrival, into: &output)
-        case .hash: waitForPages(to: .hash(id), id, arrival)
-        case .hashKV: beginHash(try HashKVRequest(decoding: message), id, arrival: arrival, into: &output)
-        case .downgrade: try checkDowngrade(message, id, arrival: arrival, into: &output)
-        case .defragment: defragment(for: id, arrival: arrival)
-        default: try alarm(message, id, arrival: arrival, into: &output)
+            try maintain(method, message, call, into: &output)
         }
     }
-}
 
-extension Tracer {
-    /// Rejects a call, and reports that.
-    func reject(_ id: RequestID, _ error: APIError, arrival: EventSequence, into output: inout Member.Output) {
-        emit(
-            RequestRejected(request: arrival, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: arrival
-        )
-        output.reject(id, error)
+    private mutating func command(
+        _ kind: Command.Kind, _ message: ByteView, _ call: Call, into output: inout Output
+    ) throws(WireError) {
+        var error: APIError?
+        switch kind {
+        case .authenticate, .authUserAdd, .authUserChangePassword:
+            if let error = shared.rejection() { return shared.reject(call, error, into: &output) }
+            guard kind == .authenticate else {
+                return try passwords.set(kind, message, for: call, &proposals, &shared, into: &output)
+            }
+            _ = try AuthenticateRequest(decoding: message)
+            return try read(.command(kind), message, call, into: &output)
+        case .authRoleAdd: error = Auth.check(newName: try AuthRoleAddRequest(decoding: message).name)
+        // Members with etcd 3.4 would panic when they apply this command.
+        case .authStatus where shared.hasOlderMembers: error = .notCapable
+        default: break
+        }
+        try proposals.queueRequest(kind, message, of: call, unless: error, &shared, into: &output)
+    }
+
+    private mutating func maintain(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, into output: inout Output
+    ) throws(WireError) {
+        switch method {
+        case .memberList:
+            let isSerializable = try !MemberListRequest(decoding: message).linearizable
+            try read(method, message, call, isSerializable: isSerializable, into: &output)
+        case .status: shared.reply(to: call, with: StatusResponse(shared), because: call.arrival, into: &output)
+        case .hash where file.isBusy(for: call.connection, shared),
+            .defragment where file.isBusy(for: call.connection, shared):
+            shared.reject(call, .tooManyRequests, into: &output)
+        case .hash: file.pages.wait(to: .hash(call.id), for: call, &shared)
+        case .hashKV:
+            let revision = try HashKVRequest(decoding: message).revision
+            do throws(StoreError) {
+                let hash = try shared.state.store.openHash(at: revision)
+                longReads.begin(hash, for: call, because: call.arrival, &shared, into: &output)
+            } catch { shared.readFailed(error, for: call, into: &output) }
+        case .downgrade:
+            if let error = Downgrades.rejection(of: try DowngradeRequest(decoding: message)) {
+                return shared.reject(call, error, into: &output)
+            }
+            try read(method, message, call, into: &output)
+        case .defragment: file.defragmenting.begin(for: call, &shared)
+        default:
+            let error = AlarmCalls.rejection(of: try AlarmRequest(decoding: message), call, shared)
+            try proposals.queueRequest(.alarm, message, of: call, unless: error, &shared, into: &output)
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 // WaitingRequests.swift: the requests of clients that have no response yet.
 //
 // A request may wait for its log entry, for a leader, for a page batch or for the next slice of its own work. All of
-// them can be cancelled at any time, because clients disconnect, and most of them have a deadline. One table holds them
+// them can be cancelled at any time, because clients disconnect, and some have their deadline here. One table holds them
 // all, except those that must continue during a job (LeaseCalls.swift):
 //
 //     slot    request   since    waits for            the queue of a part of the member
@@ -24,30 +24,51 @@
 // IN ETCD    pkg/wait: a map from request numbers to the channels on which goroutines wait.
 // READ NEXT  RequestDeadlines.swift
 
-import Identifiers
+import EtcdAPI
 import Trace
+
+/// A request of a client, from its arrival to its response.
+struct Call {
+    let id: RequestID
+    /// The trace event that identifies the request.
+    var arrival = EventSequence.none
+    let identity: Identity
+    let connection: ClientConnection
+
+    init(_ id: RequestID, by identity: Identity = Identity(), over connection: ClientConnection = ClientConnection()) {
+        self.id = id
+        self.identity = identity
+        self.connection = connection
+    }
+
+    /// Rejects it, and reports that.
+    func reject(_ error: APIError, _ trace: Tracer, into output: inout Output) {
+        trace.emit(
+            RequestRejected(request: arrival, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: arrival
+        )
+        output.reject(id, error)
+    }
+}
 
 /// A table of requests. The shell chooses the slots (`RequestID`).
 struct WaitingRequests {
     struct Request {
-        let id: RequestID
-        /// The trace event that identifies the request.
-        let arrival: EventSequence
+        let call: Call
         /// When it began to wait for this, in milliseconds.
         let since: Int64
         var work: Work
     }
 
-    /// What a request waits for. Each part of the member defines its own case.
+    /// What a request waits for. There is one case for each part.
     enum Work {
         /// Its entry is applied (ProposalBatches.swift).
         case entry(ProposedEntry)
         /// The member has applied everything that was committed at its arrival (LinearizableReads.swift).
         case readIndex(LinearizableRead)
         /// It is executed in slices (LongReads.swift).
-        indirect case slices(LongRead)
+        case slices(LongReads.Read)
         /// A page batch is durable (PageBatches.swift).
-        indirect case pages(for: Identity)
+        case pages
         /// Old revisions are removed from the file (Compacting.swift).
         indirect case compaction(PhysicalCompaction)
         /// The file is smaller (Defragmenting.swift).
@@ -58,45 +79,24 @@ struct WaitingRequests {
         indirect case password(PasswordCall)
         /// The login of its token is applied (Callers.swift).
         case login
-        /// A job has evaluated the comparisons of its transaction (LongReads.swift).
-        indirect case job(for: Identity)
 
         fileprivate var hasDeadline: Bool {
             switch self {
             case .entry, .leader: true
-            case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login, .job: false
+            case .readIndex, .slices, .pages, .compaction, .defragmentation, .password, .login: false
             }
         }
     }
 
     private struct Slot {
-        var id: RequestID = free
-        var arrival = EventSequence.none
-        var since: Int64 = 0
-        var work: Work?
+        var request: Request?
         /// The neighbours in the list of deadlines, or `end`.
         var older = end
         var newer = end
         var hasDeadline = false
-
-        mutating func fill(_ id: RequestID, _ arrival: EventSequence, _ now: Int64, _ work: consuming Work) {
-            self.id = id
-            self.arrival = arrival
-            since = now
-            self.work = work
-        }
-
-        /// Removes the entry for which this request waits. Nil if it waits for something else.
-        mutating func takeEntry() -> ProposedEntry? {
-            let taken = work.take()
-            if case .entry(let entry)? = taken { return entry }
-            work = taken
-            return nil
-        }
     }
 
     private static let end: Int32 = -1
-    private static let free = RequestID(rawValue: .max)
 
     private var slots: [Slot] = []
     private var oldest = end
@@ -106,66 +106,50 @@ struct WaitingRequests {
     private(set) var taken = 0
 
     /// Adds a request, or changes what it waits for from now on.
-    mutating func add(_ id: RequestID, _ arrival: EventSequence, at now: Int64, _ work: Work) {
-        let slot = id.slot
+    mutating func add(_ call: Call, at now: Int64, _ work: Work) {
+        let slot = call.id.slot
         while slots.count <= slot { slots.append(Slot()) }
-        if slots[slot].id == Self.free {
-            count += 1
-        } else {
-            precondition(slots[slot].id == id, "Member-W1: request \(slots[slot].id.rawValue) still waits in this slot")
+        if let other = slots[slot].request?.call.id {
+            precondition(other == call.id, "Member-W1: request \(other.rawValue) still waits in this slot")
             unlink(slot)
+        } else {
+            count += 1
         }
         if work.hasDeadline { link(slot) }
-        slots[slot].fill(id, arrival, now, work)
+        slots[slot].request = Request(call: call, since: now, work: work)
     }
 
     /// The request with this number. Nil if it was cancelled or has its response.
-    subscript(id: RequestID) -> Request? {
-        guard contains(id), let work = slots[id.slot].work else { return nil }
-        return Request(id: id, arrival: slots[id.slot].arrival, since: slots[id.slot].since, work: work)
-    }
+    subscript(id: RequestID) -> Request? { contains(id) ? slots[id.slot].request : nil }
 
     /// Visits all slots.
-    var all: [Request] { slots.compactMap { $0.id == Self.free ? nil : self[$0.id] } }
+    var all: [Request] { slots.compactMap(\.request) }
 
-    func contains(_ id: RequestID) -> Bool { id.slot < slots.count && slots[id.slot].id == id }
+    private func contains(_ id: RequestID) -> Bool { id.slot < slots.count && slots[id.slot].request?.call.id == id }
 
     /// Replaces `work` while the request continues to wait. Its deadline stays the same.
     mutating func update(_ id: RequestID, _ work: Work) {
         precondition(contains(id), "Member-W1: request \(id.rawValue) does not wait")
-        slots[id.slot].work = work
+        slots[id.slot].request?.work = work
     }
 
     /// Removes and returns the request with this number. Nil if it was cancelled or has its response.
     @discardableResult
     mutating func take(_ id: RequestID) -> Request? {
-        guard contains(id), let work = slots[id.slot].work.take() else { return nil }
-        free(id.slot)
-        return Request(id: id, arrival: slots[id.slot].arrival, since: slots[id.slot].since, work: work)
-    }
-
-    /// The same for a request that waits for its entry. Copies only what that needs, because it happens for every
-    /// write.
-    mutating func takeEntry(_ id: RequestID) -> (arrival: EventSequence, entry: ProposedEntry)? {
-        guard contains(id), let entry = slots[id.slot].takeEntry() else { return nil }
-        free(id.slot)
-        return (slots[id.slot].arrival, entry)
-    }
-
-    private mutating func free(_ slot: Int) {
-        unlink(slot)
-        slots[slot].id = Self.free
+        guard contains(id) else { return nil }
+        unlink(id.slot)
         count -= 1
         taken += 1
+        return slots[id.slot].request.take()
     }
 
     /// When the oldest request with a deadline began to wait.
-    var oldestSince: Int64? { oldest == Self.end ? nil : slots[Int(oldest)].since }
+    var oldestSince: Int64? { oldest == Self.end ? nil : slots[Int(oldest)].request?.since }
 
     /// Removes and returns the oldest request with a deadline if it has waited since `limit` or longer.
     mutating func takeOldest(since limit: Int64) -> Request? {
-        guard oldest != Self.end, slots[Int(oldest)].since <= limit else { return nil }
-        return take(slots[Int(oldest)].id)
+        guard let since = oldestSince, since <= limit, let id = slots[Int(oldest)].request?.call.id else { return nil }
+        return take(id)
     }
 
     // MARK: The list of deadlines

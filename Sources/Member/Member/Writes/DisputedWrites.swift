@@ -6,45 +6,38 @@
 // others skip the get, and execute the put. The data of the members then differs, and no error says so. No rule for
 // applying the entry can agree with both, so it is best kept out of the log.
 //
-// A member that receives a write with such a revision first waits for a read index, because its store may lag, and
-// then evaluates the comparisons. If they choose the get, it rejects the transaction, which is then no more than a
-// linearizable read that has failed. Otherwise it proposes it. A compaction can still overtake it on its way.
+// This member's store may lag, so a revision that it lacks proves nothing yet. The transaction first waits like a
+// linearizable read, and then the member evaluates its comparisons. If they choose the get, the client receives the
+// error, and no entry is written. Otherwise the member proposes the transaction. One gap remains: a compaction that
+// enters the log just before it.
 //
 // READ NEXT  ProposalBatches.swift
 // SHOWN BY   VersionTests, Tests/Cluster/mixed_verdicts.py
 
 import Alarms
-import Auth
-import Bytes
 import EtcdAPI
-import Identifiers
+import Leases
 import MVCC
 import Membership
-import Protobuf
 import StateMachine
-import Trace
 import Work
 
-extension ServingHalf {
+enum DisputedWrites {
     /// Whether a transaction that writes may read a revision that the store does not have.
-    func isDisputed(_ txn: TxnRequest.View) -> Bool {
-        // A single member of 3.5 writes the same log as etcd, entry for entry.
-        guard state.membership.peers.count > 1 || versions.cluster != .v3_5 else { return false }
-        return state.store.readsMissingRevision(txn)
+    static func include(_ txn: TxnRequest.View, _ shared: borrowing SharedState) -> Bool {
+        // A member of 3.5 that is alone has nobody to disagree with. It proposes the transaction as etcd does, so that
+        // both write the same log.
+        guard shared.state.membership.peers.count > 1 || shared.versions.cluster != .v3_5 else { return false }
+        return shared.state.store.readsMissingRevision(txn)
     }
 
-    /// Proposes a disputed transaction, unless it would be rejected now. The member must be up to date.
-    mutating func proposeDisputed(
-        _ txn: TxnRequest.View, _ message: ByteView, _ id: RequestID, _ arrival: EventSequence,
-        into output: inout Output
-    ) throws(WireError) {
-        var cost = Budget(options.work.expensive)
-        state.store.estimate(txn, &cost)
-        turn.count(cost)
-        let denied = checksUsers ? state.auth.rejection(of: identity.caller, txn) : nil
+    /// The error that the transaction would have if it were the next entry. The member must be up to date.
+    static func rejection(of txn: TxnRequest.View, _ shared: inout SharedState) -> APIError? {
         // All versions report an alarm first, and agree on it.
-        let hasAlarm = state.alarms.contains(.corrupt) || state.alarms.contains(.nospace) && RequestCheck.hasPut(txn)
-        let error = denied ?? (cost.isSpent || hasAlarm ? nil : state.rejection(ofTxn: txn))
-        try queueRequest(.txn, message, id, arrival, unless: error, into: &output)
+        let (alarms, leases) = (shared.state.alarms, shared.state.leases)
+        if alarms.contains(.corrupt) || alarms.contains(.nospace) && RequestCheck.hasPut(txn) { return nil }
+        var budget = Budget(shared.options.work.expensive)
+        defer { shared.turn.count(budget) }
+        return shared.state.store.rejection(of: txn, in: shared.state.backend, &budget) { leases.contains($0) }
     }
 }

@@ -25,12 +25,11 @@
 // IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request by itself.
 // READ NEXT  ConsensusHalf.swift
 
-import Backend
+import Auth
 import Bytes
 import EtcdAPI
 import Identifiers
 import Protobuf
-import Raft
 import RaftMessages
 import StateMachine
 import Trace
@@ -88,12 +87,6 @@ private struct PendingEntries {
         origins.append(Origin(number: number, request: request))
     }
 
-    mutating func append(_ others: PendingEntries) {
-        for position in others.entries.indices {
-            add(others.entries[position], others.origins[position].number, for: others.origins[position].request)
-        }
-    }
-
     /// Keeps the capacity.
     mutating func removeAll() {
         entries.removeAll(keepingCapacity: true)
@@ -124,9 +117,10 @@ private struct PendingEntries {
         steps += entries.count
         var kept = 0
         for position in entries.indices {
-            if let request = origins[position].request, !waiting.isWaiting(request, forEntry: origins[position].number)
-            {
-                continue
+            if let request = origins[position].request {
+                guard case .entry(let entry)? = waiting[request]?.work, entry.number == origins[position].number else {
+                    continue
+                }
             }
             if kept < position {
                 entries[kept] = entries[position]
@@ -140,16 +134,10 @@ private struct PendingEntries {
     }
 }
 
-extension WaitingRequests {
-    fileprivate func isWaiting(_ request: RequestID, forEntry number: UInt64) -> Bool {
-        if case .entry(let entry)? = self[request]?.work { entry.number == number } else { false }
-    }
-}
-
 extension Entry {
-    /// The entry for a command of the leader itself. Revoking a lease deletes its keys, which needs permission to write
+    /// The entry for a command of the member itself. Revoking a lease deletes its keys, which needs permission to write
     /// them. While auth is enabled, the command is therefore one of the user root, at this auth revision.
-    init(_ command: InternalRaftRequest.Command, number: UInt64, byRootAt authRevision: UInt64?) {
+    init(_ command: InternalRaftRequest.Command, number: UInt64, byRootAt authRevision: UInt64? = nil) {
         var header = RequestHeader(id: number)
         if let authRevision {
             header.username = "root"
@@ -162,168 +150,160 @@ extension Entry {
 /// The entries of this member on their way to Raft.
 struct Proposals {
     /// With so many entries that are not committed, a leader collects the next ones.
-    fileprivate static let busyEntries = threshold(8, atLeast: 1)
+    private static let busyEntries = threshold(8, atLeast: 1)
 
-    fileprivate var pending = PendingEntries()
+    private var pending = PendingEntries()
     /// The entries that are being proposed. Empty at other times.
-    fileprivate var current = PendingEntries()
+    private var current = PendingEntries()
     /// Until when a leader may collect entries for the next proposal.
-    fileprivate var collectsUntil: Int64 = 0
+    private var collectsUntil: Int64 = 0
 
     var count: Int { pending.origins.count + current.origins.count }
     var byteCount: Int { pending.byteCount + current.byteCount }
-    fileprivate var steps: Int { pending.steps + current.steps }
-}
-
-extension ServingHalf {
-    /// The error for new writes while applying lags too far behind committing or too many entries are pending.
-    func backlogRejection(of kind: Command.Kind) -> APIError? {
-        let backlog = raft.committed > applied ? raft.committed - applied : 0
-        let isFull = proposals.pending.isFull(limit: options.waitingRequests, for: connection)
-        let limit = options.backlogEntries * (kind == .leaseRevoke && options.prefersRevocations ? 2 : 1)
-        return backlog > connection.limit(limit) || isFull ? .tooManyRequests : nil
-    }
+    var steps: Int { pending.steps + current.steps }
 
     // MARK: Requests of clients
 
+    /// The error for new writes while applying lags too far behind committing or too many entries are pending.
+    func backlogRejection(of kind: Command.Kind, _ call: Call, _ shared: borrowing SharedState) -> APIError? {
+        let backlog = shared.raft.committed > shared.applied ? shared.raft.committed - shared.applied : 0
+        let isFull = pending.isFull(limit: shared.options.waitingRequests, for: call.connection)
+        let limit = shared.options.backlogEntries * (shared.options.prefersRevocations && kind == .leaseRevoke ? 2 : 1)
+        return backlog > call.connection.limit(limit) || isFull ? .tooManyRequests : nil
+    }
+
     /// Turns a client's request into a command and adds it to the batch, unless a check rejects it.
     mutating func queueRequest(
-        _ kind: Command.Kind, _ request: ByteView, _ id: RequestID, _ arrival: EventSequence,
-        unless error: APIError? = nil, for purpose: ProposedEntry.Purpose = .client, into output: inout Output
+        _ kind: Command.Kind, _ request: ByteView, of call: Call, unless error: APIError? = nil,
+        for purpose: ProposedEntry.Purpose = .client, _ shared: inout SharedState, into output: inout Output
     ) throws(WireError) {
-        if let error = rejection() ?? error ?? backlogRejection(of: kind) {
-            reject(id, error, arrival: arrival, into: &output)
-            return
+        if let error = shared.rejection() ?? error ?? backlogRejection(of: kind, call, shared) {
+            return shared.reject(call, error, into: &output)
         }
-        let number = numbers.next()
+        let (number, caller) = (shared.numbers.next(), call.identity.caller(atAuthRevision: shared.state.auth.revision))
         let data =
             kind == .txn
             ? Command.txn(request, number: number, from: caller)
             : try Command.data(kind, request, number: number, from: caller)
-        queueEntry(data, number, id, arrival, for: purpose, into: &output)
+        queueEntry(data, number, of: call, for: purpose, &shared, into: &output)
+    }
+
+    /// The same for a request that this member has changed.
+    mutating func queueRewritten(
+        _ kind: Command.Kind, _ request: some WireMessage, of call: Call, for purpose: ProposedEntry.Purpose = .client,
+        _ shared: inout SharedState, into output: inout Output
+    ) {
+        let message = request.encoded()
+        do throws(WireError) {
+            try queueRequest(kind, message.view, of: call, for: purpose, &shared, into: &output)
+        } catch { preconditionFailure("a request of this member cannot be decoded: \(error)") }
+        withExtendedLifetime(message) {}
     }
 
     /// Adds a client's entry to the batch that `finishTurn` proposes.
     mutating func queueEntry(
-        _ data: ByteSlice, _ number: UInt64, _ id: RequestID, _ arrival: EventSequence,
-        for purpose: ProposedEntry.Purpose, as type: EntryType = .normal, into output: inout Output
+        _ data: ByteSlice, _ number: UInt64, of call: Call, for purpose: ProposedEntry.Purpose = .client,
+        as type: EntryType = .normal, _ shared: inout SharedState, into output: inout Output
     ) {
-        guard data.count <= options.requestLimitBytes else {
-            reject(id, .requestTooLarge, arrival: arrival, into: &output)
-            return
+        guard data.count <= shared.options.requestLimitBytes else {
+            return shared.reject(call, .requestTooLarge, into: &output)
         }
-        let entry = ProposedEntry(number: number, purpose: purpose, byteCount: data.count)
-        waiting.add(id, arrival, at: now, .entry(entry))
-        numbers.add(number, for: id)
-        proposals.pending.add(Entry(type: type, data: data), number, for: id)
-    }
-
-    /// Removes and returns the request that waits for this applied entry. Nil if another member has proposed the entry,
-    /// or the request was cancelled or has expired.
-    mutating func takeRequest(
-        forEntry number: UInt64
-    ) -> (id: RequestID, arrival: EventSequence, entry: ProposedEntry)? {
-        guard let id = numbers.take(number), let (arrival, entry) = waiting.takeEntry(id) else { return nil }
-        return (id, arrival, entry)
+        shared.wait(call, for: .entry(ProposedEntry(number: number, purpose: purpose, byteCount: data.count)))
+        shared.numbers.add(number, for: call.id)
+        pending.add(Entry(type: type, data: data), number, for: call.id)
     }
 
     /// Forgets the entry of a request that was cancelled or has expired. Returns false if the entry was proposed, and
     /// may still be committed.
-    @discardableResult
-    mutating func drop(_ entry: ProposedEntry) -> Bool {
-        numbers.take(entry.number)
-        guard proposals.pending.drop(entry) else { return false }
+    mutating func drop(_ entry: ProposedEntry, _ shared: inout SharedState) -> Bool {
+        shared.numbers.take(entry.number)
+        guard pending.drop(entry) else { return false }
         // Packing when half of the entries are dropped makes a drop cheap on average, and limits the memory while there
         // is no leader.
-        if proposals.pending.droppedCount * 2 >= proposals.pending.entries.count { proposals.pending.pack(waiting) }
+        if pending.droppedCount * 2 >= pending.entries.count { pending.pack(shared.waiting) }
         return true
     }
-
-    var queueSteps: Int { waiting.taken + numbers.steps + proposals.steps + leaseCalls.steps }
 
     // MARK: Commands of this member
 
     /// Adds a command of this member itself, which no request waits for.
-    mutating func queueOwnCommand(_ command: InternalRaftRequest.Command) {
-        let (data, number) = encode(command)
-        queueOwnCommand(data, number)
+    mutating func queueOwnCommand(_ command: InternalRaftRequest.Command, _ shared: inout SharedState) {
+        let number = shared.numbers.next()
+        pending.add(Entry(command, number: number), number, for: nil)
     }
 
     mutating func queueOwnCommand(_ data: ByteSlice, _ number: UInt64) {
-        proposals.pending.add(Entry(data: data), number, for: nil)
+        pending.add(Entry(data: data), number, for: nil)
     }
 
     /// Makes sure that such a command is not forwarded to another leader.
-    mutating func withdraw(_ number: UInt64) { proposals.pending.withdraw(number) }
-
-    /// The entry for a command of this member itself, and its request number.
-    mutating func encode(_ command: InternalRaftRequest.Command) -> (data: ByteSlice, number: UInt64) {
-        let number = numbers.next()
-        return (InternalRaftRequest(command: command, header: RequestHeader(id: number)).encoded(), number)
-    }
+    mutating func withdraw(_ number: UInt64) { pending.withdraw(number) }
 
     /// Appends commands to the log of this leader, and never forwards them to another one (Member-L2). Returns the
     /// index of the last one, or nil if Raft rejects them, for example during a leadership transfer.
     mutating func proposeHere(
-        _ commands: [InternalRaftRequest.Command], _ consensus: inout ConsensusHalf, into output: inout Output
+        _ commands: [InternalRaftRequest.Command], _ shared: inout SharedState, _ consensus: inout ConsensusHalf,
+        into output: inout Output
     ) -> LogIndex? {
         for command in commands {
-            let number = numbers.next()
-            let entry = Entry(command, number: number, byRootAt: checksUsers ? authRevision : nil)
-            proposals.current.add(entry, number, for: nil)
+            let number = shared.numbers.next()
+            let entry = Entry(command, number: number, byRootAt: shared.checksUsers ? shared.state.auth.revision : nil)
+            current.add(entry, number, for: nil)
         }
-        defer { proposals.current.removeAll() }
-        return proposeCurrent(&consensus, into: &output) ? consensus.status.last : nil
+        defer { current.removeAll() }
+        return proposeCurrent(&shared, &consensus, into: &output) ? consensus.status.last : nil
     }
 
     // MARK: Proposing
 
-    /// Whether this leader waits for more entries before it proposes the next batch.
-    private var isCollecting: Bool {
-        isLeader && raft.last >= raft.committed + Proposals.busyEntries && now < proposals.collectsUntil
-            && !raft.isOnlyVoter
+    /// When the collected entries are proposed at the latest. Nil unless this leader waits for more entries.
+    func nextWake(_ shared: borrowing SharedState) -> Int64? {
+        guard !pending.isEmpty, shared.isLeader, !shared.raft.isOnlyVoter, shared.now < collectsUntil else {
+            return nil
+        }
+        return shared.raft.last >= shared.raft.committed + Self.busyEntries ? collectsUntil : nil
     }
 
-    /// When the collected entries are proposed at the latest. Nil if none are being collected.
-    var nextProposal: Int64? { !proposals.pending.isEmpty && isCollecting ? proposals.collectsUntil : nil }
-
     /// Proposes the pending entries if there is a leader.
-    mutating func proposePending(_ consensus: inout ConsensusHalf, into output: inout Output) {
-        guard !proposals.pending.isEmpty, raft.leader != .none, !isCollecting else { return }
-        proposals.collectsUntil = now + 10
-        proposals.pending.pack(waiting)
+    mutating func proposePending(
+        _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
+    ) {
+        guard !pending.isEmpty, shared.raft.leader != .none, nextWake(shared) == nil else { return }
+        collectsUntil = shared.now + 10
+        pending.pack(shared.waiting)
         // Swapping two buffers avoids copying the entries, and keeps the capacity of both.
-        swap(&proposals.pending, &proposals.current)
-        if !proposeCurrent(&consensus, into: &output) {
-            // The rejected entries stay pending for the next leader, before those that were added in the meantime.
-            swap(&proposals.pending, &proposals.current)
-            proposals.pending.append(proposals.current)
+        swap(&pending, &current)
+        if !proposeCurrent(&shared, &consensus, into: &output) {
+            // The rejected entries stay pending for the next leader.
+            swap(&pending, &current)
         }
-        proposals.current.removeAll()
+        current.removeAll()
     }
 
     /// Returns false if Raft rejects the entries, for example during a leadership transfer.
-    private mutating func proposeCurrent(_ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
+    private func proposeCurrent(
+        _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
+    ) -> Bool {
         let last = consensus.status.last
-        let isAccepted = consensus.propose(proposals.current.entries, into: &output)
-        if trace.isOn { reportProposed(proposals.current, after: last, consensus.status) }
+        let isAccepted = consensus.propose(current.entries, into: &output)
+        if shared.trace.isOn { reportProposed(after: last, consensus.status, &shared) }
         return isAccepted
     }
 
     /// Reports each proposed entry: with its index if this member leads, and without one if it was sent to the leader.
-    private mutating func reportProposed(_ batch: PendingEntries, after last: LogIndex, _ raft: RaftStatus) {
-        let isOurs = raft.isLeader && raft.last >= last + batch.entries.count
-        for position in batch.entries.indices {
-            let origin = batch.origins[position]
-            let request = origin.request.flatMap { waiting[$0] }
-            let arrival = request?.arrival ?? .none
-            let event = trace.emit(
+    private func reportProposed(after last: LogIndex, _ raft: RaftStatus, _ shared: inout SharedState) {
+        let isOurs = raft.isLeader && raft.last >= last + current.entries.count
+        for (position, origin) in current.origins.enumerated() {
+            let request = origin.request.flatMap { shared.waiting[$0] }
+            let arrival = request?.call.arrival ?? .none
+            let event = shared.trace.emit(
                 RequestProposed(
                     request: arrival, id: origin.number, index: isOurs ? last + (position + 1) : .zero,
-                    term: isOurs ? raft.term : .zero, sizeBytes: batch.entries[position].data.count), because: arrival)
+                    term: isOurs ? raft.term : .zero, sizeBytes: current.entries[position].data.count), because: arrival
+            )
             if let request, case .entry(var entry) = request.work {
                 entry.event = event
-                waiting.update(request.id, .entry(entry))
+                shared.waiting.update(request.call.id, .entry(entry))
             }
         }
     }

@@ -9,7 +9,7 @@
 //
 // To prevent this, a member whose log contains only the first entries of a cluster ignores the messages of each peer
 // until that peer has replied to GET /members. If the reply shows that the member has published its client URLs before,
-// it stops, and says how to replace it. (Member/Writes/Publishing.swift explains why the reply can be trusted.) In a new
+// it stops, and says how to replace it. (Member/Cluster/Publishing.swift explains why the reply can be trusted.) In a new
 // cluster, the replies arrive long before the first election.
 //
 // LIMIT. etcd lists only the client URLs that it has applied. After a restart, it must first learn that they are

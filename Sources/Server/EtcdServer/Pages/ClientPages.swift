@@ -5,7 +5,8 @@
 //     GET /livez       ok                                   a read from the local store succeeded, or the member is busy
 //                                                           with expensive work (Member/Writes/Job.swift)
 //     GET /readyz      ok                                   a linearizable read succeeded, too, this member is not a
-//                                                           learner, and the alarm CORRUPT is not active
+//                                                           learner, and the alarm CORRUPT is not active. It fails at
+//                                                           once if expensive work has taken more than a second
 //     GET /version     {"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}
 //     GET /metrics     all metrics (Metrics.swift), for Prometheus
 //     GET /debug/vars  the command line, the memory in use and the state of Raft
@@ -405,6 +406,8 @@ extension ClientPages {
         // A restart would not help a member that is applying an expensive entry: it would have to apply it again.
         case .serializableRead where server.member.isBusy: done(nil)
         case .serializableRead: read(isSerializable: true, for: exchange, done)
+        case .linearizableRead where server.member.jobMilliseconds ?? 0 > 1000:
+            done("busy with an expensive write for \((server.member.jobMilliseconds ?? 0) / 1000) s")
         case .linearizableRead: read(isSerializable: false, for: exchange, done)
         case .nonLearner:
             let isLearner = server.member.membership.own?.isLearner ?? false

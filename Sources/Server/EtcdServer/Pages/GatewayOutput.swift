@@ -110,7 +110,7 @@ package final class GatewayOutput {
     }
 
     private func countMemory() {
-        exchange.hold(PacedReplies.conversionFactor * unconvertedBytes + text.count, for: .conversions)
+        exchange.hold(LongReplies.conversionFactor * unconvertedBytes + text.count, for: .conversions)
     }
 
     private func convertElsewhere(_ bytes: Int, _ convert: @escaping Conversion, then begin: @escaping () -> Void) {

@@ -4,7 +4,7 @@
 // object that records its progress. Each of these objects adds itself to a table here, and removes itself when
 // its call ends, so an effect of the member or an event of the connection can reach it.
 //
-// READ NEXT  PacedReplies.swift
+// READ NEXT  LongReplies.swift
 
 internal import Containers
 internal import EtcdAPI
@@ -18,8 +18,6 @@ package final class Handlers {
     var watches = GradualDictionary<UInt64, WatchCall>()
     var keepAlives = GradualDictionary<ObjectIdentifier, KeepAliveCall>()
     var snapshots: [ObjectIdentifier: SnapshotCall] = [:]
-    /// Large replies that are being sent in parts.
-    var longReplies: [ObjectIdentifier: LongReply] = [:]
     /// The calls of the gateway, by the exchange of their gRPC call.
     var gatewayCalls = GradualDictionary<ObjectIdentifier, GatewayCall>()
     /// The streams that last as long as their clients want (OpenStream.swift).

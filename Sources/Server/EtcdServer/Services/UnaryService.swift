@@ -7,7 +7,7 @@
 // CLIENTS THAT REQUIRE A LEADER send the metadata `hasleader: true`. If there is no leader, such a request fails
 // immediately. The metadata is read only in that case, so normal requests do not pay for it.
 //
-// KV/RangeStream is served in the same way, but its response has several messages (Member/Reads/PacedReads.swift).
+// KV/RangeStream is served in the same way, but its response has several messages (Member/Reads/LongReads.swift).
 //
 // READ NEXT  ../Turn.swift
 
@@ -61,7 +61,7 @@ extension EtcdServer {
         guard call.tag != 0 else { return }
         let id = RequestID(rawValue: call.tag)
         guard calls.take(id) != nil else { return }
-        pacedReplies.forget(id)
+        longReplies.forget(id)
         logIns.forget(id)
         member.cancel(id)
     }
@@ -73,14 +73,12 @@ final class UnaryService: GRPCCallHandler {
     /// A strong reference, although it forms a reference cycle: the process has one server, which exists until it
     /// exits. An `unowned` reference would cost two reference-count updates per request.
     private let server: EtcdServer
-    private let handlers: Handlers
     private let durations: RequestDurations?
 
     init(_ method: Member.Method, of server: EtcdServer, counting durations: RequestDurations?) {
         self.durations = durations
         self.method = method
         self.server = server
-        handlers = server.handlers
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
@@ -90,14 +88,12 @@ final class UnaryService: GRPCCallHandler {
     }
 
     func callDrained(_ call: GRPCServerCall) {
-        if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)]?.sendMore() }
         guard call.tag != 0 else { return }
         let id = RequestID(rawValue: call.tag)
         call.exchange.yieldReservation { [server] in server.continueStream(id) }
     }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
-        if !handlers.longReplies.isEmpty { handlers.longReplies[ObjectIdentifier(call)] = nil }
         durations?.add(server.loop.now &- call.startedAt, succeeded: status.code == .ok)
         server.forget(call)
     }

@@ -9,7 +9,7 @@
 // server stops reading requests from this stream.
 //
 // LONG MESSAGES, for example with the events of a transaction that deletes a million keys, are sent in parts
-// (LongReply.swift). The next messages of the stream wait for their end.
+// (LongMessage.swift). The next messages of the stream wait for their end.
 //
 // A client that has closed its sending side (half-closed) still receives events. The stream ends when the client
 // cancels it or disconnects.

@@ -59,9 +59,10 @@ extension Store {
     package func forEachKeyWithLease(
         in backend: borrowing Backend, _ body: (UInt32, LeaseID) -> Void
     ) throws(StoreError) {
+        var reader = try Reader(backend)
         for row in 0..<UInt32(index.rowLimit) where index.table.isUsed(row) {
             guard let found = index.table.find(row, at: revision.rawValue), found.detail.hasLease else { continue }
-            body(row, try pair(found, from: backend).lease)
+            body(row, try reader.pair(found).lease)
         }
     }
 

@@ -68,23 +68,37 @@ struct KeyIndex: ~Copyable {
     @inline(__always)
     func key(_ row: UInt32) -> ByteView { table.key(row) }
 
+    /// The rows of a range in key order, also those of deleted keys. Valid until the index changes.
+    struct Rows {
+        fileprivate var first = OrderPosition.end
+        fileprivate var end = OrderPosition.end
+
+        var isEmpty: Bool { first == end || first.isEnd }
+    }
+
+    /// `end` is not `.point`.
+    func rows(from key: ByteView, to end: RangeEnd) -> Rows {
+        guard let end = end.key else { return Rows(first: order.position(notBelow: key, table)) }
+        if end <= key { return Rows() }
+        return Rows(first: order.position(notBelow: key, table), end: order.position(notBelow: end, table))
+    }
+
+    @inline(__always)
+    func takeFirst(_ rows: inout Rows) -> UInt32? {
+        if rows.isEmpty { return nil }
+        defer { rows.first = order.next(rows.first) }
+        return order.row(at: rows.first)
+    }
+
     /// Calls `body` for the rows of a range in key order, until it returns false. Rows of deleted keys are included.
     @inline(__always)
-    func forEachRow<Failure>(
-        from key: ByteView, to end: RangeEnd, _ body: (UInt32) throws(Failure) -> Bool
-    ) throws(Failure) {
-        var last = OrderPosition.end
-        switch end {
-        case .point:
-            if let row = row(of: key) { _ = try body(row) }
+    func forEachRow(from key: ByteView, to end: RangeEnd, _ body: (UInt32) -> Bool) {
+        if case .point = end {
+            if let row = row(of: key) { _ = body(row) }
             return
-        case .before(let end):
-            if end <= key { return }
-            last = order.position(notBelow: end, table)
-        case .open: break
         }
-        var position = order.position(notBelow: key, table)
-        while position != last, !position.isEnd, try body(order.row(at: position)) { position = order.next(position) }
+        var rest = rows(from: key, to: end)
+        while let row = takeFirst(&rest), body(row) {}
     }
 
     // MARK: Changes

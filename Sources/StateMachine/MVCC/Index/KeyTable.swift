@@ -6,25 +6,24 @@
 //
 //     row 7   key ----> "/app/leader" in the arena, which contains the bytes of all keys (Containers/KeyArena.swift)
 //               newest    main 90, sub 0     created 41, version 4           enough to answer most requests
-//               history --> 88_0 --> 61_0 --> 41_0 --> 40_0 t --> 12_3       16 bytes each, newest first
+//               history --> 88_0 --> 61_0 --> 41_0 --> 40_0 t --> 12_3       24 bytes each, newest first
 //                                                      ^ a deletion: older changes belong to an earlier generation
 //
 // THE NEWEST CHANGE is stored separately, because almost every request reads the current revision. For it, one record
 // of 40 bytes contains everything: the revision to fetch from the file, and also the creation revision and version, for
-// requests that need no value. An older change takes only 16 bytes and is found by following the list. Its creation
-// revision and version must be read from the file, where they are stored with the value.
+// requests that need no value. An older change is in a list (OlderChanges.swift). Its creation revision and version
+// must be read from the file, where they are stored with the value.
 //
 // GENERATIONS. A generation of a key begins with a put and ends with a deletion. The version of a key counts the
 // puts of the current generation. If the newest change is a deletion, the version is 0.
 //
-// COST     40 bytes per key, 16 bytes for each older change, and the bytes of the key itself.
+// COST     40 bytes per key, 24 bytes for each older change, and the bytes of the key itself.
 // RULES    MVCC-K1  Within the history of a key, each change has a greater revision than the one before it.
 //          MVCC-K2  `created` and `version` are those of the newest put. Both are 0 if the newest change is a deletion.
 //          MVCC-K3  Only an existing key can be deleted. After a compaction at revision C, the history of a key begins
 //              with a put, or with a deletion at exactly C.
 // IN ETCD    server/storage/mvcc/key_index.go: keyIndex, with a list of generations.
-// READ NEXT  KeyFinder.swift: finding the row of a key. It and the two files after it make the index fast; to
-//            understand a get, you can skip to RangePlan.swift.
+// READ NEXT  OlderChanges.swift: finding an old revision of a key.
 
 import Bytes
 import Containers
@@ -58,13 +57,6 @@ struct ChangeDetail: BitwiseCopyable {
     var hasLease: Bool { bits & (1 << 30) != 0 }
 }
 
-struct OlderChange: BitwiseCopyable {
-    var main: Int64
-    var detail: ChangeDetail
-    /// The previous change; `KeyTable.none` at the end.
-    var older: UInt32
-}
-
 /// The newest change of a key at some revision.
 struct FoundChange: BitwiseCopyable {
     var row: UInt32
@@ -83,16 +75,15 @@ struct KeyTable: ~Copyable {
     static let none = UInt32.max
 
     private(set) var rows = Slab<KeyRow>()
-    private var history = Slab<OlderChange>()
+    private var history = OlderChanges()
     private(set) var arena = KeyArena()
     private var freeRow = KeyTable.none
-    private var freeChange = KeyTable.none
     /// The number of rows in use.
     private(set) var count = 0
     /// The number of keys whose newest change is a put.
     private(set) var existingCount = 0
     /// The number of older changes in use.
-    private(set) var olderCount = 0
+    var olderCount: Int { history.count }
 
     @inline(__always)
     func key(_ row: UInt32) -> ByteView { arena.view(rows[row].key) }
@@ -134,16 +125,7 @@ struct KeyTable: ~Copyable {
         // A new row has no change yet. It is recognised by version 0 without a deletion mark, because in files of
         // other programs even revision 0 may be in use.
         if newest.version == 0, !newest.detail.isTombstone { return }
-        let change = OlderChange(main: newest.main, detail: newest.detail, older: newest.older)
-        olderCount += 1
-        if freeChange == Self.none {
-            rows[row].older = UInt32(history.append(change))
-        } else {
-            let number = freeChange
-            freeChange = history[number].older
-            history[number] = change
-            rows[row].older = number
-        }
+        rows[row].older = history.add(main: newest.main, newest.detail, to: newest.older)
     }
 
     /// Records a put, or a deletion if `version` is 0.
@@ -170,36 +152,20 @@ struct KeyTable: ~Copyable {
     /// The newest change of the key at `revision`, which may be a deletion.
     @inline(__always)
     func newestChange(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
+        var steps = 0
+        return newestChange(row, at: revision, before: sub, &steps)
+    }
+
+    /// The same, and it counts its steps through the older changes.
+    @inline(__always)
+    func newestChange(_ row: UInt32, at revision: Int64, before sub: Int64, _ steps: inout Int) -> FoundChange? {
         let newest = rows[row]
         guard newest.main > revision || newest.main == revision && newest.detail.sub >= sub else {
             return FoundChange(
                 row: row, detail: newest.detail, main: newest.main, created: newest.created, version: newest.version)
         }
-        return olderChange(row, newest.older, at: revision, before: sub)
-    }
-
-    private func olderChange(_ row: UInt32, _ first: UInt32, at revision: Int64, before sub: Int64) -> FoundChange? {
-        var number = first
-        while number != Self.none {
-            let change = history[number]
-            guard change.main > revision || change.main == revision && change.detail.sub >= sub else {
-                return FoundChange(row: row, detail: change.detail, main: change.main)
-            }
-            number = change.older
-        }
-        return nil
-    }
-
-    /// Whether the key has more than `limit` changes after `revision`. Inlined for the same reason as `generation`.
-    @inline(__always)
-    func hasChanges(_ row: UInt32, moreThan limit: Int, after revision: Int64) -> Bool {
-        guard rows[row].main > revision else { return false }
-        var number = rows[row].older
-        for _ in 0..<limit {
-            guard number != Self.none, history[number].main > revision else { return false }
-            number = history[number].older
-        }
-        return true
+        guard let number = history.find(in: newest.older, at: revision, before: sub, &steps) else { return nil }
+        return FoundChange(row: row, detail: history[number].detail, main: history[number].main)
     }
 
     /// The generation of the key's newest change, counted from 1 among those still in the history. Returns 0 if the
@@ -235,38 +201,23 @@ struct KeyTable: ~Copyable {
             rows[row].older = Self.none
             return (newest.older, newest.detail.isTombstone && newest.main < revision)
         }
-        // `last` is the oldest change after `revision`.
-        var last = Self.none
-        var number = newest.older
-        while number != Self.none, history[number].main > revision {
-            last = number
-            number = history[number].older
+        var steps = 0
+        guard let number = history.find(in: newest.older, at: revision, before: .max, &steps) else {
+            return (Self.none, false)
         }
-        guard number != Self.none else { return (Self.none, false) }
-        let kept = history[number]
-        if kept.detail.isTombstone, kept.main < revision {
-            if last == Self.none { rows[row].older = Self.none } else { history[last].older = Self.none }
-            return (number, false)
+        let change = history[number]
+        let rest = change.detail.isTombstone && change.main < revision ? number : change.older
+        if rest == newest.older {
+            rows[row].older = Self.none
+        } else if rest != Self.none {
+            history.cut(newest.older, before: rest)
         }
-        history[number].older = Self.none
-        return (kept.older, false)
+        return (rest, false)
     }
 
     /// Frees up to `limit` changes of a list that `cut` has returned. Returns the rest of the list and the number of
     /// changes freed.
-    mutating func free(_ chain: UInt32, limit: Int) -> (rest: UInt32, count: Int) {
-        var number = chain
-        var done = 0
-        while number != Self.none, done < limit {
-            let next = history[number].older
-            history[number].older = freeChange
-            freeChange = number
-            number = next
-            done += 1
-        }
-        olderCount -= done
-        return (number, done)
-    }
+    mutating func free(_ chain: UInt32, limit: Int) -> (rest: UInt32, count: Int) { history.free(chain, limit: limit) }
 
     /// The memory used by all rows, older changes and keys.
     var byteCount: Int { rows.byteCount + history.byteCount + arena.byteCount }

@@ -1,95 +1,87 @@
-// RangeCursor.swift: a get that is read in slices.
+// KeyWalk.swift: the keys of a range, as they were at one revision.
 //
-//     caller  runSlice(cursor)      put, put, get      runSlice(cursor)      put      runSlice(cursor) -> finished
-//     reads   keys a...f                           keys g...m                 keys n...z
-//             at revision 90    91  92             at 90             93       at 90
+//     caller  next, next, next: paused      put, put, get      next, next, next: paused      put      next: nil
+//     finds   keys a...f                                       keys g...m                             keys n...z
+//             at revision 90                91   92            at 90                         93       at 90
 //
-// Other requests are executed between two slices, but the cursor continues to read at its own revision. It does not
-// see their puts, and it still finds keys that they delete. Positions in the index and views of pages do become
-// invalid, so the cursor keeps a copy of the key at which it continues.
+// Other requests are executed during a pause. The walk does not see their puts, and it still finds the keys that they
+// delete, because the index keeps the history of each key. But they may rearrange the index. A walk therefore pauses
+// with a copy of its next key, and searches for that key when it continues.
 //
-// COMPACTION. A client that started reading before a compaction must receive the complete result, which is why the
-// store records the revisions at which cursors read. A compaction takes effect immediately for new requests, which can
-// no longer read older revisions, but it deletes nothing until these cursors are finished.
-//
-// RULES    MVCC-C1  Only the store that created a cursor may continue it.
-//          MVCC-C2  A cursor must be continued until it is finished, or ended with `abandon`. Otherwise it would block
-//                   compactions forever.
-// IN ETCD    a read transaction of the backend does the same: storeTxnRead in server/storage/mvcc/kvstore_txn.go.
 // READ NEXT  Sorting.swift: results that are not in key order.
 
-package import Backend
 package import Bytes
-package import EtcdAPI
-package import Identifiers
 package import Work
 
-/// What a get has to read, and how far it has come.
-package final class RangeCursor {
-    /// The encoded pairs so far.
-    package internal(set) var pairs = ByteBuffer()
-    /// In a long response: the fields between the range before and this one, and the size that was measured.
-    var fieldsBefore = ByteSlice()
-    var measuredBytes = 0
-    var plan: RangePlan
-    var progress: RangeProgress
-    /// The oldest revision that it needs, while the store keeps that revision for it.
-    fileprivate var kept: Int64?
-    /// `plan` points into these copies, because the bytes of the request are soon gone.
-    private let key: ByteSlice
-    private let rangeEnd: ByteSlice?
+struct KeyWalk {
+    private let end: RangeEnd
+    private let revision: Int64
+    private let sub: Int64
+    /// The key at which to begin or to continue. It points into `copy` after a pause.
+    private var first: ByteView
+    private var copy: ByteSlice?
+    /// The rest of the range in the index. Nil at the beginning and during a pause.
+    private var rows: KeyIndex.Rows?
+    private var isFinished = false
 
-    init(_ plan: RangePlan, _ progress: RangeProgress = RangeProgress()) {
-        key = ByteSlice(copying: plan.key)
-        rangeEnd = if case .before(let end) = plan.end { ByteSlice(copying: end) } else { nil }
-        self.plan = plan
-        self.progress = progress
-        self.plan.key = key.view
-        if let rangeEnd { self.plan.end = .before(rangeEnd.view) }
+    /// Of the changes in `revision`, only those before `sub` are visible. The caller keeps the bytes of both keys.
+    init(from first: ByteView, to end: RangeEnd, at revision: Int64, before sub: Int64 = .max) {
+        self.first = first
+        self.end = end
+        self.revision = revision
+        self.sub = sub
     }
 
-    /// The revision at which the cursor reads.
-    package var at: Revision { Revision(rawValue: plan.at) }
-    /// A read in the middle of a revision also sees pairs that this revision has replaced.
-    var oldest: Int64 { plan.sub == .max ? plan.at : plan.at - 1 }
-    /// The memory for its pairs, and for the keys that it sorts.
-    var heldBytes: Int { pairs.capacity + progress.sortedCount * MemoryLayout<FoundChange>.stride }
+    /// The next key that exists at the revision, with the put that gave it its value.
+    @inline(__always)
+    mutating func next(in index: borrowing KeyIndex, _ reader: inout Reader) throws(StoreError) -> FoundChange? {
+        while !isFinished {
+            if reader.isSpent {
+                leave(index)
+                throw .paused
+            }
+            guard let row = nextRow(in: index, &reader) else { break }
+            if let found = reader.find(row, in: index, at: revision, before: sub) { return found }
+        }
+        return nil
+    }
+
+    @inline(__always)
+    private mutating func nextRow(in index: borrowing KeyIndex, _ reader: inout Reader) -> UInt32? {
+        if case .point = end {
+            isFinished = true
+            return reader.row(of: first, in: index)
+        }
+        var rest = rows ?? reader.rows(from: first, to: end, in: index)
+        let row = index.takeFirst(&rest)
+        (rows, isFinished) = (rest, rest.isEmpty)
+        return row
+    }
+
+    private mutating func leave(_ index: borrowing KeyIndex) {
+        guard var rest = rows.take(), let row = index.takeFirst(&rest) else { return }
+        let key = ByteSlice(copying: index.key(row))
+        (first, copy) = (key.view, key)
+    }
 }
 
 extension Store {
-    /// Starts a get whose pairs the caller takes while they are read, for the call RangeStream of etcd 3.7.
-    package mutating func openRange(streaming request: RangeRequest.View) throws(StoreError) -> RangeCursor {
-        operations.countGet()
-        let cursor = RangeCursor(try RangePlan(request, current: revision, compacted: compacted))
-        keepHistory(for: cursor)
-        return cursor
-    }
-
-    /// Reads the next slice of a get.
-    package mutating func runSlice(
-        _ cursor: RangeCursor, from backend: borrowing Backend, _ budget: inout Budget
-    ) throws(StoreError) -> Completion {
-        let progress = try read(cursor.plan, &cursor.progress, from: backend, &budget, into: &cursor.pairs)
-        if progress == .finished { abandon(cursor) }
-        return progress
-    }
-
-    /// Keeps compactions from deleting what the cursor still has to read.
-    mutating func keepHistory(for cursor: RangeCursor) {
-        cursor.kept = cursor.oldest
-        readers[cursor.oldest, default: 0] += 1
-    }
-
-    /// Ends a cursor (MVCC-C2). Further calls have no effect.
-    package mutating func abandon(_ cursor: RangeCursor) {
-        if let revision = cursor.kept.take() { release(reader: revision) }
-    }
-
-    /// Removes a revision from `readers`.
-    mutating func release(reader revision: Int64) {
-        guard let count = readers[revision] else {
-            preconditionFailure("MVCC-C2: no read at revision \(revision) is in progress")
+    /// Calls `body` for the next keys that exist now, in their order, with their rows in the index. `next` is the key
+    /// at which to begin, and afterwards the one at which to continue.
+    package func forEachKey(
+        from next: inout ByteSlice, _ budget: inout Budget, _ body: (UInt32, ByteView) -> Void
+    ) -> Completion {
+        var rest: ByteSlice?
+        index.forEachRow(from: next.view, to: .open) { row in
+            if budget.isSpent {
+                rest = ByteSlice(copying: index.key(row))
+                return false
+            }
+            budget.spend(bytes: index.key(row).count)
+            if index.exists(row, at: .max) { body(row, index.key(row)) }
+            return true
         }
-        readers[revision] = count > 1 ? count - 1 : nil
+        next = rest ?? ByteSlice()
+        return rest == nil ? .finished : .unfinished
     }
 }

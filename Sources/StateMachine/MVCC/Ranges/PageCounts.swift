@@ -13,19 +13,32 @@
 // A remembered count only saves work. If it was forgotten, the next page counts all its keys again.
 //
 // IN ETCD    every page counts all its keys: Revisions in server/storage/mvcc/index.go.
-// READ NEXT  RangeCursor.swift: a get in slices.
+// READ NEXT  Reader.swift: how a read is counted, and how it pauses.
 
 import Bytes
 import Work
 
-/// The count of a page that was followed by more keys.
-struct PageCount {
-    fileprivate let revision: Int64
+/// At `revision`, there are `count` keys from `key` to `end`.
+private struct PageCount {
+    let revision: Int64
+    let key: ByteSlice
     /// Nil for a range without an end.
-    fileprivate let end: ByteSlice?
-    /// At `revision`, there are `count` keys from `key` to `end`.
-    var key: ByteSlice
-    var count: Int
+    let end: ByteSlice?
+    let count: Int
+}
+
+/// The number of keys in a range, which is known without visiting all of them.
+struct KnownCount {
+    private var count: Int
+    /// The keys of earlier pages that have yet to be subtracted, and the bytes of the first one.
+    fileprivate var earlier: (keys: KeyWalk, first: ByteSlice)?
+
+    init(_ count: Int) { self.count = count }
+
+    mutating func value(in index: borrowing KeyIndex, _ reader: inout Reader) throws(StoreError) -> Int {
+        while try earlier?.keys.next(in: index, &reader) != nil { count -= 1 }
+        return count
+    }
 }
 
 /// The last page of each list in progress, the oldest first.
@@ -37,62 +50,34 @@ struct PageCounts {
 
     private var pages: [PageCount] = []
 
-    /// Removes and returns the nearest earlier page of the same list.
-    mutating func take(before plan: RangePlan) -> PageCount? {
-        var nearest: Int?
-        for position in pages.indices where pages[position].revision == plan.at {
-            let page = pages[position]
-            guard page.end?.view == plan.endKey, page.key.view <= plan.key else { continue }
-            if nearest.map({ pages[$0].key.view < page.key.view }) ?? true { nearest = position }
+    /// The count of a page, from the nearest earlier page of the same list. That one is forgotten.
+    mutating func take(before plan: RangePlan) -> KnownCount? {
+        guard plan.isPage else { return nil }
+        let earlier = pages.indices.filter {
+            pages[$0].revision == plan.at && pages[$0].end?.view == plan.end.key && pages[$0].key.view <= plan.key
         }
-        return nearest.map { pages.remove(at: $0) }
+        guard let nearest = earlier.max(by: { pages[$0].key < pages[$1].key }) else { return nil }
+        let page = pages.remove(at: nearest)
+        let end = RangeEnd.before(min(plan.key, plan.end.key ?? plan.key))
+        var known = KnownCount(page.count)
+        known.earlier = (KeyWalk(from: page.key.view, to: end, at: plan.at), page.key)
+        return known
     }
 
     /// Remembers the count of a page, unless the next one will visit all remaining keys anyway.
     mutating func remember(_ count: Int, of plan: RangePlan) {
-        guard plan.isPage, count / 2 > plan.limit, max(plan.key.count, plan.endKey?.count ?? 0) <= Self.keyBytes else {
+        guard plan.isPage, count / 2 > plan.limit, max(plan.key.count, plan.end.key?.count ?? 0) <= Self.keyBytes else {
             return
         }
         if pages.count == Self.capacity { pages.removeFirst() }
-        let (key, end) = (ByteSlice(copying: plan.key), plan.endKey.map { ByteSlice(copying: $0) })
-        pages.append(PageCount(revision: plan.at, end: end, key: key, count: count))
+        let (key, end) = (ByteSlice(copying: plan.key), plan.end.key.map { ByteSlice(copying: $0) })
+        pages.append(PageCount(revision: plan.at, key: key, end: end, count: count))
     }
 }
 
 extension RangePlan {
     /// Whether this asks for the first keys of a range. A get inside a write may see only a part of its revision.
-    var isPage: Bool {
-        if case .point = end { false } else { limit < .max && sortTarget == nil && !countOnly && sub == .max }
-    }
-
-    fileprivate var endKey: ByteView? { if case .before(let key) = end { key } else { nil } }
-}
-
-extension Store {
-    /// Finds the count of a page from an earlier one, if that is remembered.
-    mutating func deriveCount(_ plan: RangePlan, _ progress: inout RangeProgress, _ budget: inout Budget) -> Completion
-    {
-        if !exchange(&progress.hasBegun, with: true) { progress.earlierPage = pageCounts.take(before: plan) }
-        guard var page = progress.earlierPage.take() else { return .finished }
-        let completion = advance(&page, to: plan, &budget)
-        if completion == .finished { progress.knownCount = page.count } else { progress.earlierPage = page }
-        return completion
-    }
-
-    /// Moves the count of an earlier page forward to the first key of this one, by subtracting the keys in between.
-    private func advance(_ page: inout PageCount, to plan: RangePlan, _ budget: inout Budget) -> Completion {
-        let (first, spent) = (page.key, budget.spent)
-        var progress = Completion.finished
-        index.forEachRow(from: first.view, to: .before(min(plan.key, plan.endKey ?? plan.key))) { row in
-            if budget.isSpent, budget.spent > spent {
-                (page.key, progress) = (ByteSlice(copying: index.key(row)), .unfinished)
-                return false
-            }
-            if index.exists(row, at: plan.at) { page.count -= 1 }
-            budget.spend()
-            return true
-        }
-        withExtendedLifetime(first) {}
-        return progress
+    fileprivate var isPage: Bool {
+        if case .point = end { false } else { limit < .max && sortTarget == nil && fetchLimit > 0 && sub == .max }
     }
 }

@@ -12,7 +12,7 @@
 // and then applies the limit. But if it has only a sort target, etcd first reads limit + 1 keys and sorts only
 // those. Clients can observe this, so we do the same.
 //
-// READ NEXT  Reading.swift: executing the plan.
+// READ NEXT  Range.swift: executing the plan.
 
 package import Bytes
 import EtcdAPI
@@ -36,6 +36,8 @@ package enum RangeEnd {
             self = .before(rangeEnd)
         }
     }
+
+    var key: ByteView? { if case .before(let key) = self { key } else { nil } }
 }
 
 /// The evaluated request. Valid as long as the request's bytes.
@@ -49,11 +51,17 @@ struct RangePlan {
 
         var isEmpty: Bool { minimumModified | maximumModified | minimumCreated | maximumCreated == 0 }
 
-        func pass(modified: Int64, created: Int64) -> Bool {
+        @inline(__always)
+        func pass(_ found: FoundChange, _ reader: inout Reader) throws(StoreError) -> Bool {
+            if isEmpty { return true }
             // No revision is below 0, so a lower bound of 0 needs no special case.
-            modified >= minimumModified && created >= minimumCreated
-                && (maximumModified == 0 || modified <= maximumModified)
-                && (maximumCreated == 0 || created <= maximumCreated)
+            guard found.main >= minimumModified, maximumModified == 0 || found.main <= maximumModified else {
+                return false
+            }
+            // The creation revision may have to be read from the file.
+            if minimumCreated | maximumCreated == 0 { return true }
+            let created = try reader.numbers(of: found).created
+            return created >= minimumCreated && (maximumCreated == 0 || created <= maximumCreated)
         }
     }
 
@@ -69,14 +77,16 @@ struct RangePlan {
     var sub = Int64.max
     /// The maximum number of pairs to return; `Int.max` if there is no limit.
     var limit: Int
-    /// The number of keys to read before sorting; `Int.max` for all.
+    /// Keys after this many are only counted.
     var fetchLimit = Int.max
     var keysOnly: Bool
-    var countOnly: Bool
     var filters: Filters
     /// What to sort by; nil if no sorting is needed, because keys are found in the wanted order.
     var sortTarget: RangeRequest.SortTarget?
     var isDescending: Bool
+
+    /// A read in the middle of a revision also sees pairs that this revision has replaced.
+    var oldestRevision: Int64 { sub == .max ? at : at - 1 }
 
     /// Throws if the revision cannot be read. `current` is the newest revision.
     @inline(__always)
@@ -88,15 +98,16 @@ struct RangePlan {
         if at < compacted.rawValue { throw .rejected(.compacted) }
         limit = request.limit > 0 ? Int(min(request.limit, Int64(Int.max - 1))) : Int.max
         keysOnly = request.keysOnly
-        countOnly = request.countOnly
         filters = Filters(
             minimumModified: request.minModRevision.rawValue, maximumModified: request.maxModRevision.rawValue,
             minimumCreated: request.minCreateRevision.rawValue, maximumCreated: request.maxCreateRevision.rawValue)
         isDescending = request.sortOrder == .descend
         let isByKey = request.sortTarget == .key
-        // Keys are found in ascending order.
-        sortTarget = isByKey && !isDescending ? nil : request.sortTarget
-        if sortTarget != nil, request.sortOrder == .unordered, filters.isEmpty, limit != Int.max {
+        // Keys are found in ascending order, and a single key needs no sorting.
+        sortTarget = isByKey && !isDescending || request.rangeEnd.isEmpty ? nil : request.sortTarget
+        if request.countOnly {
+            fetchLimit = 0
+        } else if sortTarget != nil, request.sortOrder == .unordered, filters.isEmpty, limit != Int.max {
             fetchLimit = limit + 1
         }
     }
@@ -110,7 +121,6 @@ struct RangePlan {
         sub = change.sub
         limit = .max
         keysOnly = false
-        countOnly = false
         isDescending = false
         filters = Filters(minimumModified: 0, maximumModified: 0, minimumCreated: 0, maximumCreated: 0)
     }

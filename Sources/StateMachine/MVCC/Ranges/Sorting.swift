@@ -1,193 +1,119 @@
 // Sorting.swift: returning pairs in the order that the client requested.
 //
 // The index finds keys in ascending order. For any other order, all keys must be found before the first pair can be
-// returned. Only the results of the index lookup are sorted, which have 32 bytes each. The pairs are read from the
-// file when they are written to the response.
+// returned. The sort moves only references of 32 bytes each. The values stay in the file.
 //
 //     found      [ a: mod 9, version 1 | b: mod 4, version 7 | c: mod 9, version 2 ]
-//     by MOD     [ b | a | c ]                      equal elements stay in key order
+//     by MOD     [ b | a | c ]
 //
-// SORTING IN SLICES. Sorting a million keys at once would delay other requests, so each slice sorts the keys that it
-// has found into a run. Afterwards the runs are merged while pairs are written: a heap contains the first element of
-// each run, and the smallest of them is written next:
-//
-//     runs       [ 4 7 9 ]  [ 2 3 8 ]  [ 5 6 ]      heap: 2, 4, 5     write 2, then 3, 4, 5, ...
-//
-// Between two slices, only the position in each run is kept. Other requests may change the pages that contain the
-// values, so each slice looks up the first elements again.
+// Sorting a million keys at once would delay other requests, so this is a merge sort that can pause. A few keys at a
+// time are sorted into a RUN, and the runs are merged one element at a time (Containers/GradualMerge.swift).
 //
 // etcd does not define the order of equal elements. We return them in key order, for ascending and descending sorts.
 //
-// COST     n log n comparisons of numbers. Sorting by VALUE also reads the file for each key, and in each slice once
-//          per run.
-// READ NEXT  Transactions.swift: several operations as one.
+// COST     n log n comparisons of numbers. If two values begin with the same eight bytes, comparing them reads the file.
+// READ NEXT  PageCounts.swift: a list in pages.
 
-import Backend
 import Bytes
+import Containers
 import EtcdAPI
-import Identifiers
 import Work
 
-/// The sort key of a pair. Depending on the sort target, only one of the two fields is used.
-private struct SortWord {
-    var number: Int64 = 0
-    var value = ByteView()
+struct Sorter {
+    private struct Item {
+        let row: UInt32
+        let detail: ChangeDetail
+        let main: Int64
+        /// The field to sort by. For a value: its first eight bytes.
+        let number: Int64
+        /// Its position in key order.
+        let position: Int64
 
-    /// Returns a negative number, zero or a positive number if this sorts before, equal to or after `other` in
-    /// ascending order.
-    @inline(__always)
-    func compare(_ other: SortWord) -> Int {
-        if number != other.number { return number < other.number ? -1 : 1 }
-        return value.compare(other.value)
-    }
-}
-
-/// Keys in the order of the response.
-struct SortedRun {
-    fileprivate let keys: [FoundChange]
-    /// The position of the next one to write.
-    fileprivate var next = 0
-
-    fileprivate var first: FoundChange? { next < keys.count ? keys[next] : nil }
-}
-
-extension RangePlan {
-    /// In sorted order, the pairs are on random pages of the file, so reading one takes longer than visiting a key.
-    /// Sorting reads them a second time, unless the index has the field.
-    fileprivate var costOfSortedPair: Int { sortTarget == .key || sortTarget == .mod ? 2 : 4 }
-}
-
-extension Store {
-    /// Ends a slice: sorts the keys that it has found.
-    func endRun(
-        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, _ budget: inout Budget
-    ) throws(StoreError) {
-        guard let target = plan.sortTarget, !progress.gathered.isEmpty else { return }
-        var keys: [FoundChange] = []
-        swap(&keys, &progress.gathered)
-        // One more than the limit shows that there are more. Later keys of a run can never be in the response.
-        let kept = min(plan.limit, keys.count) + 1
-        progress.sortedCount += min(kept, keys.count)
-        if target == .key {
-            // Keys are found in ascending order, so this is a descending sort.
-            progress.runs.append(SortedRun(keys: keys.suffix(kept).reversed()))
-            return
-        }
-        var words: [(word: SortWord, position: Int)] = []
-        words.reserveCapacity(keys.count)
-        for position in keys.indices { words.append((try word(of: keys[position], target, from: backend), position)) }
-        let isDescending = plan.isDescending
-        words.sort { left, right in
-            let order = left.word.compare(right.word)
-            return order == 0 ? left.position < right.position : (order < 0) != isDescending
-        }
-        progress.runs.append(SortedRun(keys: words.prefix(kept).map { keys[$0.position] }))
-        if target != .mod { budget.spend(keys.count * plan.costOfSortedPair) }
+        var found: FoundChange { FoundChange(row: row, detail: detail, main: main) }
     }
 
-    /// Writes the next pairs in sorted order, after all keys have been found.
-    func writeSorted(
-        _ progress: inout RangeProgress, _ plan: RangePlan, from backend: borrowing Backend, _ budget: inout Budget,
-        into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Completion {
-        var merge = try merge(of: progress, plan, from: backend)
-        // With very many runs, the slice is longer. Otherwise it would only look up their first elements.
-        let lookups = merge.heads.count * plan.costOfSortedPair
-        var slice = Budget(max(budget.left, lookups))
-        defer { budget.spend(lookups + slice.spent) }
-        while let run = merge.first, let found = progress.runs[run].first {
-            if progress.taken == plan.limit {
-                progress.hasMore = true
-                break
-            }
-            if slice.isSpent { return .unfinished }
-            let before = buffer.count
-            progress.taken += 1
-            progress.runs[run].next += 1
-            try write(found, &progress, plan, from: backend, into: &buffer)
-            slice.spend(plan.costOfSortedPair, bytes: buffer.count - before)
-            if let next = progress.runs[run].first {
-                merge.replaceFirst(with: try word(of: next, plan.sortTarget, from: backend))
-            } else {
-                merge.removeFirst()
-            }
-        }
-        (progress.runs, progress.sortedCount) = ([], 0)
-        return .finished
-    }
+    /// A run is sorted without a pause, so it ends after this many keys or bytes of values.
+    private static let runKeys = threshold(64, atLeast: 1)
+    private static let runBytes = 128 << 10
 
-    private func merge(
-        of progress: RangeProgress, _ plan: RangePlan, from backend: borrowing Backend
-    ) throws(StoreError) -> Merge {
-        var heads: [Merge.Head] = []
-        for (run, keys) in progress.runs.enumerated() {
-            guard let first = keys.first else { continue }
-            heads.append(Merge.Head(word: try word(of: first, plan.sortTarget, from: backend), run: run))
-        }
-        return Merge(heads, isDescending: plan.isDescending)
-    }
-
-    private func word(
-        of found: FoundChange, _ target: RangeRequest.SortTarget?, from backend: borrowing Backend
-    ) throws(StoreError) -> SortWord {
-        if target == .key { return SortWord(value: index.key(found.row)) }
-        if target == .value { return SortWord(value: try pair(found, from: backend).value) }
-        if target == .mod { return SortWord(number: found.main) }
-        if !found.isNewest {
-            let pair = try pair(found, from: backend)
-            return SortWord(number: target == .version ? pair.version : pair.createRevision.rawValue)
-        }
-        return SortWord(number: target == .version ? found.version : found.created)
-    }
-}
-
-/// A binary heap of the first elements of all runs. The next element to write is at the top.
-private struct Merge {
-    struct Head {
-        var word: SortWord
-        var run: Int
-    }
-
-    private(set) var heads: [Head]
+    private let target: RangeRequest.SortTarget
     private let isDescending: Bool
+    private let limit: Int
+    private var added: Int64 = 0
+    private var run: [Item] = []
+    private var valueBytes = 0
+    private var merge = GradualMerge<Item>()
 
-    init(_ heads: [Head], isDescending: Bool) {
-        self.heads = heads
+    init(by target: RangeRequest.SortTarget, isDescending: Bool, limit: Int) {
+        self.target = target
         self.isDescending = isDescending
-        for position in stride(from: heads.count / 2 - 1, through: 0, by: -1) { sink(position) }
+        self.limit = limit
     }
 
-    /// The run that contains the next element to write.
-    var first: Int? { heads.first?.run }
-
-    mutating func replaceFirst(with word: SortWord) {
-        heads[0].word = word
-        sink(0)
+    /// Adds the next key in key order.
+    mutating func add(_ found: FoundChange, _ reader: inout Reader) throws(StoreError) {
+        added += 1
+        var number = added
+        switch target {
+        case .key, .unrecognized: break
+        case .mod: number = found.main
+        case .create: number = try reader.numbers(of: found).created
+        case .version: number = try reader.numbers(of: found).version
+        case .value:
+            let value = try reader.pair(found).value
+            number = Int64(bitPattern: value.word(after: 0)) &+ .min
+            valueBytes += value.count
+        }
+        run.append(Item(row: found.row, detail: found.detail, main: found.main, number: number, position: added))
+        if run.count == Self.runKeys || valueBytes >= Self.runBytes { endRun(&reader) }
     }
 
-    mutating func removeFirst() {
-        heads.swapAt(0, heads.count - 1)
-        heads.removeLast()
-        sink(0)
-    }
-
-    /// Equal elements are ordered by run, because earlier runs contain smaller keys.
-    private func comesBefore(_ left: Head, _ right: Head) -> Bool {
-        let order = left.word.compare(right.word)
-        return order == 0 ? left.run < right.run : (order < 0) != isDescending
-    }
-
-    private mutating func sink(_ start: Int) {
-        var position = start
-        while true {
-            var least = position
-            for child in [2 * position + 1, 2 * position + 2]
-            where child < heads.count && comesBefore(heads[child], heads[least]) {
-                least = child
+    /// The next key in the wanted order. Call it after all keys were added.
+    mutating func next(_ reader: inout Reader) throws(StoreError) -> FoundChange? {
+        let order = order
+        while !reader.isSpent {
+            guard run.isEmpty else {
+                endRun(&reader)
+                continue
             }
-            if least == position { return }
-            heads.swapAt(position, least)
-            position = least
+            reader.count(steps: 1)
+            switch merge.next(by: { order.isBefore($0, $1, &reader) }) {
+            case .moved: break
+            case .next(let item): return item.found
+            case .finished: return nil
+            }
+        }
+        throw .paused
+    }
+
+    private mutating func endRun(_ reader: inout Reader) {
+        let order = order
+        run.sort { order.isBefore($0, $1, &reader) }
+        // One more than the limit shows that there are more. Later keys of a run can never be in the response.
+        let kept = Array(run.prefix(min(limit, run.count) + 1))
+        merge.add(kept)
+        // While two runs are merged, their elements exist twice.
+        reader.tally.allocatedBytes += kept.count * MemoryLayout<Item>.stride * 3 / 2
+        run.removeAll(keepingCapacity: true)
+        valueBytes = 0
+    }
+
+    private var order: Order { Order(isByValue: target == .value, isDescending: isDescending) }
+
+    private struct Order {
+        let isByValue: Bool
+        let isDescending: Bool
+
+        func isBefore(_ left: Item, _ right: Item, _ reader: inout Reader) -> Bool {
+            reader.count(steps: 1)
+            if left.number != right.number { return (left.number < right.number) != isDescending }
+            // `add` has read both pairs without an error.
+            if isByValue, let first = try? reader.pair(left.found), let second = try? reader.pair(right.found),
+                case let difference = reader.compare(first.value, second.value), difference != 0
+            {
+                return (difference < 0) != isDescending
+            }
+            return left.position < right.position
         }
     }
 }

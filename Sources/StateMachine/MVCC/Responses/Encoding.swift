@@ -2,8 +2,8 @@
 //
 // The response to a get consists mainly of key-value pairs, which the file already stores in the encoding of the
 // response. Decoding them into Swift structs and encoding those again would copy every value twice and allocate
-// memory for each key. Instead, responses are written field by field into the caller's buffer. Each pair is copied
-// once, from the page to the buffer:
+// memory for each key. Instead, responses are written field by field into the caller's buffer. A pair is copied
+// as bytes, and never decoded:
 //
 //     RangeResponse    0a 1c <header>   12 2d <pair as stored>   12 31 <pair as stored>   18 01    20 07
 //                      header           kvs                      kvs                      more     count
@@ -14,7 +14,7 @@
 // READ NEXT  ReplyParts.swift: other long messages.
 
 package import Bytes
-package import EtcdAPI
+import EtcdAPI
 package import Identifiers
 package import Protobuf
 
@@ -45,6 +45,14 @@ extension ByteBuffer {
         append(field: 4, number: count)
     }
 
+    /// Appends a `RangeStreamResponse`. Only the last one of a stream has a header.
+    mutating func append(streamed pairs: ByteView, header: ResponseHeader?) {
+        let start = header.map { ResponseStart(header: $0) }
+        append(field: 1, length: (start?.encodedSize ?? 0) + pairs.count)
+        start?.encode(into: &self)
+        append(pairs)
+    }
+
     mutating func append(deleted count: Int) { append(field: 2, number: count) }
     mutating func append(succeeded: Bool) { append(field: 2, number: succeeded ? 1 : 0) }
 
@@ -63,7 +71,7 @@ extension ByteBuffer {
 
     /// Begins a field whose bytes follow.
     @inline(__always)
-    fileprivate mutating func append(field: UInt8, length: Int) {
+    private mutating func append(field: UInt8, length: Int) {
         append(field << 3 | 2)
         append(varint: UInt64(length))
     }
@@ -97,18 +105,6 @@ enum FieldSize {
 
     /// An element of `TxnResponse.responses`.
     static func of(response length: Int) -> Int { of(length: of(length: length)) }
-}
-
-extension RangeCursor {
-    /// Moves the pairs that were read since the last call into `buffer`, as one `RangeStreamResponse`. Only the last
-    /// one of a stream has a header.
-    package func takePiece(header: ResponseHeader?, into buffer: inout ByteBuffer) {
-        let start = header.map { ResponseStart(header: $0) }
-        buffer.append(field: 1, length: (start?.encodedSize ?? 0) + pairs.count)
-        start?.encode(into: &buffer)
-        buffer.append(pairs.view)
-        pairs = ByteBuffer()
-    }
 }
 
 /// A response with only its header.

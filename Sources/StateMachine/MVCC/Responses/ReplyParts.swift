@@ -7,7 +7,7 @@
 // READ NEXT  Costs.swift: what a write will cost.
 
 package import Bytes
-import Work
+package import Work
 
 /// A completed part of a response.
 package final class ReplyPart {
@@ -20,6 +20,7 @@ package final class ReplyPart {
 package final class ReplyParts {
     /// The approximate size of one part.
     private static let partBytes = threshold(256 << 10, atLeast: 16)
+    private static let shortBytes = threshold(128 << 10, atLeast: 512)
 
     /// The last part. The response is appended to it.
     package var bytes = ByteBuffer()
@@ -27,6 +28,7 @@ package final class ReplyParts {
     private var full: [ReplyPart?] = []
     private var taken = 0
     private var fullBytes = 0
+    private var isAnnounced = false
 
     package init() {}
 
@@ -37,6 +39,8 @@ package final class ReplyParts {
             endPart()
         }
     }
+
+    package var isShort: Bool { byteCount <= Self.shortBytes }
 
     /// The size of everything that is left to take.
     package var byteCount: Int { fullBytes + bytes.count }
@@ -50,6 +54,14 @@ package final class ReplyParts {
         closePart()
         // The next part will probably be about as large.
         bytes.reserve(min(size + size / 4, 8 * Self.partBytes))
+    }
+
+    /// Inserts bytes before all others. No part may have been taken.
+    package func prepend(_ start: ByteSlice) {
+        var part = ByteBuffer()
+        part.append(start)
+        fullBytes += start.count
+        full.insert(ReplyPart(part), at: 0)
     }
 
     private func closePart() {
@@ -71,6 +83,22 @@ package final class ReplyParts {
             return full[taken].take()
         }
         return bytes.isEmpty ? nil : ReplyPart(exchange(&bytes, with: ByteBuffer()))
+    }
+
+    /// Appends a finished response like a `Response` does: as a whole if it is short, and otherwise first its size and
+    /// then one part in each call.
+    package func takeNext(_ budget: inout Budget, into buffer: inout ByteBuffer) -> SliceOutput {
+        let start = buffer.count
+        defer { budget.spend(bytes: buffer.count - start) }
+        guard !isShort || isAnnounced else {
+            takeAll(into: &buffer)
+            return .whole
+        }
+        guard exchange(&isAnnounced, with: true) else {
+            return .size(byteCount, excess: full.reduce(bytes.count) { max($0, $1?.bytes.count ?? 0) })
+        }
+        if let part = takePart() { buffer.append(part.bytes.view) }
+        return .piece(isLast: byteCount == 0)
     }
 
     /// Appends the whole finished response. Only for short ones.

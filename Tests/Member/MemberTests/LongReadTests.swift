@@ -1,4 +1,4 @@
-// PacedReadTests.swift: long responses leave at their clients' pace, and hold little meanwhile.
+// LongReadTests.swift: long responses leave at their clients' pace, and hold little meanwhile.
 
 import Bytes
 import EtcdAPI
@@ -9,8 +9,8 @@ import MemoryShell
 import Protobuf
 import Testing
 
-@Suite("Paced reads")
-struct PacedReadTests {
+@Suite("Long reads")
+struct LongReadTests {
     private let all = RangeRequest(key: "k", rangeEnd: "l")
 
     /// A member with 15 values of 200 KB, whose clients read only when the test says so.
@@ -36,7 +36,7 @@ struct PacedReadTests {
         let copied = shell.output.bytes.count
         shell.runUntilIdle()
         let held = shell.member.bytesForClients
-        #expect(copied == 0 && held == 0 && requests.allSatisfy { shell.pieces[$0] == [] })
+        #expect(copied == 0 && held == 600 * "k1".count && requests.allSatisfy { shell.pieces[$0] == [] })
     }
 
     @Test("a long list keeps no pairs while it is measured, so many of them need no memory")
@@ -45,7 +45,7 @@ struct PacedReadTests {
         options.readBytes = 200_000
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options)
         shell.runUntilIdle()
-        for number in 0..<2500 { shell.put("k\(number)", String(repeating: "x", count: 200)) }
+        for number in 0..<2500 { shell.put("k\(number)", String(repeating: "x", count: 400)) }
         shell.runUntilIdle()
         shell.readsPieces = false
         let requests = (0..<4).map { _ in shell.send(.range, all) }
@@ -105,6 +105,37 @@ struct PacedReadTests {
         }
         let isCompacting = shell.member.isCompacting
         #expect((4..<10).contains(pieces) && shell.errors.isEmpty && !isCompacting)
+    }
+
+    @Test("the keys that a stream sorts count as memory")
+    func sortedStreams() throws {
+        var options = TestShell.options
+        options.readBytes = 2_000_000
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<4000 { shell.put("k\(number)", String(repeating: "x", count: 200)) }
+        shell.runUntilIdle()
+        for _ in 0..<20 { shell.send(.rangeStream, RangeRequest(key: "k", rangeEnd: "l", sortTarget: .mod)) }
+        shell.runUntilIdle()
+        let (held, unread) = (shell.member.bytesForClients ?? 0, 20 - shell.errors.count)
+        #expect((1..<20).contains(unread) && (unread * 4000 * 32...options.readBytes).contains(held))
+    }
+
+    @Test("the response to a write is charged to the connection of that write")
+    func ownConnection() throws {
+        var options = TestShell.options
+        options.readBytes = 200_000
+        let shell = try FirstStepsTests.ready(options)
+        shell.put("large", String(repeating: "x", count: 200_000))
+        shell.runUntilIdle()
+        shell.readsPieces = false
+        let keys: [ByteSlice] = ["large"] + (0..<100).map { _ in "none" }
+        var request = TxnRequest(success: keys.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) })
+        for _ in 0..<3 { shell.send(.txn, request) }
+        request.success.append(RequestOp(request: .requestPut(PutRequest(key: "a"))))
+        let write = shell.send(.txn, request, over: ClientConnection(number: 1, holdsLittle: true))
+        shell.get("a")
+        shell.runUntilIdle()
+        #expect(shell.errors[write] == nil && shell.errors.count == 1)
     }
 
     @Test("sorted ranges that do not fit together are rejected, but a write is never told that it was not executed")

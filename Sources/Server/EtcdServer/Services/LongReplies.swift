@@ -1,6 +1,6 @@
-// PacedReplies.swift: passes on a long response, which the member reads piece by piece.
+// LongReplies.swift: passes on a long response, which the member reads piece by piece.
 //
-// The member first reports the size of the response (Member/Reads/PacedReads.swift). What happens then depends on its receiver:
+// The member first reports the size of the response (Member/Reads/LongReads.swift). What happens then depends on its receiver:
 //
 //     receiver               memory that is reserved first       the next piece is requested
 //     a gRPC client          one piece                           when the client has read the last one
@@ -8,17 +8,18 @@
 //
 // Until the memory is free, the call waits and holds nothing (HTTP/Limits/ClientMemory.swift).
 //
-// READ NEXT  LongReply.swift
+// READ NEXT  LongMessage.swift
 // SHOWN BY   Tests/Limits/test_client_memory.py
 
 internal import Bytes
 import Containers
+internal import EventLoop
 internal import GRPC
 internal import HTTP
 internal import MVCC
 internal import Member
 
-final class PacedReplies {
+final class LongReplies {
     /// A conversion has the message, its longer text, and for a moment a copy of one of them.
     static let conversionFactor = 3
 
@@ -62,13 +63,29 @@ final class PacedReplies {
             parts.endPart()
             guard isLast else { return server.continueStream(id) }
             collected[id] = nil
-            return server.reply(id, parts)
+            return deliver(parts, of: id)
         }
         guard let call = isLast ? server.calls.take(id) : server.calls[id] else { return }
         call.sendPart(piece)
         guard isLast else { return }
         server.countReply(call.responseBytes)
         call.finish(.ok)
+    }
+
+    private func deliver(_ parts: ReplyParts, of id: RequestID) {
+        server.countReply(parts.byteCount)
+        guard let call = server.calls.take(id) else {
+            return server.finishOwnCall(id, .success(.parts(Handover(parts))))
+        }
+        // The gateway joins the parts on another thread. The call itself sends an empty message, which the metrics count.
+        let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)]
+        if let gateway, !gateway.isStream, parts.byteCount <= Int32.max {
+            gateway.receive(parts)
+            call.send(ByteView())
+            return call.finish(.ok)
+        }
+        // The response to a step of a lock has about one value.
+        call.reply { parts.takeAll(into: &$0) }
     }
 
     /// Call this when a request ends without a response.

@@ -32,15 +32,14 @@ import EtcdAPI
 import Identifiers
 import Membership
 import Protobuf
-import Raft
+import RaftMessages
 import StateMachine
-import Trace
 
 struct Quota {
     /// Whether the database file was larger than its quota at the last page batch.
-    fileprivate var isExceeded = false
+    private var isExceeded = false
     /// When this member may next propose to clear its alarm about a full database.
-    fileprivate var nextClearing: Int64 = 0
+    private var nextClearing: Int64 = 0
 
     /// The estimated size of a put in addition to its key and value.
     static let overheadBytes = 256
@@ -61,52 +60,55 @@ struct Quota {
             }
         }
     }
-}
 
-extension ServingHalf {
     /// Whether a write of this cost fits.
-    mutating func hasSpace(for cost: Int) -> Bool {
-        cost < options.quotaBytes
-            - (options.quotaCountsPagesInUse ? state.backend.usedByteCount : state.backend.byteCount)
+    static func hasSpace(for cost: Int, _ shared: borrowing SharedState) -> Bool {
+        let used =
+            shared.options.quotaCountsPagesInUse ? shared.state.backend.usedByteCount : shared.state.backend.byteCount
+        return cost < shared.options.quotaBytes - used
     }
 
     /// Whether a transaction fits. `bytes` is the size of its message.
-    mutating func hasSpace(for txn: TxnRequest.View, bytes: Int) -> Bool {
+    static func hasSpace(for txn: TxnRequest.View, bytes: Int, _ shared: borrowing SharedState) -> Bool {
         // An upper bound that needs no decoding: a put inside a transaction takes at least four bytes of the message.
-        if hasSpace(for: bytes + Quota.overheadBytes * (1 + bytes / 4)) { return true }
-        let cost = Quota.cost(txn)
-        return cost == 0 || hasSpace(for: cost)
+        if hasSpace(for: bytes + overheadBytes * (1 + bytes / 4), shared) { return true }
+        let cost = cost(txn)
+        return hasSpace(for: cost, shared) || cost == 0
     }
 
     /// Rejects a write that does not fit. If this member has not raised its alarm yet, it proposes the alarm now, and
     /// the client gets the error when that entry is applied. `denied` is the error of a user who may not write this:
     /// the alarm would stop the writes of all others.
-    mutating func rejectForSpace(
-        _ request: RequestID, _ arrival: EventSequence, unless denied: APIError? = nil, into output: inout Output
+    static func reject(
+        _ call: Call, unless denied: APIError? = nil, _ proposals: inout Proposals, _ shared: inout SharedState,
+        into output: inout Output
     ) {
-        if let error = rejection() ?? (state.alarms.contains(.nospace, of: id) ? .noSpace : denied) {
-            return reject(request, error, arrival: arrival, into: &output)
+        if let error = shared.rejection() ?? (shared.state.alarms.contains(.nospace, of: shared.id) ? .noSpace : denied)
+        {
+            return shared.reject(call, error, into: &output)
         }
-        let (data, number) = encode(.alarm(AlarmRequest(action: .activate, memberID: id, alarm: .nospace)))
-        queueEntry(data, number, request, arrival, for: .outOfSpace, into: &output)
+        let number = shared.numbers.next()
+        let entry = Entry(AlarmCalls.command(.activate, .nospace, of: shared.id), number: number)
+        proposals.queueEntry(entry.data, number, of: call, for: .outOfSpace, &shared, into: &output)
     }
 
     /// If the quota counts only the pages in use, proposes to clear an alarm as soon as a tenth of the quota is
     /// available again.
-    mutating func clearAlarmIfSpaceIsFree() {
-        guard options.quotaCountsPagesInUse, state.alarms.contains(.nospace), now >= quota.nextClearing,
-            raft.leader != .none,
-            let alarm = state.alarms.active.first(where: {
-                $0.alarm == .nospace && ($0.memberID == id || isLeader && state.membership[$0.memberID] == nil)
-            }), hasSpace(for: options.quotaBytes / 10)
+    mutating func clearAlarmIfSpaceIsFree(_ proposals: inout Proposals, _ shared: inout SharedState) {
+        guard shared.options.quotaCountsPagesInUse, shared.state.alarms.contains(.nospace), shared.now >= nextClearing,
+            shared.raft.leader != .none,
+            let alarm = shared.state.alarms.active.first(where: {
+                $0.alarm == .nospace
+                    && ($0.memberID == shared.id || shared.isLeader && shared.state.membership[$0.memberID] == nil)
+            }), Self.hasSpace(for: shared.options.quotaBytes / 10, shared)
         else { return }
         // If the proposal is lost, this member tries again after the request timeout.
-        quota.nextClearing = now + options.requestMilliseconds
-        queueAlarm(.deactivate, .nospace, of: alarm.memberID)
+        nextClearing = shared.now + shared.options.requestMilliseconds
+        proposals.queueOwnCommand(AlarmCalls.command(.deactivate, .nospace, of: alarm.memberID), &shared)
     }
 
     /// Compares the size of the file with the quota, once for each page batch.
-    mutating func noteFileSize() { quota.isExceeded = !hasSpace(for: 0) }
+    mutating func noteFileSize(_ shared: borrowing SharedState) { isExceeded = !Self.hasSpace(for: 0, shared) }
 
     /// Raises the alarm after a write that this member has applied beyond its quota.
     ///
@@ -114,10 +116,13 @@ extension ServingHalf {
     /// member then also raises the alarm, so that no further writes follow. It compares the size of its file with the
     /// quota once per page batch, and not for each write. (etcd returns an error for such a write, although it has
     /// applied it.)
-    mutating func checkQuota(after command: Command) throws(StopReason) {
-        guard quota.isExceeded else { return }
+    mutating func check(after command: Command, _ proposals: inout Proposals, _ shared: inout SharedState)
+        throws(StopReason)
+    {
+        guard isExceeded else { return }
         // The next page batch sets this again if the file is still too large, which limits the alarms to one per batch.
-        quota.isExceeded = false
-        if try command.needsSpace(), !state.alarms.contains(.nospace) { queueAlarm(.activate, .nospace, of: id) }
+        isExceeded = false
+        guard try command.needsSpace(), !shared.state.alarms.contains(.nospace) else { return }
+        proposals.queueOwnCommand(AlarmCalls.command(.activate, .nospace, of: shared.id), &shared)
     }
 }

@@ -1,0 +1,108 @@
+// MemberSnapshots.swift: the member's own snapshots, and those for a follower that needs deleted entries.
+//
+// OUR OWN SNAPSHOT is small. It contains the members, the cluster version and its index S, but no keys, because these
+// are in the database file. Once it is saved, the log entries before it can be deleted. The order of the steps matters
+// if the member crashes between two of them:
+//
+//     1 sync the page batch with everything up to S       3 write the record of S to the log
+//     2 write S.snap                                      4 delete the log before S
+//
+// A start uses the newest record whose snapshot file exists, and reads only the log after it. If step 3 came before
+// step 1, a crash could leave a database that lacks some entries before S, and the member could not start.
+//
+// A FOLLOWER THAT LAGS FAR needs entries that are deleted. It gets the whole database file, together with a snapshot of
+// the same index. Both must match exactly, so if a later batch is durable by then, the snapshot waits for another
+// batch.
+//
+// IN ETCD    server/etcdserver/server.go: snapshot, and snapshot_merge.go.
+// READ NEXT  ReplacedDatabase.swift
+
+import Backend
+import Identifiers
+import Raft
+import RaftMessages
+import StateMachine
+import Trace
+import Work
+
+/// The snapshots that this member saves, and which log entries they allow it to remove from memory.
+struct MemberSnapshots {
+    /// The index of the newest snapshot, saved or in progress.
+    private var last: LogIndex
+    /// The index of the newest one that is on disk.
+    private(set) var stored: LogIndex
+    /// Whether saving one is in progress.
+    private var isInProgress = false
+    /// The number of snapshots being sent to followers. Meanwhile no entries are removed from memory, because the
+    /// followers will need those after their snapshots.
+    private(set) var offersInFlight = 0
+    /// Entries up to this index can be removed from memory once no snapshot is being sent.
+    private var mayCompact = LogIndex.zero
+
+    init(last: LogIndex) {
+        self.last = last
+        stored = last
+    }
+
+    // MARK: Our own
+
+    /// Whether to save a snapshot now: enough entries were applied since the last one, or the cluster version needs one.
+    mutating func beginIfDue(_ shared: borrowing SharedState) -> Bool {
+        let (applied, needed) = (shared.applied, shared.versions.neededSnapshot)
+        guard !isInProgress, applied > last, applied - last > shared.options.snapshotCount || last < needed else {
+            return false
+        }
+        (isInProgress, last) = (true, applied)
+        return true
+    }
+
+    /// The snapshot is durable, so older log entries can be deleted.
+    mutating func noteStored(_ index: LogIndex, _ term: Term, _ shared: inout SharedState, into output: inout Output) {
+        shared.trace.emit(SnapshotStored(index: index, term: term, sizeBytes: 0))
+        isInProgress = false
+        last = max(last, index)
+        stored = max(stored, index)
+        if shared.versions.noteSnapshot(at: index) { output.effects.append(.membership) }
+        let kept = UInt64(shared.options.keptEntries)
+        mayCompact = LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1)
+        output.effects.append(.releaseLog(upTo: index))
+    }
+
+    /// The last entry that memory need not keep. A follower that needs an outdated entry gets a snapshot instead.
+    private func lastToCompact(_ shared: borrowing SharedState) -> LogIndex {
+        min(max(mayCompact, min(shared.versions.lastOutdated, stored)), shared.applied)
+    }
+
+    func mayCompactLog(_ shared: borrowing SharedState) -> Bool {
+        lastToCompact(shared) > shared.raft.compacted && offersInFlight == 0
+    }
+
+    /// Removes the next entries from memory. Freeing ten of them is about one unit of work.
+    func compactLog(_ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output) {
+        guard mayCompactLog(shared) else { return }
+        let sliceEnd = shared.raft.compacted + 10 * shared.options.work.slice
+        consensus.step(.compact(through: min(lastToCompact(shared), sliceEnd)), into: &output)
+    }
+
+    // MARK: For followers
+
+    /// Sends a follower the database file, together with the snapshot of the same index. Returns false if the file is
+    /// newer by now.
+    mutating func offer(
+        _ request: Message, _ event: EventSequence, _ members: Snapshot?, _ shared: inout SharedState,
+        into output: inout Output
+    ) -> Bool {
+        guard let members, members.metadata.index == shared.state.backend.durableApplied.index else { return false }
+        var message = request
+        message.snapshot = members
+        offersInFlight += 1
+        output.offers.append(.init(message: message, version: shared.pins.pin(&shared.state.backend), event: event))
+        output.effects.append(.sendSnapshot(output.offers.count - 1))
+        return true
+    }
+
+    mutating func noteEndOfOffer() { offersInFlight = max(0, offersInFlight - 1) }
+
+    /// Remembers that a leader's snapshot has replaced this member's data.
+    mutating func noteReplacement(at index: LogIndex) { (last, stored) = (index, index) }
+}

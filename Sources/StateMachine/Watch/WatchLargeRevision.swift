@@ -1,0 +1,73 @@
+// WatchLargeRevision.swift: catching up on a revision that is too large for one call.
+//
+// The events of a revision must be sent together, and one deletion can have a million of them. Any client can ask for
+// them again and again by watching from that revision, so reading them must not delay other requests. The readers stay
+// together, and each call of `catchUp` adds the next events to their responses:
+//
+//     revision 90    90_0 ... 90_4095 | 90_4096 ... 90_8191 | ... 90_999999 |
+//     responses      encode           | encode              | encode, send  |
+//
+// Other requests run between the calls, and may cancel a watcher or compact the revision. The responses hold copies.
+//
+// READ NEXT  WatchReplies.swift: encoding the responses.
+
+import Backend
+import Containers
+import Identifiers
+import MVCC
+import Work
+
+struct LargeRevision {
+    /// The change at which the next call begins.
+    fileprivate var next: KeyRevision
+    /// The events so far, in the order of `readers`.
+    fileprivate var responses: [CollectedEvents]
+    fileprivate(set) var byteCount = 0
+    /// The store's last compaction at the beginning. A later one may remove these changes, or the pairs before them.
+    fileprivate let compacted: Revision
+
+    init(_ revision: Revision, readers: Int, compacted: Revision) {
+        self.compacted = compacted
+        next = KeyRevision(main: revision, sub: 0)
+        responses = (0..<readers).map { _ in CollectedEvents() }
+    }
+}
+
+extension WatchHub {
+    /// If the responses together are larger, only the first reader continues. The others read the revision again later.
+    private static let collectedLimit = threshold(16 << 20, atLeast: 1)
+
+    /// Reads the next changes of the revision. After the last one, sends the responses and dismisses the readers.
+    mutating func continueLargeRevision(
+        _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields,
+        _ budget: inout Budget
+    ) throws(StoreError) {
+        guard var large = largeRevision.take() else { return }
+        let revision = large.next.main
+        let isWanted = readers.contains { watchers[$0.watcher].state == .reading && !$0.isPostponed }
+        guard isWanted, store.compacted < revision || store.compacted == large.compacted else {
+            return dismissReaders(upTo: nil) { _, _ in false }
+        }
+        var history = try History(of: backend, from: large.next)
+        repeat {
+            guard let change = try history.nextChange(upTo: revision) else { break }
+            batch.removeChanges()
+            try findReaders(of: change, &batch, store, backend, &budget)
+            for hit in batch.hits { collect(batch.changes[0], for: Int(EventBatch.receiver(hit)), in: &large, header) }
+        } while !budget.isSpent
+        guard history.isValid, history.stored.revision.main == revision else {
+            return dismissReaders(upTo: revision.next) { hub, reader in
+                hub.send(large.responses[reader], to: hub.readers[reader].watcher, header)
+            }
+        }
+        large.next = history.stored.revision
+        largeRevision = large
+    }
+
+    private mutating func collect(
+        _ change: WatchChange, for reader: Int, in large: inout LargeRevision, _ header: HeaderFields
+    ) {
+        guard reader == 0 || large.byteCount < Self.collectedLimit else { return readers[reader].isPostponed = true }
+        large.byteCount += add(change, to: large.responses[reader], of: watchers[readers[reader].watcher], header)
+    }
+}
