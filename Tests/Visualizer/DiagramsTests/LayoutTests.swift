@@ -194,11 +194,15 @@ struct LayoutTests {
         #expect(crash.lowerBound < timeout.lowerBound)
     }
 
-    @Test("new entries that are not known to be committed are dashed, and the legend lists what is drawn")
+    @Test("only entries that are not on disk are dashed, and the legend lists what is drawn")
     func standings() throws {
         let slow = try Played.picture("slow-disk", .replication).canvas.dot
         let fresh = slow.split(separator: "\n").filter { $0.contains("term-2 freshOpen") }
-        #expect(fresh.count >= 4 && fresh.allSatisfy { $0.contains("dashed") && $0.contains("#009E73") })
+        #expect(fresh.count >= 4 && fresh.allSatisfy { $0.contains("#009E73") })
+        let entries = slow.split(separator: "\n").filter { $0.contains("entry term-2") }
+        // The leader commits an entry that its slow disk does not have yet.
+        #expect(entries.contains { $0.contains("dashed") && $0.contains("fresh\"") })
+        #expect(entries.contains { !$0.contains("dashed") && $0.lowercased().contains("open") })
         #expect(slow.contains("new in this frame") && !slow.contains("differs from the leader"))
         #expect(try Played.picture("follower-repair", .replication).canvas.dot.contains("differs from the leader"))
         let quiet = try Played.picture("vote-survives-crash", .replication).canvas.dot

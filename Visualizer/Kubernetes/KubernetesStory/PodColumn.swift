@@ -91,8 +91,8 @@ struct PodColumn {
         _ state: State, tint: UInt64, on canvas: inout Canvas, at point: Point, tooltip: String = "",
         classes: String = ""
     ) {
-        let ink = Palette.line(ofTerm: tint)
-        let fill = state == .ready ? ink : state == .scheduled ? Palette.ground(ofTerm: tint) : Palette.paper
+        let ink = Palette.tint(tint).line
+        let fill = state == .ready ? ink : state == .scheduled ? Palette.tint(tint).ground : Palette.paper
         canvas.box(
             at: point, width: 10, height: 10,
             .square(fill: fill, line: ink),

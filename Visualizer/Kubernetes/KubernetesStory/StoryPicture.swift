@@ -100,9 +100,9 @@ struct StoryPicture {
         switch story.ink(ofLane: lane) {
         case .entry:
             let earlier = (0..<lane).count { story.ink(ofLane: $0) == .entry }
-            return earlier % 2 == 0 ? (Palette.entry, Palette.entryGround) : (Palette.read, Palette.ground(ofTerm: 3))
-        case .vote: return (Palette.vote, Palette.ground(ofTerm: 2))
-        case .success: return (Palette.successInk, Palette.ground(ofTerm: 0))
+            return earlier % 2 == 0 ? (Palette.entry, Palette.entryGround) : (Palette.read, Palette.tint(3).ground)
+        case .vote: return (Palette.vote, Palette.tint(2).ground)
+        case .success: return (Palette.successInk, Palette.tint(0).ground)
         default: return (Palette.text, Color("#E4E4E4"))
         }
     }

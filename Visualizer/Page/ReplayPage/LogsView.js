@@ -6,6 +6,7 @@
 // READ NEXT  KeysView.js
 
 import { element, heading, note, rem } from "Elements.js";
+import { hue } from "RingMember.js";
 
 const numbers = ["commit", "durable", "applied"];
 
@@ -15,7 +16,7 @@ export function logsView(stage) {
   const entries = stage.at("entries").filter(({ index }) => indexes[0] <= index && index <= indexes.at(-1));
   const edge = (words) => element("th", { class: "edge" }, words);
   return [
-    heading("Logs", note("number = term · solid = known to be committed · struck out = differs from the leader's")),
+    heading("Logs", note("number = term · thick = known to be committed · dashed = only in memory · struck out = differs from the leader's")),
     element("table", {},
       element("tr", {}, element("th", { style: `width: ${nameWidth(stage)}rem` }),
         indexes.map((index) => element("th", { scope: "col" }, index)), numbers.map(edge)),
@@ -48,7 +49,8 @@ function row(stage, member, log, indexes, entries) {
 function box(stage, { index, term, command, from }, log, conflict) {
   const differs = conflict && conflict.first <= index && index <= conflict.last;
   const status = differs ? "conflicting" : index <= log.commit ? "committed" : "open";
-  const classes = `box ${status} term${term % 4} ${from === stage.now.from ? "fresh" : ""}`;
+  const isInMemory = log.durable >= 0 && index > log.durable;
+  const classes = `box ${status} ${hue(term)} ${isInMemory ? "in-memory" : ""} ${from === stage.now.from ? "fresh" : ""}`;
   return element("td", { class: classes, title: `entry ${index} of term ${term}: ${command}`, "data-index": index },
     element("span", {}, term), element("small", {}, command));
 }

@@ -13,7 +13,9 @@
 //     direction       requests solid with a filled arrowhead, responses dashed with an open one
 //     lost            a cross at the end
 //     term            the number is always printed; the tint only makes it easier to find
-//     committed       thick solid outline; otherwise a thin dashed one
+//     an entry        dashed while it is only in memory, outlined on disk, thick or filled when it is committed
+//
+// The replay (Page.css) and the stage (Ring.css) have the same colour for each term, and the same signs for entries.
 //
 // READ NEXT  Lettering.swift
 
@@ -222,22 +224,43 @@ package enum Palette {
     /// A response that rejects a request.
     package static let rejection = ArrowLook(color: failure, width: 1.5, stroke: .dashed, head: .vee)
 
+    // Plain pictures, whose colours are reserved for terms and faults.
+
+    static let message = ArrowLook(color: text, width: 1.3)
+    static let lane = ArrowLook(color: rule, width: 1, head: .none)
+    static let divider = ArrowLook(color: Color("#E6E6E6"), width: 0.6, head: .none)
+    /// The red of the stage. Next to the colours of terms, `failure` would look like one of them.
+    static let fault = Color("#C4332B", .failure)
+    static let faulty = BoxLook.rounded(fill: Color("#FDECEA"), line: fault)
+    static let wall = ArrowLook(color: fault, width: 1.1, head: .none)
+
     // Terms.
 
-    /// An entry of a log. It is white until it is on disk.
+    /// An entry of a log. It is white and dashed until it is on disk.
     package static func entry(ofTerm term: UInt64, isCommitted: Bool, isDurable: Bool) -> BoxLook {
         BoxLook(
             fill: isDurable ? ground(ofTerm: term) : paper, line: line(ofTerm: term),
-            stroke: isCommitted ? .solid : .dashed, lineWidth: isCommitted ? 2 : 0.8)
+            stroke: isDurable ? .solid : .dashed, lineWidth: isCommitted ? 2 : 0.8)
     }
 
     /// The background of entries of a term. There are four tints, used in turn; the term is always printed as well.
-    package static func ground(ofTerm term: UInt64) -> Color { grounds[Int(term % 4)] }
+    package static func ground(ofTerm term: UInt64) -> Color { grounds[hue(ofTerm: term)] }
     /// The matching outline.
-    package static func line(ofTerm term: UInt64) -> Color { lines[Int(term % 4)] }
+    package static func line(ofTerm term: UInt64) -> Color { lines[hue(ofTerm: term)] }
 
-    private static let grounds = ["#D7EBDD", "#CFE3F3", "#FBE3AE", "#E9CFE0"].map { Color($0) }
-    private static let lines = ["#2F7D4F", "#0072B2", "#B87A00", "#8B3F78"].map { Color($0) }
+    /// Four pairs of colours for things that only have to look different, used in turn.
+    package static func tint(_ number: UInt64) -> (ground: Color, line: Color) {
+        let (ground, line) = [
+            ("#D7EBDD", "#2F7D4F"), ("#CFE3F3", "#0072B2"), ("#FBE3AE", "#B87A00"), ("#E9CFE0", "#8B3F78"),
+        ][Int(number % 4)]
+        return (Color(ground), Color(line))
+    }
+
+    /// Term 1 has no leader, and is grey.
+    private static func hue(ofTerm term: UInt64) -> Int { term < 2 ? 4 : Int((term - 2) % 4) }
+
+    private static let grounds = ["#D6E4FA", "#FBE3AE", "#E6D8F5", "#E0ECC8", "#E8E9EC"].map { Color($0) }
+    private static let lines = ["#2563C9", "#AD5B00", "#7440A8", "#4D7016", "#666C77"].map { Color($0) }
 }
 
 extension Replica {

@@ -1,11 +1,12 @@
 // ReplicationPainting.swift: drawing the frames, on a canvas and as text.
 //
-// The box of an entry shows four facts, each in two ways:
+// The box of an entry shows five facts:
 //
 //     term                       number and tint
-//     known to be committed      thick outline and bold number; otherwise dashed outline and plain number
+//     known to be committed      thick outline and bold number; otherwise thin outline and plain number
+//     only in memory             white, with a dashed outline
 //     differs from the leader    number struck through, outline in the colour of errors
-//     new since the last frame   thick green outline, dashed until the member knows that the entry is committed
+//     new since the last frame   thick green outline
 //
 // READ NEXT  WritePicture.swift
 
@@ -43,9 +44,8 @@ extension ReplicationScene {
         private var isCommitted: Bool { self == .committed || self == .fresh }
 
         /// The look of the entry's box.
-        func look(_ term: UInt64) -> BoxLook {
-            var look = BoxLook(fill: Palette.ground(ofTerm: term), line: Palette.line(ofTerm: term), lineWidth: 2)
-            if !isCommitted { (look.stroke, look.lineWidth) = (.dashed, 1) }
+        func look(_ term: UInt64, isDurable: Bool) -> BoxLook {
+            var look = Palette.entry(ofTerm: term, isCommitted: isCommitted, isDurable: isDurable)
             if self == .fresh || self == .freshOpen { (look.line, look.lineWidth) = (Palette.success, 3) }
             if self == .conflicting { (look.line, look.lineWidth) = (Palette.failure, 2.5) }
             return look
@@ -205,7 +205,12 @@ extension ReplicationScene {
                 }
                 continue
             }
-            paint(entry, index, entryStatus(index, entry, replica, lane, number), column + 1, row, &sheet)
+            let isDurable =
+                index <= replica.durable.rawValue || replica.durable == .zero && !replica.isWhole
+                || history.isInferred(replica.member)
+            paint(
+                entry, index, entryStatus(index, entry, replica, lane, number), isDurable: isDurable, column + 1, row,
+                &sheet)
         }
         // The numbers of a member with an empty log are all zero.
         if !status.isNew { paintNumbers(replica, lane, number, &sheet) }
@@ -230,7 +235,7 @@ extension ReplicationScene {
     }
 
     private func paint(
-        _ entry: TraceEntry, _ index: UInt64, _ entryStatus: EntryStatus, _ column: Int, _ row: Int,
+        _ entry: TraceEntry, _ index: UInt64, _ entryStatus: EntryStatus, isDurable: Bool, _ column: Int, _ row: Int,
         _ sheet: inout Sheet
     ) {
         let term = entry.term.rawValue
@@ -238,7 +243,7 @@ extension ReplicationScene {
         // Escaped bytes can make a short key wide.
         let what = Lettering.fitted(whole, width: Self.cellWidth - 4, size: 7.5)
         sheet.cell(
-            column, row, entryStatus.cell(term, what), entryStatus.look(term),
+            column, row, entryStatus.cell(term, what), entryStatus.look(term, isDurable: isDurable),
             tooltip: "entry \(index) of term \(term): \(whole), \(entryStatus.words)",
             classes: "entry term-\(term) \(entryStatus)")
     }

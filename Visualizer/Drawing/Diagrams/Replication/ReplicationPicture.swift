@@ -69,13 +69,14 @@ package enum ReplicationPicture {
     /// The legend, limited to the kinds of boxes in this picture.
     private static func legend(_ entryStatuses: Set<ReplicationScene.EntryStatus>) -> [LegendItem] {
         let items: [(entryStatus: ReplicationScene.EntryStatus, term: UInt64, words: String, isUsed: Bool)] = [
-            (.committed, 1, "committed: thick, bold", true),
-            (.open, 1, "not known to be committed: dashed", !entryStatuses.isDisjoint(with: [.open, .freshOpen])),
+            (.committed, 2, "committed: thick, bold", true),
+            (.open, 2, "not known to be committed: thin", !entryStatuses.isDisjoint(with: [.open, .freshOpen])),
             (.conflicting, 2, "differs from the leader's", entryStatuses.contains(.conflicting)),
             (.fresh, 3, "new in this frame: green", !entryStatuses.isDisjoint(with: [.fresh, .freshOpen])),
         ]
+        let open = ReplicationScene.EntryStatus.open
         return items.filter(\.isUsed).map { item in
-            .box(item.entryStatus.look(item.term), item.entryStatus.cell(item.term, "cmd"), item.words)
-        }
+            .box(item.entryStatus.look(item.term, isDurable: true), item.entryStatus.cell(item.term, "cmd"), item.words)
+        } + [.box(open.look(2, isDurable: false), open.cell(2, "cmd"), "only in memory: dashed")]
     }
 }
