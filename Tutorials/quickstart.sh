@@ -120,7 +120,7 @@ echo 'Time flows down, and each column is a member. Tutorials/lessons/04-electio
 pictures=$PWD/.build/quickstart
 rm -rf "$pictures"
 mkdir -p "$pictures"
-expect 'Votes for' playground draw election
+expect 'elected' playground draw election
 show playground draw election "$pictures/election.svg"
 expect 'ok, revision' playground put /lesson/3 written by two of three members
 show playground draw write "$pictures/write.svg"

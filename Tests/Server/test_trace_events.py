@@ -43,7 +43,7 @@ def ask(server, key, revision):
 
 
 def picture(name, trace, *words):
-    return visualizer(name, "--from", str(trace), "--format", "txt", "--width", "200", *words).stdout
+    return visualizer(name, "--details", "--from", str(trace), "--format", "txt", "--width", "200", *words).stdout
 
 
 def nanoseconds(text):

@@ -188,13 +188,13 @@ def test_an_idle_cluster_takes_little_space(desk):
     newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
     first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
     assert first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes"
-    assert "color = blue" in desk.run("draw write color"), "the write should still be drawn"
+    assert "color = blue" in desk.run("draw write color --details"), "the write should still be drawn"
     desk.run("clean")
 
 
 @pytest.mark.benchmark
 def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(desk):
-    output = desk.run("--tls", script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election\ndraw write\ndraw read\ndraw mvcc\n"
+    output = desk.run("--tls", script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\ndraw mvcc\n"
                       "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
     assert "confirmed writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without a confirmed write was (.*)\.\n", output).group(1))
@@ -214,23 +214,24 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     load = desk.spawn([PLAYGROUND, "load", "--tag", "loaded"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
     desk.run("put color blue")
     time.sleep(2)
-    assert "color = blue" in desk.run("draw write color"), "the write of one key should be found"
+    assert "color = blue" in desk.run("draw write color --details"), "the write of one key should be found"
+    assert desk.run("draw write").startswith("`put color blue` succeeded"), "the writes of the load should be passed over"
     keys = desk.run("draw mvcc")
     assert "color" in keys and "load/" not in keys, f"the keys of the load should be left out:\n{keys}"
     old = re.match(r"\w+", desk.run("isolate leader"))[0]
-    wait_for(lambda: "leads term" in (picture := desk.run("draw election")) and f"{old} led term" in picture, "another leader")
+    wait_for(lambda: "leads term" in (picture := desk.run("draw election --details")) and f"{old} led term" in picture, "another leader")
     time.sleep(2)
     desk.run("heal")
-    repair = wait_for(lambda: re.search(r"the log of n\d (differs|lacks).*?\n *v\n", desk.run("draw replication"), re.S), "the repair")[0]
+    repair = wait_for(lambda: re.search(r"the log of n\d (differs|lacks).*?\n *v\n", desk.run("draw replication --details"), re.S), "the repair")[0]
     rows = re.findall(r"^   n\d .* t\d+ *(.*)", repair, re.M)
     assert len(rows) == 5 and all(re.match(r"[\[(x]\d", row) for row in rows), f"each member should have entries:\n{repair}"
     for _ in range(5):
-        picture = desk.run("draw write")
-        holders = re.search(r"durable on (.*?)</", desk.svg("write"))
+        picture = desk.run("draw write --details")
+        holders = re.search(r"durable on (.*?)</", desk.svg("write --details"))
         assert "✕" not in picture and (not holders or holders[1].count("+") >= 2), f"nothing is lost, and a majority commits:\n{picture}"
     paused = re.match(r"\w+", desk.run("pause follower"))[0]
     time.sleep(3)
-    wait_for(lambda: f"{paused} (paused)" in desk.run("draw read"), "a member whose pause began before the picture")
+    wait_for(lambda: f"{paused} (paused)" in desk.run("draw read --details"), "a member whose pause began before the picture")
     load.kill()
     desk.run("clean")
 
@@ -239,7 +240,7 @@ def test_slow_motion_makes_an_election_long_enough_to_watch(desk):
     desk.run("start --tag slow --slow-motion")
     desk.run("kill leader")
     desk.run("put color blue")
-    duration = seconds(re.search(r"leads term \d+ after (\S+ \w+)", desk.run("draw election")).group(1))
+    duration = seconds(re.search(r"leads term \d+ after (\S+ \w+)", desk.run("draw election --details")).group(1))
     assert duration > 4, f"the election took only {duration} s"
     desk.run("clean")
 

@@ -76,7 +76,7 @@ TYPED = [
     ("load 1", "confirmed writes are there"), ("load -1", "`-1` is not a number"),
     ("etcdctl member list", "started, n3"), ("etcdutl wal dump n1", "color"), ("help get", "example: get"),
     ("kubectl get pods", "`playground --kubernetes` starts it"), ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
-    ("draw write", "what the request waited for"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
+    ("draw write", "a majority"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
     ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
     ("partition follower", "only within these groups"), ("heal", "All faults have ended"),
     ("hang-disk follower", "> "), ("heal", "All faults have ended"), ("kill n1", "n1 was killed"), ("start n1", "n1"),

@@ -65,7 +65,7 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
     kinds = ["election", "election --keys a,b", "election", logs, logs, events, "election", f"{events} --members n1,n2", "election --keys a"]
     for stage, kind in zip(ALL_STAGES, kinds, strict=True):
         assert "passed seed 0" in examine(folder, "--stage", stage, "--seed", 0)
-        picture = run(program("visualizer"), *kind.split(), "--from", folder / "last-run/trace.ndjson", "--format", "svg",
+        picture = run(program("visualizer"), *kind.split(), "--details", "--from", folder / "last-run/trace.ndjson", "--format", "svg",
                       "--title", f"The goal of stage {stage}")
         path = COURSE / f"pictures/{stage}.svg"
         if os.environ.get("ETCD_REWRITE_GOLDENS"):

@@ -183,7 +183,7 @@ def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
     film = browser.run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual")
     assert film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}"
-    assert "n2 leads term 3" in outputs(film)[6], outputs(film)[6]
+    assert "n2 was elected" in outputs(film)[6], outputs(film)[6]
     assert "too old" in outputs(browser.run(["status", "draw election"], gap=20_000))[1], "an election is drawn without its messages"
     for command, words in [("load 3", "All 6 confirmed writes are there"), ("data config", "15 keys were written")]:
         printed = outputs(browser.run([command], rest=5000))[0]

@@ -24,8 +24,10 @@ def export_for_specification(trace):
 def draw(name, trace):
     """Draws every picture, and returns their texts."""
     for picture in PICTURES:
-        visualizer(picture, "--from", trace, "--format", "svg", "-o", os.path.join(pictures_folder(), f"{name}-{picture}.svg"))
-    return {picture: printed(picture, "--from", trace, "--width", "160") for picture in PICTURES}
+        for form in ([], ["--details"]):
+            path = os.path.join(pictures_folder(), f"{name}-{picture}{''.join(form)}.svg")
+            visualizer(picture, *form, "--from", trace, "--format", "svg", "-o", path)
+    return {picture: printed(picture, "--details", "--from", trace, "--width", "160") for picture in PICTURES}
 
 
 def start(name, kinds):

@@ -75,4 +75,4 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
     path = os.path.join(pictures_folder(), "redacted.ndjson")
     visualizer(*export, "--redact", "-o", path)
     for picture in ("election", "replication", "timeline", "write", "read", "mvcc", "replay"):
-        assert "SECRET" not in visualizer(picture, "--from", path).stdout, f"`{picture}` shows a secret"
+        assert "SECRET" not in printed(picture, "--from", path) + printed(picture, "--details", "--from", path), f"`{picture}` shows a secret"

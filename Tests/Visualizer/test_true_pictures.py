@@ -23,6 +23,7 @@ import urllib.request
 import pytest
 
 from harness.members import PATIENCE, wait_for
+from harness.plain_pictures import excesses
 from harness.playground import PLAYGROUND, Desk
 from harness.playground_truth import CLOCK_ERROR, Truth
 from harness.replay_facts import Facts, poor_sentences
@@ -113,7 +114,7 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             time.sleep(1)
             prompt.type("heal")
-            picture = prompt.until("draw election", r".*Votes for.*")[0]
+            picture = prompt.until("draw election --details", r".*Votes for.*")[0]
             if re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture)):
                 assert 0 < picture.find("process paused") < picture.rfind("election timeout in"), f"the pause should come first:\n{picture}"
                 if (rounds := rounds + 1) == (3 if IS_LONG else 1):
@@ -128,7 +129,7 @@ def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
         prompt.type(f"kill {old}")
         term = prompt.until("status", rf"\n(?!{old})n\d +leader +(\d+)")[1]
         prompt.type("start")
-        picture = prompt.until("draw election", r".*Votes for.*")[0]
+        picture = prompt.until("draw election --details", r".*Votes for.*")[0]
         # On a busy machine, another election can follow, and the picture then shows that one.
         assert "restarts:" not in picture or picture.find(f"leader · term {term}") < picture.find("restarts:"), \
             f"the restart should come last:\n{picture}"
@@ -163,8 +164,10 @@ def test_a_write_is_found_although_some_members_apply_it_much_later():
         prompt.type("heal")
         prompt.type("load stop")
         prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
-        picture = prompt.type("draw write color")
+        picture = prompt.type("draw write color --details")
         assert "put color" in picture, f"the write should be drawn:\n{picture}"
+        picture = prompt.type("draw write")
+        assert picture.startswith("`put color"), f"the user's write is the subject, and not one of the load:\n{picture}"
 
 
 def test_an_election_names_a_hanging_disk_that_was_slow_before():
@@ -176,7 +179,7 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
             prompt.until(f"hang-disk {old}", "heal")
             prompt.until("status", rf"\n{old} [^\n]* lagging ")
             prompt.until("status", rf"\n(?!{old})n\d +leader")
-            picture = prompt.until("draw election", r".*Votes for.*")[0]
+            picture = prompt.until("draw election --details", r".*Votes for.*")[0]
             if f"{old} gives up the leadership because the disk of {old} was made to hang" in flat(picture):
                 return
             prompt.type("heal")
@@ -194,9 +197,9 @@ def test_a_transaction_is_found_by_each_key_and_shows_its_comparisons():
             ('version("/a") > "0"\nversion("/e") > "0"\n\nput /f 1\n\n\n', "/e", ["if version(/e) > 0: no, the key does not exist", "else: nothing"]),
         ]:
             prompt.transaction(text)
-            prompt.until(f"draw write {key}", ".*".join(map(re.escape, lines)))
+            prompt.until(f"draw write {key} --details", ".*".join(map(re.escape, lines)))
             for picture in ("write", "timeline"):
-                drawn = flat(printed(picture, "--keys", key, *prompt.traces))
+                drawn = flat(printed(picture, "--details", "--keys", key, *prompt.traces))
                 assert all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}"
 
 
@@ -207,7 +210,7 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
             prompt.type(f"watch {prefix}*")
 
         def drawn(*words):
-            return printed(*words, "--width", "200", *prompt.traces)
+            return printed(*words, "--details", "--width", "200", *prompt.traces)
         wait_for(lambda: drawn("timeline", "--all").count("creates watcher") == len(prefixes), "all watchers")
         prompt.type("data kubernetes")
         wait_for(lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"), "the last watch event")
@@ -238,7 +241,7 @@ def test_a_member_whose_last_events_are_not_written_yet_is_not_called_killed():
     late = [line for line in lines if '"member":"2"' in line][-12:]
     path = pathlib.Path(work_directory(), "late.ndjson")
     path.write_text("".join(f"{line}\n" for line in lines if line not in late))
-    picture = flat(printed("election", "--from", str(path)))
+    picture = flat(printed("election", "--details", "--from", str(path)))
     assert "The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:]
 
 
@@ -253,6 +256,7 @@ def test_all_sentences_of_all_demos_explain_something():
 
 # ---- Random commands
 
+KINDS = ["election", "replication", "write", "read", "mvcc"]
 #: How each fault is named: as an event, and as the reason for another one.
 EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is cut off", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
 REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
@@ -286,7 +290,7 @@ def judge_election(picture, truth):
 
 def judge_write(key, prompt):
     truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
-    reply = prompt.type(f"draw write {key} {path}")
+    reply = prompt.type(f"draw write {key} {path} --details")
     if "The picture is" not in reply:
         # The last events of a killed member are lost.
         is_told = key in [key for key, _ in truth.revisions.values()]
@@ -355,12 +359,34 @@ def judge_replay(facts, prompt):
     assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
 
 
+def judge_plain(kind, prompt):
+    """Returns the text of a default picture, after a comparison with the truth."""
+    truth, picture = prompt.truth, prompt.type(f"draw {kind}")
+    words = flat(picture)
+    assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, f"too large:\n{picture}"
+    for fault, pattern in [("crash", r"(n\d) (?:crashed|was down)"), ("pause", r"(n\d) (?:froze|was frozen)"), ("cut", r"(n\d) was cut off"),
+                           ("slow", r"disk of (?:the leader )?(n\d) (?:became|was) slow"), ("hang", r"(n\d) (?:began to hang|hung)")]:
+        for member in re.findall(pattern, words):
+            assert truth.had(member, fault), f"no {fault} was done to {member}:\n{picture}"
+    for name, term in re.findall(r"(n\d) led in term (\d+)", words):
+        judge_leader(name, int(term), truth, truth.leaders())
+    for winner, voters in re.findall(r"(n\d) won with \d of \d votes: its own, and \w+ of ([^.]*)", words):
+        for voter in re.findall(r"n\d", voters):
+            assert winner in {vote for _, vote in truth.stored(voter)[1]}, f"{voter} has not stored this vote:\n{picture}"
+    if found := re.search(r"^`put (\S+) (\S+)` succeeded.* ((?:n\d, )*(?:n\d and )?n\d) wrote the entry.* this is revision (\d+)", words):
+        assert truth.revisions.get(int(found[4]), (found[1], found[2])) == (found[1], found[2]), f"{truth.revisions}:\n{picture}"
+        assert any(found[1].encode() in data for data in truth.stored(found[3][-2:])[0].values()), f"not on that disk:\n{picture}"
+    return picture
+
+
 def judge_pictures(prompt, name):
     truth = prompt.truth
-    judge_election(prompt.type("draw election"), truth)
+    for kind in KINDS:
+        judge_plain(kind, prompt)
+    judge_election(prompt.type("draw election --details"), truth)
     judge_write(max(truth.keys), prompt)
     for kind in ("read", "replication", "timeline", "mvcc"):
-        judge_faults(prompt.type(f"draw {kind}"), truth)
+        judge_faults(prompt.type(f"draw {kind} --details"), truth)
     judge_replay(prompt.live(), prompt)
     if folder := os.environ.get("ETCD_PICTURES"):
         pathlib.Path(folder, f"{name}.txt").write_text(prompt.history())
@@ -405,3 +431,29 @@ def test_pictures_of_random_faults_claim_nothing_false(members):
     for number in range(first, first + count):
         # Each size has seeds of its own.
         random_run(2 * number - (members == 5), members)
+
+
+@pytest.mark.parametrize("members", [1, 3, 7])
+def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
+    count, first = wanted_seeds(1, 100)
+    for seed in range(first, first + count):
+        choose = random.Random(10 * seed + members)
+        with Prompt(f"plain-{seed}", members) as prompt:
+            prompt.until("put color blue", "ok, revision")
+            if members > 1:
+                prompt.type(random_fault(choose, prompt.names))
+                time.sleep(choose.choice([0, 2.5]))
+            prompt.type(f"put {choose.choice(['color', '/config/db/url'])} {choose.randrange(1000)}")
+            prompt.type("heal")
+            prompt.type("start")
+            prompt.until("get color", "color = ")
+            for kind in KINDS:
+                judge_plain(kind, prompt)
+            # The three forms must show the same traces.
+            prompt.type("stop")
+            for kind in KINDS:
+                png = pathlib.Path(work_directory(), "plain.png")
+                printed(kind, *prompt.traces, "--format", "png", "-o", png)
+                text = printed(kind, *prompt.traces)
+                found = excesses(text, printed(kind, *prompt.traces, "--format", "svg"), png.read_bytes())
+                assert not found, f"after {prompt.history()}: {found}\n{text}"

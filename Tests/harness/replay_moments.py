@@ -125,7 +125,7 @@ def keys(browser, path, where):
     if not row:
         return
     member, revision = re.match(r"(\S+) at revision (\d+)", browser.text(".keys .heading .note")).groups()
-    text = printed("mvcc", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
+    text = printed("mvcc", "--details", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
     assert row[2] == re.findall(r"\[(\d+)\]", text)[-1], f"{where}: the version of {row[0]}"
     newest = browser.texts(".keys .key:nth-child(2) .revisions button")[-1]
     assert newest == re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}"
@@ -136,7 +136,7 @@ def request(browser, *source):
     """Compares the request that the page shows with the picture `write` or `read`. `source` is the command line up to the picture."""
     command, number, member = re.match(r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")).groups()
     picture = "read" if command.startswith("get") else "write"
-    text = printed(*source, picture, "--request", number, "--members", member, "--width", 200)
+    text = printed(*source, picture, "--details", "--request", number, "--members", member, "--width", 200)
     table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
     expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
     cells = browser.texts(".request .part td:not(.scale)")

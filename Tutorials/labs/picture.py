@@ -160,7 +160,7 @@ def lines_of(lab, name):
 
 def revisions(key, members, directory):
     """The table of all revisions of a key. The legend explains only what these tables contain."""
-    title, *parts = "\n".join(visualizer("mvcc", members, directory, "--width", str(WIDTH), "--keys", key)).split("\n\n")
+    title, *parts = "\n".join(visualizer("mvcc", members, directory, "--details", "--width", str(WIDTH), "--keys", key)).split("\n\n")
     parts = [part for part in parts if part.startswith("revision")][-3:]
     legend = "[3] version 3 of the value   (3) compacted   ✕ the key was deleted\n"
     # The circled numbers refer to notes about reads. The first line says where the compaction was.

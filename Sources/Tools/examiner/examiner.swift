@@ -131,8 +131,8 @@ struct Examiner {
             for command in [
                 ["timeline"]
                     + (run.finding?.isStandstill == true ? window : run.transcript.count < 30 ? ["--all"] : []),
-                ["election", "--format", "svg", "-o", joinPath(output, "election.svg")],
-                ["replication", "--format", "svg", "-o", joinPath(output, "replication.svg")],
+                ["election", "--details", "--format", "svg", "-o", joinPath(output, "election.svg")],
+                ["replication", "--details", "--format", "svg", "-o", joinPath(output, "replication.svg")],
                 ["replay", "-o", joinPath(output, "replay.html")],
             ] {
                 _ = ChildProcess.wait(for: try ChildProcess.start([visualizer] + command + source, adding: [:]))

@@ -17,6 +17,7 @@ struct Arguments {
     init(_ arguments: [String]) throws(Problem) {
         // The value of a put may be a negative number.
         var reader = OptionReader(arguments, allowsDashInArguments: true) { Problem($0) }
+        var details: [String] = []
         while let option = try reader.nextOption() {
             if ["--members", "--slow-motion", "--tls"].contains(option) { creating.append(option) }
             switch option {
@@ -30,6 +31,7 @@ struct Arguments {
             case "--slow-motion": options.isSlow = true
             case "--page": servesPage = true
             case "--kubernetes": runsKubernetes = true
+            case "--details": details = [option]
             case "--tls": options.hasTLS = true
             case "--help", "-h": words = ["help"]
             default:
@@ -38,7 +40,7 @@ struct Arguments {
                         + "is before it")
             }
         }
-        words += reader.arguments
+        words += reader.arguments + details
         if servesPage, let command = words.first, command != "help" {
             throw Problem("the page ends with the prompt, so --page takes no command. Run `playground --page`")
         }

@@ -53,6 +53,22 @@ struct SandboxTests {
         #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { film.outputs[2].contains($0) })
     }
 
+    @Test("`draw` answers first, and has every message with --details")
+    func pictures() throws {
+        let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
+        let film = try ShownFilm(
+            ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
+        let answers = [
+            "crashed. n", "leads term", "was down and missed 1 write", "`put x 2` succeeded", "`get x` ",
+            "is `2` now",
+        ]
+        for (picture, answer) in zip(film.outputs.suffix(kinds.count), answers) {
+            #expect(picture.prefix { $0 != "\n" }.contains(answer) && !picture.contains("incomplete"), "\(picture)")
+        }
+        #expect(
+            try ShownFilm(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix("`get x` returned `1`"))
+    }
+
     @Test("a removal that would cost the majority is rejected", arguments: ["kill n2", "pause n2", "isolate n2"])
     func dangerousRemoval(fault: String) throws {
         let film = try ShownFilm([fault, "remove n3", "put x 1", "remove n2"])

@@ -54,7 +54,7 @@ struct ProgramTests {
     @Test("every format begins correctly, and the same seed gives the same bytes")
     func formats() throws {
         for (format, start) in [
-            ("svg", "<?xml"), ("png", "\u{89}PNG"), ("pdf", "%PDF"), ("dot", "digraph"), ("txt", "Election"),
+            ("svg", "<?xml"), ("png", "\u{89}PNG"), ("pdf", "%PDF"), ("dot", "digraph"), ("txt", "The members elected"),
             ("ndjson", "{\"wall\""), ("tla", "{\"tag\""),
         ] {
             let result = try visualizer("demo", "plain-election", "--format", format)
@@ -89,13 +89,12 @@ struct ProgramTests {
     func writtenAndRead() throws {
         try withFile("all.ndjson") { file in
             #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "--output", file).code == 0)
-            let title = KnownScenario.named("leader-dies")!.title
             let drawn = try visualizer("demo", "leader-dies", "--format", "dot")
-            let read = try visualizer("election", "--from", file, "--format", "dot", "--title", title)
+            let read = try visualizer("election", "--from", file, "--format", "dot")
             #expect(read.output == drawn.output && !read.output.isEmpty)
             let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
             #expect(
-                try visualizer("election", "--from", folder, "--format=dot", "--title", title).output == drawn.output)
+                try visualizer("election", "--from", folder, "--format=dot").output == drawn.output)
             let again = try visualizer("export", "--from", file, "--format", "ndjson")
             #expect(
                 try again.text.split(separator: "\n").sorted()
@@ -160,9 +159,8 @@ struct ProgramTests {
             let expected = try visualizer("export", "--from", file, "--format", "ndjson")
             let merged = try visualizer("export", "--from", parts[2], parts[0], parts[1], "--format", "ndjson")
             #expect(merged.code == 0 && merged.errors.isEmpty && merged.output == expected.output)
-            let title = KnownScenario.named("leader-dies")!.title
             let drawn = try visualizer(
-                "election", "--from", parts[1], "--from", parts[0], parts[2], "--format=dot", "--title", title)
+                "election", "--from", parts[1], "--from", parts[0], parts[2], "--format=dot")
             #expect(try drawn.output == visualizer("demo", "leader-dies", "--format", "dot").output)
 
             // If one member's traces are missing, the rest is still a history, and the missing messages are reported.
@@ -197,7 +195,7 @@ struct ProgramTests {
             ["demo", "election", "--picture", "sunset"], ["--format", "svg"],
             ["timeline", "--from", "x", "--seed", "3"],
             ["demo", "election", "--fromat", "svg"], ["demo", "read-index", "--terms", "2"],
-            ["demo", "read-index", "--all"],
+            ["demo", "read-index", "--all"], ["demo", "election", "--details", "--episode=1"],
         ])
     func usage(arguments: [String]) throws {
         let process = try run(arguments)

@@ -10,9 +10,12 @@
 //     (PictureRequest)     |--> MVCCPicture           all revisions of all keys of one member
 //                          '--> TimelinePicture       all events, one per line
 //
+// These are the pictures of `--details`. By default, the first five are plain: each answers one question on one screen.
+//
 // The files form these groups, in reading order:
 //
 //     the interface      Picture, PictureKind
+//     plain pictures     PlainPicture, and the other files of its folder
 //     a drawing kit      Canvas, Palette, Lettering, Sheet, Legend, TextPage, CanvasDOT, SVGPage
 //     lanes and arrows   SpaceTime, SpaceTimeLayout, Placing, SpaceTimeLegend, SpaceTimeText, Exchange, Slots
 //     wording            MessageWords, EventWords, ReasonWords, RequestWords, KeyNames, EntryCommands, Narrator
@@ -20,6 +23,6 @@
 //     the pictures       Timeline..., Election..., Replication... (with CutChoice),
 //                        WritePicture (with Durations), ReadPicture, MVCCPicture
 //
-// To understand one particular picture, read `SpaceTime.swift` and then the files of that picture.
+// To understand one detailed picture, read `SpaceTime.swift` and then the files of that picture.
 //
 // READ NEXT  Picture.swift

@@ -1,6 +1,6 @@
 // PictureKind.swift: the available pictures, by the names used on the command line.
 //
-// READ NEXT  Canvas.swift
+// READ NEXT  PlainPicture.swift
 
 package enum PictureKind: String, CaseIterable, Sendable {
     /// The roles of all members over time, with messages and votes.
@@ -19,11 +19,11 @@ package enum PictureKind: String, CaseIterable, Sendable {
     /// A short description for the command's help.
     package var about: String {
         switch self {
-        case .election: "the roles of all members over time, with messages, timeouts and votes"
-        case .replication: "the logs of all members at several moments, and how a log that differs is repaired"
-        case .write: "one write through every part of a member, and how long each part took"
-        case .read: "one read: what it waits for, and what a serializable read skips"
-        case .mvcc: "all revisions of all keys: generations, tombstones, compaction, results of reads"
+        case .election: "who leads, and how did that come about?"
+        case .replication: "what did a member miss, and how did it catch up?"
+        case .write: "did a write succeed, and which disks decided that?"
+        case .read: "what did a read return, and why is that up to date?"
+        case .mvcc: "which values did a key have, and which can still be read?"
         case .timeline: "all events, one per line"
         }
     }
@@ -40,6 +40,30 @@ package enum PictureKind: String, CaseIterable, Sendable {
         return nil
     }
 
+    /// Whether a filter selects events in a way that only the detailed picture can follow.
+    package func needsDetails(for filter: Filter) -> Bool {
+        let isOfEvents = filter.terms != nil || filter.indexes != nil || filter.window != nil || filter.request != nil
+        return switch self {
+        case .write, .read: false
+        case .mvcc: isOfEvents
+        case .election, .replication: isOfEvents || filter.showsAll || !filter.keys.isEmpty || !filter.members.isEmpty
+        case .timeline: true
+        }
+    }
+
+    /// The picture that answers one question on one screen (PlainPicture.swift). A timeline has no such form.
+    package func drawPlain(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
+        switch self {
+        case .election: try PlainElection.draw(request).picture(request, width: width)
+        case .replication: try PlainReplication.draw(request).picture(request, width: width)
+        case .write: try PlainWrite.draw(request).picture(request, width: width)
+        case .read: try PlainRead.draw(request).picture(request, width: width)
+        case .mvcc: try PlainKeys.draw(request).picture(request, width: width)
+        case .timeline: try draw(request, width: width)
+        }
+    }
+
+    /// The picture with all details.
     package func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
         switch self {
         case .election: try ElectionPicture.draw(request, width: width)

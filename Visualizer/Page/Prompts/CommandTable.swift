@@ -41,7 +41,7 @@ struct Syntax: Sendable {
     private static let look = [
         Syntax("status", "show all members", "status"),
         Syntax(
-            "draw election|replication|write|read|mvcc|key|timeline|kubernetes [KEY] [FILE]",
+            "draw election|replication|write|read|mvcc|key|timeline|kubernetes [KEY] [FILE] [--details]",
             "draw what just happened; with a FILE, as .svg, .png or .pdf", "draw election"),
         Syntax("replay [FILE]", "write a web page that steps through what happened", "replay run.html"),
         Syntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),

@@ -74,8 +74,9 @@ package struct Grammar {
             let text = isNext ? command.words.remove(at: position) : String(word.dropFirst(name.count + 1))
             command.flags[name] = hasValue ? try value(text, as: parts[1], of: name) : ""
         }
+        let isUnknown = { (word: String) in word.hasPrefix("--") && !syntax.arguments.contains("[\(word)]") }
         // The operations of a transaction have flags of their own.
-        if syntax.name != "txn", let unknown = command.words.first(where: { $0.hasPrefix("--") }) {
+        if syntax.name != "txn", let unknown = command.words.first(where: isUnknown) {
             throw Mistake("\(unknown) is not valid here\nusage: \(usage(of: syntax))")
         }
     }

@@ -120,7 +120,16 @@ enum Visualizer {
     private static func draw(_ kind: PictureKind, _ request: PictureRequest, _ options: Options) throws(Failure) {
         if let reason = kind.rejection(of: options.filter) { throw Failure(reason: reason, code: 2) }
         let picture: Picture
-        do { picture = try kind.draw(request, width: textWidth(options)) } catch { throw Failure(reason: error.reason) }
+        let (isDetailed, width) = (options.showsDetails || kind.needsDetails(for: options.filter), textWidth(options))
+        if options.episode != nil, isDetailed || kind == .mvcc {
+            throw Failure(reason: "only plain pictures of elections, logs and requests have episodes", code: 2)
+        }
+        // A plain picture begins with its answer, and not with the title of a scenario.
+        var plain = request
+        (plain.title, plain.episode) = (options.title, options.episode)
+        do { picture = try isDetailed ? kind.draw(request, width: width) : kind.drawPlain(plain, width: width) } catch {
+            throw Failure(reason: error.reason)
+        }
         var output = ByteBuffer()
         switch options.format ?? .txt {
         case .txt: output.append(printed(picture.text, options))

@@ -52,6 +52,8 @@ struct Options {
     var picture: PictureKind?
     var title: String?
     var predicts = false
+    var showsDetails = false
+    var episode: Int?
     var endpoints: [String] = []
     var key: String?
     var story = StoryChoice()
@@ -74,6 +76,8 @@ struct Options {
             case "--list": isList = true
             case "--predict": predicts = true
             case "--all": filter.showsAll = true
+            case "--details": showsDetails = true
+            case "--episode": episode = max(0, try reader.number(Int.self))
             case "--from":
                 sources += reader.values()
                 if sources.isEmpty { throw UsageError("--from needs a trace file or a directory") }
@@ -148,7 +152,7 @@ struct Options {
         var allowed: Set = ["--format", "--output", "-o"]
         let drawing: Set = [
             "--all", "--terms", "--indexes", "--window", "--keys", "--members", "--request", "--width", "--color",
-            "--title",
+            "--title", "--details", "--episode",
         ]
         guard let verb = names.first else {
             if given.isEmpty { return }
@@ -256,6 +260,9 @@ struct Options {
           --format svg|png|pdf|dot|txt    the default is txt; demo can also write html (a replay) and the formats of export
           --output FILE, -o FILE          write to a file instead of standard output
           --picture PICTURE               demo: draw another picture of the scenario
+          --episode N                     draw another episode than the most remarkable one; the text lists them
+          --details                       draw every message and each part of a member, not only the answer. The next
+                                          five options imply it, unless they choose a write, a read or the keys of mvcc
           --terms A-B  --indexes A-B      draw only the part from the first event about them to the last
           --window A-B                    draw only these positions of the merged history
           --members A,B                   draw only these members

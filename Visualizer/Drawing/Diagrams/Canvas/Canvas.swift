@@ -153,6 +153,9 @@ package struct Canvas: Sendable {
         text(Words(subtitle, size: 10, color: Palette.quiet), at: Point(0, 31), classes: "subtitle")
     }
 
+    /// An empty canvas on which the caller draws the title.
+    init(title: String, about: String) { (self.title, subtitle, self.about) = (title, "", about) }
+
     /// Where the space below the headline begins.
     package static let top = 50.0
 
@@ -174,11 +177,12 @@ package struct Canvas: Sendable {
     }
 
     /// Draws a text. `point` is its vertical centre, and horizontally the edge or centre given by the alignment.
+    /// `slack` is space for a font that is wider than expected.
     package mutating func text(
-        _ words: Words, at point: Point, _ alignment: Alignment = .left, classes: String = ""
+        _ words: Words, at point: Point, _ alignment: Alignment = .left, slack: Double = 0, classes: String = ""
     ) {
         guard !words.isEmpty else { return }
-        let width = words.width + 4
+        let width = words.width + 4 + slack
         let shift = alignment == .left ? width / 2 : alignment == .right ? -width / 2 : 0
         _ = add(
             Node(

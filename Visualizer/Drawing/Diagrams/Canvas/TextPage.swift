@@ -59,9 +59,12 @@ package struct TextPage: Hashable, Sendable {
     /// In columns.
     package let width: Int
 
-    /// A page with the title and the explanation of a picture. Widths below 40 columns are raised to 40.
+    /// Widths below 40 columns are raised to 40.
+    init(width: Int) { self.width = max(40, width) }
+
+    /// A page with the title and the explanation of a picture.
     package init(_ title: String, _ subtitle: String, width: Int) {
-        self.width = max(40, width)
+        self.init(width: width)
         for piece in Self.wrapped(title, width: self.width) { line(piece, .bold) }
         for piece in Self.wrapped(subtitle, width: self.width) { line(piece, .quiet) }
         line()

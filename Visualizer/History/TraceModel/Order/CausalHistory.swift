@@ -97,7 +97,7 @@ package struct CausalHistory: Sendable {
     /// What paused processes did that never continued.
     var suspended: [Range<Int>] = []
     /// What experiments did to the members, oldest first (InjectedFaults.swift).
-    var faults: [Fault] = []
+    package internal(set) var faults: [Fault] = []
     /// For each event about a watcher, the event that created the watcher.
     var watchers: [Int: Int] = [:]
     /// How complete the trace of each member is.

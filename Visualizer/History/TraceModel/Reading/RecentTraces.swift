@@ -36,15 +36,16 @@ package enum RecentPart: Hashable, Sendable {
 }
 
 extension HistoryLoader {
-    /// Reads at most about `bytes` of the traces in a directory.
+    /// Reads at most about `bytes` of the traces in a directory. A request for a key that begins with `prefix` counts as the
+    /// last one only if there is no other.
     package mutating func load(
-        _ part: RecentPart, of directory: String, on disk: some Disk, bytes: Int
+        _ part: RecentPart, of directory: String, except prefix: String? = nil, on disk: some Disk, bytes: Int
     ) throws(DiskError) {
         let traces = try Self.traces(in: directory, on: disk)
         var spans = traces.map { 0..<$0.size }
         if spans.reduce(0, { $0 + $1.count }) > bytes {
             isExcerpt = true
-            let moment = Self.moment(of: part, in: traces, on: disk)
+            let moment = Self.moment(of: part, except: prefix, in: traces, on: disk)
             spans = traces.map { $0.bytes(from: moment, to: moment, on: disk) }
             // The longest time, in nanoseconds, whose events fit.
             var (length, step): (Int64, Int64) = (0, 1 << 38)
@@ -128,7 +129,9 @@ extension HistoryLoader {
     /// How many files of each member are searched for events that may not exist. All of them would take seconds.
     static let recentFiles = 20
 
-    private static func moment(of part: RecentPart, in traces: [LongTrace], on disk: some Disk) -> Int64 {
+    private static func moment(of part: RecentPart, except prefix: String?, in traces: [LongTrace], on disk: some Disk)
+        -> Int64
+    {
         /// When an event of these kinds happened last. The newest files are searched first.
         func last(_ kinds: [String], in traces: [LongTrace], files: Int, where isWanted: (ByteView) -> Bool) -> Int64? {
             var (rest, newest): ([LongTrace], Int64?) = (traces, nil)
@@ -141,6 +144,11 @@ extension HistoryLoader {
             return newest
         }
         func last(_ kinds: [String], of key: String?, files: Int) -> Int64? {
+            if key == nil, let prefix {
+                let hidden = BytePattern("\"key\":\"" + prefix)
+                let time = last(kinds, in: traces, files: min(files, recentFiles)) { !hidden.occurs(in: $0) }
+                if let time { return time }
+            }
             let pattern = BytePattern("\"key\":\"" + (key.map { $0 + "\"" } ?? ""))
             return last(kinds, in: traces, files: files) { key == nil || pattern.occurs(in: $0) }
         }

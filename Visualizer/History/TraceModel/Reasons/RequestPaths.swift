@@ -20,7 +20,7 @@
 // belong to this request.
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap. A step that is not in the trace is nil.
-// READ NEXT  Applied.swift
+// READ NEXT  EntryFates.swift
 
 package import Identifiers
 package import Trace
@@ -174,6 +174,12 @@ extension CausalHistory {
         if let entry = path.applied.map(appliedEntry) {
             (path.comparisons, path.compared) = (entry.comparisons, entry.decision)
         }
+        findQuorum(&path)
+        return path
+    }
+
+    /// Finds what the followers did, and which copies of the entry the commit counted.
+    func findQuorum(_ path: inout WritePath) {
         if path.index != .zero { findFollowers(&path) }
         if let committed = path.committed {
             // The last event before the commit that could have completed the quorum.
@@ -182,7 +188,6 @@ extension CausalHistory {
             path.holders = path.synced.map { $0 < committed } == true ? [lanes[path.lane].member] : []
             path.holders += path.followers.filter { $0.replyReceived ?? committed < committed }.map(\.member)
         }
-        return path
     }
 
     private func walkWrite(_ path: inout WritePath, _ number: EventSequence) {

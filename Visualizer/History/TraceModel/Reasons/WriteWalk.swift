@@ -140,7 +140,7 @@ extension WritePath {
 
 extension EntriesAppended {
     /// The term of one of these entries. Nil if the index is not among them.
-    fileprivate func term(at index: LogIndex) -> Term? {
+    func term(at index: LogIndex) -> Term? {
         let position = index.rawValue &- first.rawValue
         return position < UInt64(entries.count) ? entries[Int(position)].term : nil
     }

@@ -1,0 +1,90 @@
+// PlainPicturesTests.swift: the default pictures are true, and fit one screen and one slide.
+//
+// All episodes of random simulated runs are drawn, and compared with what the simulator knows, as in ClaimTests.swift.
+// test_true_pictures.py does the same for real playgrounds, and measures the rendered slides.
+
+import Diagrams
+import Foundation
+import RawClient
+import Simulation
+import Testing
+import TraceModel
+
+@Suite("Plain pictures")
+struct PlainPicturesTests {
+    private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 3
+
+    @Test("the scenarios match the golden file")
+    func scenarios() throws {
+        var all = ""
+        let extras: [(String, PictureKind?)] = [
+            ("replication", .write), ("minority-leader", .write), ("replication", .mvcc),
+        ]
+        for (name, kind) in KnownScenario.all.map({ ($0.name, PictureKind(rawValue: $0.picture)) }) + extras {
+            let picture = try #require(kind).drawPlain(
+                PictureRequest(Played.history(try Played.records(name))), width: 100)
+            #expect(Self.excesses(of: picture) == [], "\(name)")
+            all += "==== \(name)\n\(picture.text.plain)\n"
+        }
+        try Played.expectGolden(all, "plain-pictures.txt")
+    }
+
+    @Test("the episodes of a random run are true, and within the limits", .needsOptimizer, arguments: 1...seeds)
+    func random(seed: UInt64) throws {
+        let run = ObservedRun(seed: seed)
+        var stated: Set<String> = []
+        for records in [run.records, run.cutTraces(seed: seed)] {
+            var request = PictureRequest(Played.history(records, isComplete: false))
+            let judge = Judge(run: run, history: request.history)
+            for kind in [PictureKind.election, .replication, .write, .read, .mvcc] {
+                let episodes: [Int?] =
+                    kind == .mvcc ? [] : kind == .write || kind == .read ? [9, 40, 70] : [1, 2, 3, 4]
+                for episode in [nil] + episodes {
+                    request.episode = episode
+                    guard let picture = try? kind.drawPlain(request, width: 80) else { break }
+                    let wrong = picture.claims.filter { !judge.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
+                    if !wrong.isEmpty { Issue.record("\(wrong) in\n\(picture.text.plain)") }
+                    stated.formUnion(picture.claims.map(Judge.name))
+                }
+            }
+        }
+        #expect(stated.isSuperset(of: ["elected", "known"]), "\(stated)")
+    }
+
+    @Test("a detailed picture exceeds the limits")
+    func planted() throws { #expect(Self.excesses(of: try Played.picture("minority-leader")).count >= 3) }
+
+    private static func excesses(of picture: Picture) -> [String] {
+        let lines = picture.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
+        let size = extent(of: picture.canvas.dot)
+        let limits = [
+            ("columns", lines.map { TextPage.columns($0) }.max() ?? 0, 80), ("lines", lines.count, 46),
+            ("pixels wide", size.width, 1280), ("pixels high", size.height, 720),
+        ]
+        return limits.filter { $0.1 > $0.2 }.map { "\($0.1) \($0.0)" }
+    }
+
+    /// In pixels, with the border.
+    private static func extent(of dot: String) -> (width: Int, height: Int) {
+        var (right, bottom) = (0.0, 0.0)
+        for line in dot.split(separator: "\n") where line.contains("pos=") {
+            let numbers = line.split { !$0.isNumber && $0 != "." }.dropFirst().prefix(4).compactMap { Double($0) }
+            (right, bottom) = (max(right, numbers[0] + 36 * numbers[2]), max(bottom, numbers[1] + 36 * numbers[3]))
+        }
+        return (Int(2 * (right + 36)), Int(2 * (bottom + 36)))
+    }
+
+    @Test("a term has the same colour in the pictures as on the stage, whose colours the replay uses")
+    func colors() throws {
+        var top = URL(fileURLWithPath: #filePath)
+        for _ in 0..<4 { top.deleteLastPathComponent() }
+        let style = try String(
+            contentsOf: top.appendingPathComponent("Visualizer/Page/ReplayPage/Ring.css"), encoding: .utf8)
+        for (name, term) in [("soft", 1), ("hue0", 2), ("hue1", 3), ("hue2", 4), ("hue3", 5), ("hue0", 6)]
+            as [(String, UInt64)]
+        {
+            #expect(
+                style.contains("--\(name): light-dark(\(Palette.line(ofTerm: term).hex.lowercased()),"), "term \(term)")
+        }
+    }
+}

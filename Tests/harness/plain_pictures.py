@@ -1,0 +1,33 @@
+"""plain_pictures.py: whether a default picture fits one screen and one slide, measured on what a user gets."""
+import html
+import itertools
+import re
+import struct
+
+
+def _texts(svg):
+    """The words, the size of the letters, and the left, top, right and bottom edge of each text."""
+    for attributes, words in re.findall(r"<text ([^>]*)>([^<]*)</text>", svg):
+        values = dict(re.findall(r'([\w-]+)="([^"]*)"', attributes))
+        if "textLength" in values:
+            x, y, width, size = (float(values[name]) for name in ("x", "y", "textLength", "font-size"))
+            left = x - width / 2 * (values["text-anchor"] == "middle")
+            yield html.unescape(words), size, (left, y - 0.72 * size, left + width, y + 0.2 * size)
+
+
+def excesses(text, svg, png):
+    """What is wrong with the three forms of one picture."""
+    lines, texts = text.splitlines(), list(_texts(svg))
+    found = [f"{len(line)} columns: {line}" for line in lines if len(line) > 80]
+    found += [f"{len(lines)} lines"] * (len(lines) > 46) + ["a word is shortened"] * ("…" in text + svg)
+    found += ["the steps have no numbers"] * (not re.search(r"(?m)^1  ", text) or len(texts) < 5)
+    if (pixels := struct.unpack(">II", png[16:24])) != (1280, 720):
+        found.append(f"{pixels} pixels")
+    # A point is two pixels.
+    found += [f"`{words}` has {2 * size} pixels" for words, size, _ in texts if size < 7]
+    for (one, _, a), (other, _, b) in itertools.combinations(texts, 2):
+        if max(a[0], b[0]) < min(a[2], b[2]) and max(a[1], b[1]) < min(a[3], b[3]):
+            found.append(f"`{one}` overlaps `{other}`")
+    # The forms have different widths, so they would not cut a word at the same letter.
+    slide = re.findall(r"[a-z]+", " ".join(words for words, _, _ in texts).split("Each leader's term")[0].split("Dashed box")[0].lower())
+    return found + [f"`{word}` is cut" for word in set(slide) ^ set(re.findall(r"[a-z]+", text.split("More:")[0].lower()))]

@@ -1,0 +1,59 @@
+// EntryFates.swift: what became of the entry of a write beyond the member that received the request.
+//
+// A follower forwards a write, and learns its index only when it applies the entry. With that index, the write can be
+// followed through the leader, too.
+//
+// READ NEXT  Applied.swift
+
+package import Identifiers
+import Trace
+
+extension CausalHistory {
+    /// A forwarded write as its leader saw it, from the append to the apply. Nil if the write was not forwarded, or if the
+    /// traces do not show its entry or its leader.
+    package func leaderPath(of forwarded: WritePath) -> WritePath? {
+        guard forwarded.index == .zero, let entry = payload(EntryApplied.self, at: forwarded.applied) else {
+            return nil
+        }
+        let leads = { (event: Int) in
+            payload(RoleChanged.self, at: event).map { $0.role == .leader && $0.term == entry.term } ?? false
+        }
+        guard let lane = lanes.firstIndex(where: { !$0.isInferred && $0.events.contains(where: leads) }),
+            let appended = lanes[lane].events.first(where: {
+                payload(EntriesAppended.self, at: $0)?.term(at: entry.index) == entry.term
+            })
+        else { return nil }
+        var path = WritePath(lane: lane, received: appended, request: forwarded.request)
+        (path.proposed, path.appended, path.index, path.term) = (appended, appended, entry.index, entry.term)
+        var walk = WriteWalk(path, .none)
+        for event in (appended..<lanes[lane].events.upperBound).dropFirst().prefix(20_000) {
+            if let facts = factsOfRequest(at: event) { walk.process(facts, at: event) }
+        }
+        path = walk.path
+        path.flushed = path.applied
+        findQuorum(&path)
+        return path
+    }
+
+    /// Whether the leader that created the entry committed it. Only then are `holders` its quorum.
+    package func isCommittedByItsLeader(_ path: WritePath) -> Bool {
+        payload(CommitAdvanced.self, at: path.committed)?.term == path.term
+    }
+
+    /// The term of the entry that any member has applied at an index. No other entry can ever take effect there.
+    package func appliedTerm(at index: LogIndex) -> Term? {
+        payload(EntryApplied.self, at: (0..<count).first { payload(EntryApplied.self, at: $0)?.index == index })?.term
+    }
+
+    /// The highest entry that a member acknowledged in messages which its own trace lacks, because it was killed.
+    package func lastEntry(acknowledgedBy member: MemberID) -> LogIndex {
+        unsent.filter { $0.from == member && $0.type == .appResp && !$0.reject }.map(\.index).max() ?? .zero
+    }
+}
+
+extension WritePath {
+    /// The members of which the leader learned that they have the entry on disk.
+    package func knownCopies(leader: MemberID) -> [MemberID] {
+        (synced == nil ? [] : [leader]) + followers.filter { $0.replyReceived != nil }.map(\.member)
+    }
+}
