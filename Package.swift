@@ -107,6 +107,12 @@ let stateMachine: [Target] = [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "Leases", "MVCC",
             "Membership", "Protobuf", "RaftMessages", "Trace", "Work",
         ], path: "Sources/StateMachine/StateMachine"),
+    .target(
+        name: "Salvage",
+        dependencies: [
+            "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "MemberStorage",
+            "Membership", "Protobuf", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
+        ], path: "Sources/StateMachine/Salvage", swiftSettings: small),
 ]
 
 let member: [Target] = [
@@ -238,9 +244,10 @@ let commands: [Target] = [
     .target(
         name: "OfflineData",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "CommandTree", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
-            "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "TLS",
-            "Work", "WriteAheadLog",
+            "Backend", "BoltFile", "Bytes", "CommandTree", "Crypt", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
+            "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
+            "Salvage",
+            "TLS", "Work", "WriteAheadLog",
         ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
@@ -500,6 +507,13 @@ let tests: [Target] = [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
             "Protobuf", "RaftMessages", "StateMachine", "Trace", "Work",
         ], path: "Tests/StateMachine/StateMachineTests"),
+    .testTarget(
+        name: "SalvageTests",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "MVCC", "Member", "MemberStorage",
+            "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Salvage", "Simulation", "StateMachine",
+            "WriteAheadLog",
+        ], path: "Tests/StateMachine/SalvageTests"),
     .testTarget(
         name: "MemberTests",
         dependencies: [

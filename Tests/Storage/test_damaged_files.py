@@ -104,11 +104,10 @@ def test_a_hole_among_acknowledged_writes_is_refused(kind):
     assert code == 1 and 'put "key050"' in text and "(hole-in-synced-part)" in text, f"wal dump: {text[-600:]}"
     code, text = etcdutl("recover", server.directory)
     assert code == 1 and "is damaged" in text and "Start " not in text, f"recover: {text}"
-    code, restored = etcdutl(*shlex.split(text.splitlines()[-1])[1:])
-    assert code == 0, f"the advice does not work: {restored}"
-    directory = os.path.join(work_directory(), "restored.etcd")
-    survivor = Server("ours", directory).start()
-    assert key_count(survivor) == 1, "the restored member lacks the key of the database"
+    code, report = etcdutl(*shlex.split(text.splitlines()[-1])[1:])
+    assert code == 6 and "Lost: entr" in report, f"the advice does not work: {report}"
+    survivor = Server("ours", os.path.join(work_directory(), "salvaged.etcd")).start()
+    assert 94 <= key_count(survivor) < 100, "the salvaged member lacks more keys than the sector had"
 
 
 def test_a_refused_start_changes_no_file():

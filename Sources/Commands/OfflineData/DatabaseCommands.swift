@@ -20,6 +20,7 @@ internal import GoText
 internal import Identifiers
 internal import MVCC
 internal import Protobuf
+internal import WriteAheadLog
 
 extension Command {
     package static let database = Command(
@@ -135,8 +136,26 @@ extension SavedDatabase {
     }
 
     fileprivate func checkEverything(_ output: inout Printout) throws {
-        let store = try checkedStore()
+        let store: Store
+        do { store = try checkedStore() } catch {
+            throw CommandFailure((error as? CommandFailure)?.message ?? "\(error)", hint: Self.adviceForDamage)
+        }
         let compaction = store.compacted > .zero ? "compacted up to \(store.compacted)" : "not compacted"
         output.line("No problems. \(store.keyCount) keys, revision \(store.revision), \(compaction).")
+        try warnAboutZeros(&output)
+    }
+
+    /// A long value continues over pages without a header, so no check can be sure that one of them is lost.
+    private func warnAboutZeros(_ output: inout Printout) throws {
+        let (name, size) = (BackendBucket.key.name, version.meta.pageSize / 2)
+        guard let tree = try version.root.bucket(name.view) else { return }
+        var found: [String] = []
+        try forEach(in: tree) { entry in
+            let starts = stride(from: 0, through: entry.value.count - size, by: size)
+            if starts.contains(where: { entry.value[$0..<$0 + size].isAllZero }) { found.append(Self.describe(entry)) }
+        }
+        guard let first = found.first else { return }
+        output.line("But long runs of zeros are in \(found.count) of the values, such as: \(first)")
+        output.line("If no client has written them, pages are lost. \(Self.adviceForDamage)")
     }
 }

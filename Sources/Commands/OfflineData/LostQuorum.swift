@@ -14,7 +14,7 @@
 //
 // This command changes nothing. It prints the commands with which to continue.
 //
-// READ NEXT  StartCommand.swift
+// READ NEXT  SalvageCommand.swift
 
 internal import Backend
 internal import Bytes
@@ -57,16 +57,14 @@ extension Command {
 
 /// A database without damage to its structure. (Its pages have no checksums, so a changed value would not show.)
 private struct CheckedDatabase {
-    let path: String
     var applied = AppliedState()
     /// The newest revision, which may lack the last entries of the log.
     var revision = Revision.zero
 
     /// A missing database counts as an empty one, because a start creates it and fills it from the log.
-    init(missingAt path: String) { self.path = path }
+    init() {}
 
     init(_ path: String) throws {
-        self.path = path
         guard try FileSystem().status(of: path)?.size ?? 0 > 0 else { return }
         let saved = try SavedDatabase(path)
         revision = try saved.checkedStore().revision
@@ -114,8 +112,10 @@ private struct LostQuorum {
     private var damaged: [(directory: String, reason: String)] = []
     /// The damaged databases whose logs still contain every entry.
     private var replaceable: [String] = []
-    /// The newest database among those of the damaged directories.
-    private var spareDatabase: CheckedDatabase?
+    /// The last entry that the database of a damaged directory contains.
+    private var lastInDamaged = LogIndex.zero
+    /// All directories, also those of the logs.
+    private var sources: [String] = []
 
     mutating func examine(_ directory: String, log: String?) throws(CommandFailure) {
         let path = joinPath(directory, "member/snap/db")
@@ -124,19 +124,20 @@ private struct LostQuorum {
             _ = try StoppedMember.log(of: directory, elsewhere: log)
         }
         if FileSystem().contains(path) { try attempt { _ = try SavedDatabase.lock(path) } }
+        sources += [directory] + (log.map { [$0] } ?? [])
         var database: CheckedDatabase?
         do {
             database = try CheckedDatabase(path)
             members.append(try RemainingMember(directory, log: log, database!))
         } catch {
-            let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase(missingAt: path))) != nil
+            let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase())) != nil
             if database == nil, isLogComplete { replaceable.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
             // The rest of the error is advice for an operator who has a working cluster.
             let reason = "\(error)".split(separator: ". ").first ?? ""
             damaged.append((directory, database == nil ? details : "\(reason)."))
-            if database?.applied.index ?? .zero > spareDatabase?.applied.index ?? .zero { spareDatabase = database }
+            lastInDamaged = max(lastInDamaged, database?.applied.index ?? .zero)
         }
         members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
         for member in members where member.cluster.clusterID != members[0].cluster.clusterID {
@@ -166,7 +167,7 @@ private struct LostQuorum {
             for path in replaceable { output.line("     " + commandLine(["mv", "-n", path, path + ".broken"])) }
             return
         }
-        guard let newest = members.first else { return writeRestore(to: &output) }
+        guard let newest = members.first else { return writeSalvage(to: &output) }
         let voters = newest.cluster.voters
         let present = Set(members.map(\.cluster.ownID)).intersection(voters).count
         let state = damaged.isEmpty ? "here" : "intact"
@@ -178,28 +179,25 @@ private struct LostQuorum {
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
             return output.line("\(majority) has every confirmed write. Start \(them)\(rest).")
         }
-        guard newest.last.index >= spareDatabase?.applied.index ?? .zero else { return writeRestore(to: &output) }
+        guard newest.last.index >= lastInDamaged else { return writeSalvage(to: &output) }
         writeForcedStart(of: newest, to: &output)
     }
 
     /// For the case that no intact log reaches as far as the database of a damaged directory.
-    private func writeRestore(to output: inout Printout) {
-        guard let spareDatabase else {
-            return output.line("If no other member can come back, restore a backup: etcdutl snapshot restore --help")
-        }
-        let last = spareDatabase.applied.index
+    private func writeSalvage(to output: inout Printout) {
         output.line(
-            "If no other member can come back, continue with the newest database, which contains entry \(last).")
-        output.line("Writes after that entry are lost, if there were any, unless you have a newer backup.")
-        output.line("This command changes no existing file. Add the flags for the members, as for any backup:")
-        let restore = ["etcdutl", "snapshot", "restore", spareDatabase.path, "--data-dir", "restored.etcd"]
-        output.line("     " + commandLine(restore))
+            "If no other member can come back, get the data out of the damaged files. Add your newest backup to")
+        output.line("the directories, if you have one. This changes no existing file, and reports what is lost:")
+        output.line("     " + commandLine(["etcdutl", "salvage"] + sources + ["--data-dir", "salvaged.etcd"]))
     }
 
     private func writeForcedStart(of newest: RemainingMember, to output: inout Printout) {
         let kind = damaged.isEmpty ? "log" : "intact log"
         output.line("If the others cannot come back, continue with \(newest.directory), which has the newest \(kind).")
         output.line("Writes after entry \(newest.last.index) are lost, if there were any.")
+        if !damaged.isEmpty {
+            output.line("A damaged log may have later ones, which `etcdutl salvage` can get out of it.")
+        }
         output.line()
         output.line("1. Keep a copy:")
         let source = [newest.directory] + (newest.log.map { ["--wal-dir", $0] } ?? [])

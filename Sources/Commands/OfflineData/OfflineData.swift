@@ -6,6 +6,8 @@
 //     saved snapshot ------+
 //                          +--> SavedDatabase --> status             is this file complete? what does it contain?
 //     member/snap/db ------+                  --> Restore            a data directory for a new cluster
+//                                                    ^
+//     damaged directories ----> the module Salvage --+
 //
 // The formats are those of etcd, so the files can come from etcd 3.0 to 3.7. The result keeps their version, or has
 // 3.5 if they are older.

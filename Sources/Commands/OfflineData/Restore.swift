@@ -21,7 +21,7 @@
 //
 // READ NEXT  SnapshotCommands.swift
 
-package import Backend
+internal import Backend
 internal import BoltFile
 internal import Bytes
 package import CommandTree
@@ -29,7 +29,7 @@ internal import Disk
 internal import Files
 internal import Identifiers
 internal import MVCC
-package import MemberStorage
+internal import MemberStorage
 internal import Membership
 internal import Raft
 internal import RaftMessages
@@ -52,6 +52,8 @@ package struct Restore {
     package var revisionBump: Int64 = 0
     /// How much of the address space to reserve for the database, if that is more than it needs now.
     package var reservedBytes = 0
+    /// The revision to go back to (SalvageCommand.swift).
+    var lastRevision: Revision?
 
     private let disk = FileSystem()
 
@@ -61,14 +63,21 @@ package struct Restore {
     }
 
     package func run() throws(CommandFailure) -> RestoredMember {
-        let (own, bootstrap) = try checkMembers()
-        try checkIsEmpty(directory, "data-dir")
-        if let logDirectory { try checkIsEmpty(logDirectory, "wal-dir") }
+        try checkDirectories()
         let saved = try SavedDatabase(source)
         if !skipsHashCheck { try saved.verify() }
+        return try run(reserving: saved.version.byteCount + 1 << 30) { path in
+            try copy(saved, to: path)
+            return try saved.revision()
+        }
+    }
+
+    /// `fill` creates the database at a path, and returns its revision.
+    func run(reserving bytes: Int, _ fill: (String) throws -> Revision) throws(CommandFailure) -> RestoredMember {
+        let (own, bootstrap) = try checkMembers()
         let created = [directory, logDirectory].compactMap { $0.flatMap(firstMissing) }
         do throws(CommandFailure) {
-            return try attempt { try create(from: saved, bootstrap, own) }
+            return try attempt { try create(bootstrap, own, reserving: bytes, fill) }
         } catch {
             removeParts()
             for path in created where disk.contains(path) { try? disk.removeTree(path) }
@@ -89,7 +98,14 @@ package struct Restore {
 
     // MARK: Checks
 
-    private func checkMembers() throws(CommandFailure) -> (Bootstrap.InitialMember, Bootstrap) {
+    /// Also checks the members, so that a mistake in the flags shows before any long work.
+    func checkDirectories() throws(CommandFailure) {
+        _ = try checkMembers()
+        try checkIsEmpty(directory, "data-dir")
+        if let logDirectory { try checkIsEmpty(logDirectory, "wal-dir") }
+    }
+
+    func checkMembers() throws(CommandFailure) -> (Bootstrap.InitialMember, Bootstrap) {
         do throws(InitialMembersError) {
             let members = try Bootstrap.InitialMember.list(cluster)
             let own = try Bootstrap.InitialMember.find(name, in: members)
@@ -134,17 +150,16 @@ package struct Restore {
     /// of its own. The database comes first: a server does not start if only the log is missing, but with a log that
     /// has no database, it would start as an empty cluster.
     private func create(
-        from saved: SavedDatabase, _ bootstrap: Bootstrap, _ own: Bootstrap.InitialMember
+        _ bootstrap: Bootstrap, _ own: Bootstrap.InitialMember, reserving bytes: Int,
+        _ fill: (String) throws -> Revision
     ) throws -> RestoredMember {
         // An earlier restore may have been interrupted.
         if let stagedLog, disk.contains(stagedLog) { try disk.removeTree(stagedLog) }
-        let files = DataDirectory(
-            staging, logDirectory: stagedLog, on: disk,
-            reserving: max(saved.version.byteCount + 1 << 30, reservedBytes))
+        let files = DataDirectory(staging, logDirectory: stagedLog, on: disk, reserving: max(bytes, reservedBytes))
         try files.prepare()
-        try copy(saved, to: joinPath(staging, "member/snap/db"))
+        let revision = try fill(joinPath(staging, "member/snap/db"))
         let database = try files.openDatabase().get()
-        let restored = try adopt(database, at: saved.revision(), for: bootstrap, own)
+        let restored = try adopt(database, at: revision, for: bootstrap, own)
         try writeLog(in: files, database, bootstrap)
         let member = joinPath(directory, "member")
         if disk.contains(member) {
@@ -226,13 +241,4 @@ package struct Restore {
 /// A directory next to another one, with a longer name. Shells complete the name of a directory with a slash.
 package func sibling(of directory: String, _ ending: String) -> String {
     String(directory.reversed().drop { $0 == "/" }.reversed()) + ending
-}
-
-extension DatabaseFile {
-    /// Writes all changes, and waits until they are on disk.
-    package func commit(_ backend: inout Backend) throws {
-        guard let batch = try backend.commit() else { return }
-        for step in CommitStep.allCases { try execute(step, of: batch) }
-        backend.becameDurable(batch.transaction)
-    }
 }

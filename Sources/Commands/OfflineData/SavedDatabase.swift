@@ -30,6 +30,10 @@ package struct SavedDatabase {
     /// The checksum at the end. Nil for a file that was copied from a data directory.
     private let digest: ByteSlice?
 
+    static let adviceForDamage =
+        "If the cluster has a healthy majority, replace this member. Otherwise, `etcdutl salvage` gets back what the "
+        + "file and the log still contain."
+
     package init(_ path: String) throws(CommandFailure) {
         self.path = path
         let disk = FileSystem()
@@ -48,7 +52,10 @@ package struct SavedDatabase {
         digest = hasDigest ? ByteSlice(copying: mapping[length..<status.size]) : nil
         do throws(BoltError) {
             version = try FrozenVersion(mapping: mapping[0..<length], fileLength: length)
-        } catch { throw CommandFailure("invalid database", hint: Self.explanation(of: path) ?? "\(path), \(error)") }
+        } catch {
+            throw CommandFailure(
+                "invalid database", hint: Self.explanation(of: path) ?? "\(path), \(error).\n\(Self.adviceForDamage)")
+        }
     }
 
     /// Opens the file for reading. Throws if a server uses it.

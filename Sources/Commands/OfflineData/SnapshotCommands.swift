@@ -26,34 +26,38 @@ extension Command {
         Printout.write { status.write(to: &$0, as: invocation.format) }
     }
 
+    static let restoreFlags = [
+        Flag("data-dir", .text, "the directory to create"),
+        Flag("wal-dir", .text, "another directory for the log"),
+        Flag("name", .text, initial: "default", "the name of this member"),
+        Flag(
+            "initial-cluster", .text, initial: "default=http://localhost:2380",
+            "all members of the new cluster, as NAME=URL,NAME=URL"),
+        Flag(
+            "initial-cluster-token", .text, initial: "etcd-cluster",
+            "any word that no other cluster with these members has used"),
+        Flag(
+            "initial-advertise-peer-urls", .list,
+            "the URLs of this member for the others (default: those in --initial-cluster)"),
+        Flag("skip-hash-check", "do not check whether the file is complete"),
+        Flag("bump-revision", .integer, "how much to raise the revision, so that no client has seen a later one"),
+        Flag("mark-compacted", "tell watchers to start again; required for --bump-revision"),
+        Flag("initial-memory-map-size", .integer, "how much address space to reserve for the database, in bytes"),
+        Flag("until-revision", .integer, "go back to the keys as they were at this revision"),
+    ]
+
     package static let snapshotRestore = Command(
         "restore", taking: "<filename>", "Creates the data directory of a new cluster's member from a snapshot",
-        flags: [
-            Flag("data-dir", .text, "the directory to create"),
-            Flag("wal-dir", .text, "another directory for the log"),
-            Flag("name", .text, initial: "default", "the name of this member"),
-            Flag(
-                "initial-cluster", .text, initial: "default=http://localhost:2380",
-                "all members of the new cluster, as NAME=URL,NAME=URL"),
-            Flag(
-                "initial-cluster-token", .text, initial: "etcd-cluster",
-                "any word that no other cluster with these members has used"),
-            Flag(
-                "initial-advertise-peer-urls", .list,
-                "the URLs of this member for the others (default: those in --initial-cluster)"),
-            Flag("skip-hash-check", "do not check whether the file is complete"),
-            Flag("bump-revision", .integer, "how much to raise the revision, so that no client has seen a later one"),
-            Flag("mark-compacted", "tell watchers to start again; required for --bump-revision"),
-            Flag("initial-memory-map-size", .integer, "how much address space to reserve for the database, in bytes"),
-        ], formats: OutputFormat.ofEtcd,
+        flags: restoreFlags, formats: OutputFormat.ofEtcd,
         example: "etcdutl snapshot restore backup.db --data-dir restored.etcd",
         details: """
             The file is a saved snapshot, or the file member/snap/db of a member that is not running.
             To restore several members, run this once per member with the same file and the same --initial-cluster.
             """
     ) { (invocation) throws(CommandFailure) in
-        let restored = try Restore(invocation).run()
-        StandardStream.error.write(restored.report)
+        let restore = try Restore(invocation)
+        if let revision = restore.lastRevision { return try restore.goBack(to: revision) }
+        StandardStream.error.write(try restore.run().report)
     }
 }
 
@@ -88,16 +92,20 @@ extension Restore {
             throw CommandFailure("snapshot restore requires exactly one argument", .arguments)
         }
         let bump = invocation.integer("bump-revision")
-        guard bump >= 0 else { throw CommandFailure("--bump-revision cannot be negative", .arguments) }
-        guard (bump > 0) == invocation.isOn("mark-compacted") else {
+        guard bump < 0 || (bump > 0) == invocation.isOn("mark-compacted") else {
             throw CommandFailure(
                 bump > 0
                     ? "--mark-compacted required if --revision-bump > 0" : "--mark-compacted requires --bump-revision",
                 .arguments)
         }
         // As in the original tools, --data-dir has a default in etcdctl, and is required in etcdutl.
-        let isOptional = invocation.tool.name == "etcdctl"
-        guard isOptional || !invocation["data-dir"].isEmpty else {
+        try self.init(flagsOf: invocation, needsDirectory: invocation.tool.name != "etcdctl")
+    }
+
+    init(flagsOf invocation: Invocation, needsDirectory: Bool) throws(CommandFailure) {
+        let bump = invocation.integer("bump-revision")
+        guard bump >= 0 else { throw CommandFailure("--bump-revision cannot be negative", .arguments) }
+        guard !needsDirectory || !invocation["data-dir"].isEmpty else {
             throw CommandFailure("required flag(s) \"data-dir\" not set", hint: "For example: --data-dir restored.etcd")
         }
         let directory = invocation["data-dir"]
@@ -118,6 +126,12 @@ extension Restore {
             throw CommandFailure("--initial-memory-map-size must be between 0 and 2^46", .arguments)
         }
         reservedBytes = Int(reserved)
+        guard invocation.isGiven("until-revision") else { return }
+        let last = invocation.integer("until-revision")
+        guard 1..<(1 << 61) ~= last else {
+            throw CommandFailure("--until-revision must be a revision, 1 or higher", .arguments)
+        }
+        lastRevision = Revision(rawValue: last)
     }
 }
 

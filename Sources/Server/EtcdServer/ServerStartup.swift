@@ -243,7 +243,11 @@ extension EtcdServer {
             let isDatabase =
                 error is BoltError || error is BackendError || (error as? StorageError)?.isInDatabase == true
             let location = isDatabase ? joinPath(settings.directory, "member/snap/db: ") : ""
-            throw StartFailure("\(location)\(error)")
+            // Each error about damage advises to replace the member, which needs healthy others.
+            let isDamage = isDatabase || ["add it again", "from a snapshot"].contains(where: "\(error)".contains)
+            let lastResort = " If no healthy member is left, `etcdutl salvage` gets back what the files still contain."
+            let text = "\(location)\(error)"
+            throw StartFailure(isDamage ? text + (text.hasSuffix(".") ? "" : ".") + lastResort : text)
         }
     }
 

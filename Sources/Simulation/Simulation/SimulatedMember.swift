@@ -86,7 +86,7 @@ package final class SimulatedMember {
     /// Nil while the process is down.
     var member: Member?
     /// The disk, which survives crashes of the process.
-    var disk: SimulatedDisk
+    package internal(set) var disk: SimulatedDisk
     /// The speed of this member's clock: 1000 is exact, and 1250 is 25% too fast.
     package internal(set) var ticksPerMille = 1000
     /// The range for the duration of a sync, in milliseconds.

@@ -104,6 +104,13 @@ package enum CommitStep: CaseIterable, Sendable {
 }
 
 extension DatabaseFile {
+    /// Writes all changes, and waits until they are on disk. For tools, which have nothing else to do meanwhile.
+    package func commit(_ backend: inout Backend) throws {
+        guard let batch = try backend.commit() else { return }
+        for step in CommitStep.allCases { try execute(step, of: batch) }
+        backend.becameDurable(batch.transaction)
+    }
+
     /// Executes one step of a commit. The batch is durable after the last one. Commits must not overlap.
     package func execute(_ step: CommitStep, of batch: PageBatch) throws(StorageError) {
         switch step {

@@ -85,7 +85,7 @@ package enum Frame {
 
 extension ByteView {
     /// Whether every byte is zero: the first one is, and each of the others is equal to the one before it.
-    var isAllZero: Bool { isEmpty || self[0] == 0 && dropFirst(1) == prefix(count - 1) }
+    package var isAllZero: Bool { isEmpty || self[0] == 0 && dropFirst(1) == prefix(count - 1) }
 }
 
 extension ByteBuffer {

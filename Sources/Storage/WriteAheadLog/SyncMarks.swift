@@ -20,9 +20,9 @@
 // READ NEXT LogReader.swift.
 // SHOWN BY  SyncMarkTests, CrashTests (no crash looks like damage), DamagedLogTests (no damage looks like a crash).
 
-internal import Bytes
+package import Bytes
 internal import Disk
-internal import RaftMessages
+package import RaftMessages
 
 extension ByteBuffer {
     /// Appends the mark that will be at `offset` in a file whose first `synced` bytes are durable.
@@ -89,26 +89,29 @@ private struct ProofSearch {
 }
 
 /// The beginning of a frame whose length word agrees with the fields of its record. Other bytes rarely look like that.
-private struct FrameHead {
+package struct FrameHead {
     /// Enough for any head, and for a whole sync mark.
     static let longestBytes = 64
 
-    let type: RecordType
-    let frameBytes: Int
-    /// The first bytes of the record's data.
-    let data: ByteView
+    package let type: RecordType
+    /// As stored in the record.
+    package let checksum: UInt32
+    package let frameBytes: Int
+    /// As much of the record's data as `bytes` contains.
+    package let data: ByteView
 
-    init?(_ bytes: ByteView) {
+    package init?(_ bytes: ByteView) {
         guard bytes.count > Frame.wordBytes else { return nil }
         var record = ByteCursor(bytes.dropFirst(Frame.wordBytes))
         guard (try? record.readByte()) == 0x08, let number = try? record.readByte(),
             let type = RecordType.named.first(where: { $0.rawValue == number }),
-            (try? record.readByte()) == 0x10, (try? record.readVarint()) != nil,
+            (try? record.readByte()) == 0x10, let checksum = try? record.readVarint(),
             (try? record.readByte()) == 0x1A, let length = try? record.readVarint(), length < 1 << 30
         else { return nil }
         let recordBytes = record.position + Int(length)
         guard bytes.littleEndian(at: 0) == Frame.lengthWord(recordBytes: recordBytes) else { return nil }
         self.type = type
+        self.checksum = UInt32(truncatingIfNeeded: checksum)
         frameBytes = Frame.wordBytes + recordBytes + Frame.paddingBytes(after: recordBytes)
         data = record.rest.prefix(min(record.remaining, Int(length)))
     }

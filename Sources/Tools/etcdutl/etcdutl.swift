@@ -5,6 +5,7 @@
 //     snapshot status|restore|diff     backups
 //     snapshot object                  one object of Kubernetes from a backup
 //     recover, backup                  what to do after members were lost
+//     salvage                          data back from damaged files, or from an earlier revision
 //     defrag, migrate, hashkv          maintenance
 //     check v2store                    whether later versions can read a directory
 //     wal dump, db                     what is in the files
@@ -33,7 +34,7 @@ enum Etcdutl {
             Command(
                 group: "snapshot", "Checks, restores and compares snapshots",
                 [.snapshotStatus, .snapshotRestore, .snapshotDiff, .snapshotObject]),
-            .recover, .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
+            .recover, .salvage, .backup(withV3: true).removed(in: "3.6", use: "etcdctl snapshot save"),
             .defragment(online: OnlineCommands.defragment), .migrate(importOldStore: V2Commands.importOldStore),
             .hashKeys,
             Command(group: "wal", "Shows the log of a member", [.dumpLog]), .database,

@@ -13,6 +13,7 @@
 //
 // READ NEXT  Placeholders.swift
 
+import Catalogue
 import Evidence
 
 enum Remedy {
@@ -50,6 +51,16 @@ extension Diagnosis {
                 + "This finds out, and then names the step:",
             (["$ visualizer explain"] + sources).joined(separator: " ")
                 + " --endpoints=\(allEndpoints?.asShellWord ?? "URLS-OF-ALL-MEMBERS")",
+        ] + lastResort(for: finding)
+    }
+
+    /// For damaged files, if nothing shows a healthy majority that could replace them.
+    private func lastResort(for finding: Finding) -> [String] {
+        let damage = ["log-missing", "log-damaged", "database-old", "database-damaged"]
+        guard damage.contains(finding.entry?.name ?? ""), roster.healthy.count < 2 else { return [] }
+        return [
+            "If no healthy member is left, this shows what the files still contain. It changes nothing:",
+            "$ etcdutl salvage DATA-DIR --dry-run".filled(with: Placeholders(diagnosis: self, finding: finding).value),
         ]
     }
 

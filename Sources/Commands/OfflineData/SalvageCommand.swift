@@ -1,0 +1,246 @@
+// SalvageCommand.swift: `salvage`, which makes a new data directory from whatever is left of old ones.
+//
+// The module Salvage does the work. This file finds the files of the sources, maps them into memory, and passes the
+// result to `Restore`. `snapshot restore --until-revision` takes the same way with one source.
+//
+// The sources are opened only for reading. The temporary databases are on the disk of the new directory, and have no
+// names, so nothing remains of them however the command ends.
+//
+// READ NEXT  SalvageReport.swift
+
+internal import Bytes
+package import CommandTree
+internal import Crypt
+internal import Disk
+internal import Files
+internal import Identifiers
+internal import MemberStorage
+internal import Membership
+internal import Salvage
+internal import TLS
+
+extension Command {
+    package static let salvage = Command(
+        "salvage", taking: "<source>...", "Creates a data directory from damaged ones, or from an earlier revision",
+        flags: restoreFlags + [
+            Flag("dry-run", "only print what would come back"),
+            Flag("list-all", "list all keys in the report, not only the first ones"),
+            Flag("history", .text, "only print the changes of the keys with this prefix, to choose --until-revision"),
+        ], formats: [.simple], example: "etcdutl salvage /var/lib/etcd backup.db --data-dir salvaged.etcd",
+        details: """
+            Use it if no healthy member is left. A source is a data directory, a directory with a log, a single file of
+            one of these, or a saved snapshot. Give it all that you have. It changes none of them.
+            The revision is raised by 1000000000 unless --bump-revision is given, and is always marked as compacted.
+            The exit code is 0 if no loss or doubt was found, and \(SalvageReport.exitCodeForDoubts) if the report names some.
+            """
+    ) { (invocation) throws(CommandFailure) in
+        guard !invocation.arguments.isEmpty else {
+            throw CommandFailure("salvage requires at least one source", .arguments)
+        }
+        let writes = !invocation.isOn("dry-run") && !invocation.isGiven("history")
+        var restore = try Restore(flagsOf: invocation, needsDirectory: writes)
+        let raise = restore.revisionBump > 0 ? restore.revisionBump : 1_000_000_000
+        restore.revisionBump = 0
+        if writes { try restore.checkDirectories() }
+        let files = try SalvageFiles(invocation.arguments, for: restore, isDryRun: !writes)
+        defer { withExtendedLifetime(files) {} }
+        let salvaged = try files.salvage(until: restore.lastRevision)
+        var report = SalvageReport(salvaged.findings, files, listsAll: invocation.isOn("list-all"))
+        if invocation.isGiven("history") {
+            return Printout.write {
+                report.writeHistory(salvaged.changes(under: Words.bytes(invocation["history"])), to: &$0)
+            }
+        }
+        if !["name", "initial-cluster", "initial-advertise-peer-urls"].contains(where: invocation.isGiven) {
+            restore.continueAs(salvaged.findings.member)
+        }
+        if writes { report.restored = try files.write(salvaged, raise: raise, with: restore) }
+        Printout.write { $0.bytes.append(report.findingsText + report.nextSteps) }
+        if !salvaged.findings.isWhole { throw CommandFailure(exitCode: SalvageReport.exitCodeForDoubts) }
+    }
+}
+
+extension Restore {
+    /// `snapshot restore --until-revision`.
+    func goBack(to revision: Revision) throws(CommandFailure) {
+        try checkDirectories()
+        let saved = try SavedDatabase(source)
+        let files = try SalvageFiles([source], for: self, isDryRun: false)
+        defer { withExtendedLifetime(files) {} }
+        if !skipsHashCheck, !files.sources[0].isVerified { try saved.verify() }
+        let salvaged = try files.salvage(until: revision)
+        let restored = try files.write(salvaged, raise: 0, with: self)
+        StandardStream.error.write(
+            SalvageReport(salvaged.findings, files, listsAll: false).findingsText + restored.report)
+        if !salvaged.findings.isWhole { throw CommandFailure(exitCode: SalvageReport.exitCodeForDoubts) }
+    }
+
+    /// Gives the new member the name and the address of the old one, so that its settings still fit.
+    fileprivate mutating func continueAs(_ member: ClusterPeer?) {
+        guard let member, !member.peerURLs.isEmpty else { return }
+        var changed = self
+        if !member.name.isEmpty { changed.name = member.name }
+        changed.cluster = member.peerURLs.map { "\(changed.name)=\($0)" }.joined(separator: ",")
+        if (try? changed.checkMembers()) != nil { self = changed }
+    }
+}
+
+/// The open files of the sources. What is salvaged from them is valid as long as this object.
+final class SalvageFiles {
+    private(set) var sources: [SalvageSource] = []
+    private(set) var remarks: [String] = []
+    /// The first source that is a data directory.
+    private(set) var dataDirectory: String?
+    private var mappings: [MappedFile] = []
+    private let scratch: String
+    private let disk = FileSystem(syncs: false)
+    private let progress = Progress()
+
+    init(_ paths: [String], for restore: Restore, isDryRun: Bool) throws(CommandFailure) {
+        var folder = restore.directory
+        while !FileSystem().contains(folder) { folder = parentPath(of: folder) }
+        scratch = isDryRun ? ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp" : folder
+        for path in paths { try attempt { try add(path, checksHash: !restore.skipsHashCheck) } }
+    }
+
+    private func add(_ path: String, checksHash: Bool) throws {
+        guard let status = try disk.status(of: path) else {
+            throw CommandFailure("stat \(path): no such file or directory")
+        }
+        guard status.isDirectory else { return try addFile(path, checksHash: checksHash) }
+        var source = SalvageSource(path)
+        let folders = [path] + ["member/wal", "member/snap", "wal", "snap"].map { joinPath(path, $0) }
+        for folder in folders where try disk.status(of: folder)?.isDirectory == true {
+            for name in try disk.list(folder) where Self.isOfMember(name) {
+                source.files.append((name, try bytes(of: joinPath(folder, name))))
+            }
+        }
+        guard !source.files.isEmpty else { throw CommandFailure("\(path) contains no log and no database") }
+        if dataDirectory == nil, disk.contains(joinPath(path, "member")) { dataDirectory = path }
+        sources.append(source)
+    }
+
+    private static func isOfMember(_ name: String) -> Bool {
+        ["db", "db.broken"].contains(name)
+            || [".wal", ".wal.broken", ".snap", ".snap.db"].contains(where: name.hasSuffix)
+    }
+
+    private func addFile(_ path: String, checksHash: Bool) throws {
+        let name = String(path.split(separator: "/").last ?? "")
+        var (source, content) = (SalvageSource(path), try bytes(of: path))
+        if name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") {
+            // The files of one log belong together.
+            source = SalvageSource(parentPath(of: path))
+            if let place = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: place) }
+        } else if content.count % 512 == 32, !name.hasSuffix(".snap") {
+            let stored = ByteSlice(copying: content.dropFirst(content.count - 32))
+            content = content.prefix(content.count - 32)
+            source.isVerified = checksHash && Digest.sha256.of(content) == stored
+            if checksHash, !source.isVerified { remarks.append("\(path): its checksum is wrong") }
+        }
+        source.files.append((name, content))
+        sources.append(source)
+    }
+
+    private func bytes(of path: String) throws -> ByteView {
+        guard let status = try disk.status(of: path), !status.isDirectory, status.size > 0 else { return ByteView() }
+        var file = try disk.open(path, .reading)
+        if try !file.tryLock(.shared) {
+            StandardStream.error.write(
+                "Warning: a running server uses \(path). Its writes from now on will be missing, and pages that it is "
+                    + "changing may look damaged. Stop it first, unless you only want to look.\n")
+            remarks.append("\(path): a running server uses it")
+            // The server reuses pages, so we need a copy that stays as it is.
+            file = try withTemporaryPath { copy in
+                try disk.copy(path, to: copy)
+                return try disk.open(copy, .reading)
+            }
+        }
+        let mapping = try file.map(reserving: 2 * file.size() + 1 << 20)
+        mappings.append(mapping)
+        return mapping[0..<mapping.count]
+    }
+
+    private func withTemporaryPath<File>(_ open: (String) throws -> File) throws -> File {
+        let path = joinPath(scratch, ".salvage-\(ThisProcess.id)")
+        defer { try? disk.remove(path) }
+        return try open(path)
+    }
+
+    /// No database can be larger than this.
+    private var roomBytes: Int { 8 * mappings.reduce(0) { $0 + $1.count } + 1 << 30 }
+
+    func salvage(until revision: Revision?) throws(CommandFailure) -> Salvaged {
+        var tools = Salvage.Tools { [unowned self] in
+            try withTemporaryPath { try DatabaseFile.open($0, on: disk, reserving: roomBytes).get() }
+        }
+        tools.progress = progress.show
+        tools.hashPassword = { password in
+            let salt = Randomness.bytes(16)
+            return ByteSlice(utf8: Bcrypt.hash(password.view, cost: Bcrypt.defaultCost, salt: salt.view) ?? "")
+        }
+        defer { progress.finish() }
+        return try attempt {
+            do { return try Salvage(sources, tools).run(until: revision) } catch let error as SalvageError {
+                throw CommandFailure(error, wanted: revision)
+            }
+        }
+    }
+
+    func write(_ salvaged: Salvaged, raise: Int64, with restore: Restore) throws(CommandFailure) -> RestoredMember {
+        defer { progress.finish() }
+        return try restore.run(reserving: roomBytes) { path in
+            let database = try DatabaseFile.open(path, on: FileSystem(), reserving: roomBytes).get()
+            let revision = try salvaged.write(to: database, raise: raise)
+            // The bytes that could not be read have become zeros, perhaps after they were checked.
+            guard !mappings.contains(where: \.wasTruncated) else {
+                throw CommandFailure(
+                    "a source was truncated meanwhile, or its disk has unreadable sectors",
+                    hint: "Copy it to another disk, for example with ddrescue, and salvage the copy.")
+            }
+            return revision
+        }
+    }
+}
+
+/// Shows the current step: every second in a terminal, and otherwise every ten seconds.
+private final class Progress {
+    private var shown = SystemClock.monotonicNanoseconds
+    private var isVisible = false
+    private let isTerminal = StandardStream.error.isTerminal
+
+    func show(_ step: String, done: Int, of all: Int) {
+        let now = SystemClock.monotonicNanoseconds
+        guard now - shown >= (isTerminal ? 1_000_000_000 : 10_000_000_000) else { return }
+        (shown, isVisible) = (now, isTerminal)
+        let line = "\(step): \(100 * done / max(1, all)) %"
+        StandardStream.error.write(isTerminal ? "\r\u{1B}[K\(line)" : line + "\n")
+    }
+
+    func finish() { if exchange(&isVisible, with: false) { StandardStream.error.write("\r\u{1B}[K") } }
+}
+
+extension CommandFailure {
+    fileprivate init(_ error: SalvageError, wanted: Revision?) {
+        switch error {
+        case .nothingFound:
+            self.init("the sources contain no entry of a log, and no key", hint: "Check the paths, or add a backup.")
+        case .differentHistories(let one, let other, let reason):
+            self.init(
+                "\(one == other ? "the files of \(one)" : "\(one) and \(other)") have different histories: \(reason)",
+                hint: "Together they would give a store that has never existed. Salvage each one alone, with --dry-run "
+                    + "first. Of a data directory, you can also give only member/wal, or only member/snap/db.")
+        case .unreachable(let before, let after, let earliest):
+            var facts = earliest.map { ["The earliest possible one is \($0)."] } ?? []
+            if let before { facts.append("The last one before it is \(before).") }
+            if let after, after != earliest { facts.append("The first one after it is \(after).") }
+            if after != nil {
+                facts.append("For earlier ones, give `etcdutl salvage` an older backup and the log after it.")
+            }
+            if after == nil {
+                facts.append("For later ones, give `etcdutl salvage` the data directory of a member, too.")
+            }
+            self.init("no source reaches revision \(wanted ?? .zero)", hint: facts.joined(separator: " "))
+        }
+    }
+}

@@ -1,0 +1,196 @@
+// SalvageReport.swift: the findings of a salvage, in words for an operator.
+//
+// The first sentence is the result. Losses follow, then doubts, then what is only good to know, and the next steps last.
+// Values are never printed, because they can be secret.
+//
+// READ NEXT  StartCommand.swift
+
+internal import Bytes
+internal import CommandTree
+internal import Disk
+internal import Identifiers
+internal import Kubernetes
+internal import Salvage
+
+struct SalvageReport {
+    static let exitCodeForDoubts: Int32 = 6
+
+    private let findings: Findings
+    private let files: SalvageFiles
+    private let listsAll: Bool
+    /// Nil after a dry run.
+    var restored: RestoredMember?
+
+    init(_ findings: Findings, _ files: SalvageFiles, listsAll: Bool) {
+        (self.findings, self.files, self.listsAll) = (findings, files, listsAll)
+    }
+
+    var findingsText: String {
+        let damage = files.remarks + findings.damage
+        let paragraphs =
+            [[headline], losses] + KeyDoubt.allCases.map { list(findings.doubts[$0] ?? [], $0.meaning) } + [
+                accounts,
+                list(findings.withRestoredLease, "with a lease that was gone, and has been granted again"),
+                list(findings.corrected, "wrong in a database, and corrected from another source"),
+                list(findings.unverified, "not verified, because only pages without a checksum have the value"),
+                damage.isEmpty ? [] : ["Found in the sources:"] + shortened(damage) { $0.exact.printable }, limits,
+            ]
+        return paragraphs.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") + "\n\n" }.joined()
+    }
+
+    private var headline: String {
+        let keys = counted(findings.keyCount)
+        if findings.isWhole { return "Everything up to revision \(findings.revision) is back: \(keys)." }
+        let doubtful = findings.doubts.values.reduce(0) { $0 + $1.count }
+        var problems = findings.losses.isEmpty ? [] : ["some changes are lost"]
+        if doubtful > 0 { problems.append("\(counted(doubtful)) may be wrong or missing") }
+        switch findings.end {
+        case .lost: problems.append("later entries of the log are lost")
+        case .torn, .unknown: problems.append("later writes may be lost")
+        case .intact, .chosen: break
+        }
+        if problems.isEmpty { problems.append("some doubts remain") }
+        return "Revision \(findings.revision) is back with \(keys), but \(problems.joined(separator: ", and "))."
+    }
+
+    private var losses: [String] {
+        var lines = findings.losses.map { loss in
+            let what =
+                loss.entries.map { "\(Self.entries($0)) of the log, after revision \(loss.after)" }
+                ?? "changes after revision \(loss.after)" + (loss.upTo.map { ", up to revision \($0)" } ?? "")
+            return "Lost: \(what). Keys that were written only there are missing, and no source has their names."
+        }
+        if !listsAll, lines.count > Self.longestList {
+            lines = lines.prefix(Self.longestList) + ["Lost: \(lines.count - Self.longestList) more such ranges."]
+        }
+        switch findings.end {
+        case .lost(let entries):
+            lines.append("Lost: \(Self.entries(entries)) at the end of the log, which may have changed any key.")
+        case .torn:
+            lines.append(
+                "The log is cut or damaged at its end. If a power failure has interrupted this write, it was never confirmed. "
+                    + "Otherwise it is lost, and so is any write after it.")
+        case .unknown:
+            lines.append("No log reaches as far as the database, so later writes are lost, if there were any.")
+        case .intact, .chosen: break
+        }
+        if let entries = findings.uncommitted {
+            lines.append(
+                "Not known to be committed, but applied: \(Self.entries(entries)). No client may have seen them succeed."
+            )
+        }
+        if let revision = findings.renumberedAfter {
+            lines.append("The changes after revision \(revision) may have had other revisions and versions.")
+        }
+        return lines
+    }
+
+    private var accounts: [String] {
+        var lines: [String] = []
+        if findings.end == .chosen {
+            lines.append("Leases, users and roles have no revisions, and are as in the newest source.")
+        }
+        if findings.hasUnverifiedAccounts {
+            lines.append("Leases, users and roles come from pages without a checksum.")
+        }
+        if findings.hasLostLeases { lines.append("Leases may be missing, or may have been revoked.") }
+        if findings.hasLostUsers {
+            lines.append("Users, roles and whether auth is on may be outdated. Check them before clients connect.")
+        }
+        if findings.hasDisabledAuth {
+            lines.append("AUTH IS OFF, because the user root is lost. Add it, and enable auth again.")
+        }
+        return lines
+    }
+
+    private var limits: [String] {
+        guard findings.end != .chosen else { return [] }
+        var lines = ["A log that has lost its last records looks complete, so such a loss would leave no trace here."]
+        if !findings.unverified.isEmpty {
+            lines.append(
+                "Neither would a key that is older than the log, if a disk has put an older page in place of its own.")
+        }
+        if findings.memberCount > 1 {
+            lines.append(
+                "The cluster had \(findings.memberCount) members. One that is not among the sources may have later writes."
+            )
+        }
+        return lines
+    }
+
+    var nextSteps: String {
+        guard let restored else { return "This was a dry run, so nothing was written.\n" }
+        let (settings, old) = (restored.settings, files.dataDirectory ?? "/var/lib/etcd")
+        let (new, member) = (commandLine([settings.directory]), joinPath(old, "member"))
+        let start = startCommand(settings.name, in: settings.directory, log: settings.logDirectory, urls: restored.urls)
+        return """
+            \(new) has revision \(restored.revision), marked as compacted, so that watchers and caches read everything again.
+            Keep the sources, and make sure that no old member runs. Then start the member with its usual flags
+            and this directory, or with:
+                \(start)
+            If etcd is a static pod of Kubernetes with its data in \(commandLine([old])):
+                mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/    # then wait until `crictl ps` shows no etcd
+                \(commandLine(["mv", "-T", member, sibling(of: old, ".old-member")]))
+                \(commandLine(["mv", "-T", joinPath(settings.directory, "member"), member]))
+                mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/
+
+            """
+    }
+
+    /// For `--history`.
+    func writeHistory(_ changes: [(revision: Revision, key: Findings.Key)], to output: inout Printout) {
+        for (revision, key) in changes {
+            let isEnding = Self.object(of: key)?["metadata", "deletionTimestamp"] != nil
+            output.line(
+                "\(revision)  \(key.exists ? "put" : "delete")  \(Self.name(of: key))\(isEnding ? "  is being deleted" : "")"
+            )
+        }
+        if changes.isEmpty { output.line("The sources have no change of such a key.") }
+        if !findings.isWhole { output.line("Changes may be missing here. --dry-run says why.") }
+    }
+
+    // MARK: Lists
+
+    private static let longestList = 20
+
+    private func list(_ keys: [Findings.Key], _ meaning: String) -> [String] {
+        guard !keys.isEmpty else { return [] }
+        return ["\(counted(keys.count)) \(keys.count == 1 ? "is" : "are") \(meaning):"]
+            + shortened(keys) { Self.name(of: $0) + ($0.exists ? "" : "  (not in the result)") }
+    }
+
+    private func shortened<Item>(_ items: [Item], _ text: (Item) -> String) -> [String] {
+        let shown = items.prefix(listsAll ? .max : Self.longestList).map { "    " + text($0) }
+        return shown
+            + (items.count > shown.count ? ["    and \(items.count - shown.count) more, which --list-all shows"] : [])
+    }
+
+    private static func object(of key: Findings.Key) -> KubernetesObject? {
+        key.value.flatMap { StoredValue(ByteSlice(copying: $0)).object }
+    }
+
+    private static func name(of key: Findings.Key) -> String {
+        key.name.printable + (object(of: key).map { "  \($0.summary)" } ?? "")
+    }
+
+    private static func entries(_ range: ClosedRange<LogIndex>) -> String {
+        range.lowerBound == range.upperBound
+            ? "entry \(range.lowerBound)" : "entries \(range.lowerBound) to \(range.upperBound)"
+    }
+
+    private func counted(_ keys: Int) -> String { keys == 1 ? "1 key" : "\(keys) keys" }
+}
+
+extension KeyDoubt {
+    fileprivate var meaning: String {
+        switch self {
+        case .lost: "known to have lost a change"
+        case .damaged: "probably damaged, and no source has a better value"
+        case .outdated: "possibly outdated, or may have been deleted"
+        case .guessed: "named by an entry that may have had another effect, such as the other branch of a transaction"
+        case .uncommitted: "changed by entries that are not known to be committed"
+        case .stray: "changed after that revision, according to free pages"
+        case .recounted: "right, but may have another version"
+        }
+    }
+}

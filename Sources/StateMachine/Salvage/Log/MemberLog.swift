@@ -1,0 +1,195 @@
+// MemberLog.swift: the entries of one member's log, and how far each of them can be trusted.
+//
+// An intact record can still be the wrong one. A new leader replaces entries by appending others with the same indexes,
+// and a hole can swallow just those:
+//
+//     written    10@2  11@2  12@2  commit 10   11@3  12@3   13@3  commit 13
+//     read       10@2  11@2  12@2  commit 10   0000000000   13@3  commit 13       no index is missing
+//
+// So if the term has changed across a hole, the entries before it that were not committed yet are only `unchecked`.
+//
+// READ NEXT  SalvagedLog.swift
+
+internal import Bytes
+internal import Identifiers
+internal import Protobuf
+internal import RaftMessages
+internal import StateMachine
+internal import WriteAheadLog
+
+/// An entry of the log. It refers to the bytes of its source.
+struct LogSlot {
+    let index: LogIndex
+    let term: Term
+    let record: ByteView
+    var trust: Trust
+    var isCommitted = false
+
+    var entry: Entry { (try? Entry(decoding: record)) ?? Entry() }
+}
+
+struct MemberLog {
+    let source: String
+    private(set) var owner: Metadata?
+    /// In ascending order.
+    private(set) var slots: [LogSlot] = []
+    private(set) var commit = LogIndex.zero
+    /// Whether there is damage after the last intact entry.
+    private(set) var isTorn = false
+    /// Whether the keys of a restored snapshot may come before the first command.
+    private(set) var mayBeRestored = false
+    /// The positions in the names of snapshot files.
+    private(set) var snapshots: [LogPosition] = []
+    private(set) var damage: [String] = []
+    private var pieces = LogPieces()
+    private var isAfterHole = false
+    /// `commit` when the last entry was written.
+    private var commitAtLastEntry = LogIndex.zero
+
+    static func reads(_ name: String) -> Bool { [".wal", ".wal.broken", ".snap"].contains(where: name.hasSuffix) }
+
+    init(_ source: SalvageSource, _ tools: Salvage.Tools) throws {
+        self.source = source.name
+        snapshots = source.files.compactMap { SnapshotFiles.position(named: $0.name) }
+            .filter { $0.index.rawValue < Row.highestNumber }
+        mayBeRestored = snapshots.contains { $0.term == 1 }
+        let files = Self.logFiles(of: source)
+        var pieces = LogPieces()
+        for (number, file) in files.enumerated() {
+            tools.progress("reading the log of \(source.name)", number, files.count)
+            let name = source.label(of: file.name)
+            let end = try pieces.read(file.bytes) { try take($0, at: $1, in: name) }
+            // The newest file ends in zeros. If it does not, it was cut, or the next one is missing.
+            if number == files.count - 1, end == file.bytes.count { noteHole(at: end, in: name) }
+        }
+        self.pieces = pieces
+    }
+
+    /// A start that has removed the end of a file has left a `.broken` copy. We read that instead, unless the member
+    /// has written other records since.
+    private static func logFiles(of source: SalvageSource) -> [(name: String, bytes: ByteView)] {
+        var files = source.files.filter { $0.name.hasSuffix(".wal") }
+        for copy in source.files where copy.name.hasSuffix(".wal.broken") {
+            guard let place = files.firstIndex(where: { $0.name + ".broken" == copy.name }) else {
+                files.append(copy)
+                continue
+            }
+            var pieces = LogPieces()
+            let end = pieces.read(files[place].bytes) { _, _ in }
+            if copy.bytes.starts(with: files[place].bytes.prefix(end)) { files[place] = copy }
+        }
+        return files.sorted { $0.name < $1.name }
+    }
+
+    var last: LogPosition {
+        slots.last { $0.trust == .intact }.map { LogPosition(term: $0.term, index: $0.index) } ?? LogPosition()
+    }
+
+    // MARK: Records
+
+    private mutating func take(_ piece: LogPieces.Piece, at offset: Int, in file: String) throws(SalvageError) {
+        switch piece {
+        case .correction: damage.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
+        case .hole:
+            // The oldest file of a log continues from one that was deleted.
+            if offset > 0 || owner != nil || !slots.isEmpty { noteHole(at: offset, in: file) }
+        case .record(let type, let data, .intact):
+            if try !take(type, data, isAtStart: offset == LogPieces.firstFrameBytes) { noteHole(at: offset, in: file) }
+        case .record(let type, let data, let trust):
+            noteHole(at: offset, in: file)
+            guard type == .entry, let entry = try? Entry(decoding: data), Self.isPlausible(entry) else { return }
+            let next = (slots.last?.index ?? .zero).next
+            if entry.index == next || (entry.index > next && trust == .unchecked) {
+                slots.append(LogSlot(index: entry.index, term: entry.term, record: data, trust: trust))
+            }
+        }
+    }
+
+    /// No checksum covers the type of a record, so its fields decide between an entry and a hard state. Returns false
+    /// if it is neither.
+    private mutating func take(_ type: RecordType, _ data: ByteView, isAtStart: Bool) throws(SalvageError) -> Bool {
+        if type == .crc { return true }
+        if isAtStart {
+            guard let found = try? Metadata(decoding: data) else { return false }
+            if let owner, owner != found {
+                throw .differentHistories(source, source, because: "its log files belong to different members")
+            }
+            owner = found
+        } else if type == .snapshot {
+            guard let record = try? SnapshotRecord(decoding: data), record.index.rawValue < Row.highestNumber else {
+                return false
+            }
+            takeSnapshot(LogPosition(record))
+        } else if let entry = try? Entry(decoding: data), entry.type == .normal || !entry.data.isEmpty {
+            guard Self.isPlausible(entry) else { return false }
+            take(entry, in: data)
+        } else {
+            guard let state = try? HardState(decoding: data), state.commit.rawValue < Row.highestNumber,
+                type == .state || state.commit > .zero
+            else { return false }
+            resume(in: state.term)
+            commit = max(commit, state.commit)
+        }
+        return true
+    }
+
+    private static func isPlausible(_ entry: Entry) -> Bool {
+        entry.index > .zero && entry.index.rawValue < Row.highestNumber
+    }
+
+    private mutating func take(_ entry: Entry, in record: ByteView) {
+        // No leader replaces a committed entry.
+        if entry.index <= commit, entry.index <= last.index { return }
+        if entry.index > (slots.last?.index ?? .zero).next { isAfterHole = true }
+        resume(in: entry.term)
+        slots.removeLast(slots.count - slots.countLeading { $0.index < entry.index })
+        let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
+        slots.append(LogSlot(index: entry.index, term: entry.term, record: record, trust: isKnown ? .intact : .damaged))
+        (isTorn, commitAtLastEntry) = (false, commit)
+    }
+
+    /// A snapshot from the leader replaces a log that does not contain its last entry.
+    private mutating func takeSnapshot(_ snapshot: LogPosition) {
+        // A restore writes one entry of term 1 for each member, and a snapshot after them.
+        if snapshot.term == 1 { mayBeRestored = true }
+        let place = slots.countLeading { $0.index < snapshot.index }
+        if place == slots.count || slots[place].index != snapshot.index || slots[place].term != snapshot.term {
+            while let last = slots.last, last.index > snapshot.index, last.term < snapshot.term { slots.removeLast() }
+            distrust(after: commitAtLastEntry, before: snapshot.term)
+        }
+        commit = max(commit, snapshot.index)
+    }
+
+    private mutating func noteHole(at offset: Int, in file: String) {
+        if !isAfterHole { damage.append("\(file), byte \(offset): records are damaged or missing") }
+        if slots.last?.term == 1 { mayBeRestored = true }
+        (isAfterHole, isTorn) = (true, true)
+    }
+
+    /// For each intact record with a term.
+    private mutating func resume(in term: Term) {
+        if isAfterHole { distrust(after: commit, before: term) }
+        isAfterHole = false
+    }
+
+    /// A leader never replaces entries of its own term, or those before them.
+    private mutating func distrust(after index: LogIndex, before term: Term) {
+        for place in slots.indices.reversed() {
+            guard slots[place].index > index, slots[place].term < term || slots[place].trust != .intact else { return }
+            slots[place].trust = min(slots[place].trust, .unchecked)
+        }
+    }
+
+    // MARK: What other files say about it
+
+    /// If an entry is committed, so are the earlier entries of its term, and all before them.
+    mutating func noteCommitted(_ position: LogPosition) {
+        let found = slots.last { $0.index <= position.index && $0.term == position.term && $0.trust == .intact }
+        commit = max(commit, found?.index ?? .zero)
+    }
+
+    /// For a database of this member. That of etcd 3.4 has no term, but it has applied the entries of this log.
+    mutating func noteApplied(_ position: LogPosition) {
+        if position.term == .zero, !isTorn, position.index <= last.index { commit = max(commit, position.index) }
+    }
+}

@@ -1,0 +1,104 @@
+// SalvagedLog.swift: one log from the logs of several members.
+//
+// All members have the same committed entries, so one log can fill the holes of another, and two that differ belong to
+// different histories. The entries after those come from the log that would win an election.
+//
+//     m1        ... 40  41  --  43 | 44@5              before the bar: known to be committed
+//     m2        ... 40  41  42 | 43  44@4  45@4
+//     result    ... 40  41  42  43 | 44@5
+//
+// READ NEXT  DatabasePieces.swift
+
+internal import Bytes
+internal import Identifiers
+internal import RaftMessages
+internal import WriteAheadLog
+
+struct SalvagedLog {
+    /// In ascending order.
+    private(set) var slots: [LogSlot] = []
+    /// The last entry that any source knows to be committed.
+    let reaches: LogIndex
+    /// The newest first.
+    let members: [MemberLog]
+    /// The ranges of intact entries, in ascending order.
+    private var runs: [ClosedRange<LogIndex>] = []
+
+    /// `committed` are the positions of the databases.
+    init(_ logs: [MemberLog], committed: [LogPosition]) throws(SalvageError) {
+        let own = logs.compactMap { log in log.slots.last { $0.index <= log.commit && $0.trust == .intact } }
+        let known = committed + logs.flatMap(\.snapshots) + own.map { LogPosition(term: $0.term, index: $0.index) }
+        var logs = logs.sorted { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
+        for place in logs.indices { for position in known { logs[place].noteCommitted(position) } }
+        members = logs
+        reaches = (known.map(\.index) + logs.map(\.commit)).max() ?? .zero
+        for place in logs.indices { try add(logs[place], isNewest: place == 0) }
+        let term = slots.last(where: \.isCommitted)?.term ?? .zero
+        let reaches = reaches
+        slots.removeAll { $0.index > reaches && $0.term < term && $0.trust == .intact }
+        for slot in slots where slot.trust == .intact {
+            if let run = runs.last, run.upperBound.next == slot.index {
+                runs[runs.count - 1] = run.lowerBound...slot.index
+            } else {
+                runs.append(slot.index...slot.index)
+            }
+        }
+    }
+
+    private mutating func add(_ log: MemberLog, isNewest: Bool) throws(SalvageError) {
+        let first = members.first { $0.owner != nil }
+        if let first, let cluster = log.owner?.clusterID, cluster != first.owner?.clusterID {
+            throw .differentHistories(first.source, log.source, because: "their logs belong to different clusters")
+        }
+        var merged: [LogSlot] = []
+        var others = slots[...]
+        for var slot in log.slots where isNewest || slot.index <= reaches {
+            slot.isCommitted = slot.index <= log.commit && slot.trust == .intact
+            // Some entry is committed at this index, but it may be another one.
+            if !slot.isCommitted, slot.index <= reaches { slot.trust = min(slot.trust, .unchecked) }
+            while let other = others.first, other.index < slot.index { merged.append(others.removeFirst()) }
+            if let other = others.first, other.index == slot.index {
+                if other.isCommitted, slot.isCommitted, other.record != slot.record, other.entry != slot.entry {
+                    throw .differentHistories(
+                        members[0].source, log.source, because: "entry \(slot.index) differs in their logs")
+                }
+                others.removeFirst()
+                if other.trust >= slot.trust { slot = other }
+            }
+            merged.append(slot)
+        }
+        slots = merged + others
+    }
+
+    var lastIndex: LogIndex { slots.last?.index ?? .zero }
+    var mayBeRestored: Bool { members.contains(where: \.mayBeRestored) }
+    /// Whether applying the log to an empty store repeats the history of the cluster.
+    var beginsEmpty: Bool { runs.first?.lowerBound == 1 && !mayBeRestored }
+
+    /// Whether damage may hide entries after the last one. A single intact log may be that of a member that has lagged.
+    var isTorn: Bool {
+        let intact = members.count { !$0.slots.isEmpty && !$0.isTorn }
+        return members.contains { $0.isTorn && ($0.last.index >= lastIndex || intact < 2) }
+    }
+
+    /// Whether all entries from `first` to `last` are intact.
+    func isWhole(from first: LogIndex, to last: LogIndex) -> Bool {
+        first > last || endOfRun(at: first).map { $0 >= last } == true
+    }
+
+    /// The last entry before the next hole. Nil if the entry at `index` is not intact.
+    func endOfRun(at index: LogIndex) -> LogIndex? {
+        let place = runs.countLeading { $0.upperBound < index }
+        return place < runs.count && runs[place].contains(index) ? runs[place].upperBound : nil
+    }
+
+    func slots(from first: LogIndex, to last: LogIndex) -> ArraySlice<LogSlot> {
+        let start = slots.countLeading { $0.index < first }
+        return slots[start..<max(start, slots.countLeading { $0.index <= last })]
+    }
+
+    /// What the intact entries in a range may have done.
+    func effects(from first: LogIndex, to last: LogIndex) -> some Sequence<EntryEffects> {
+        slots(from: first, to: last).lazy.compactMap { $0.trust == .intact ? EntryEffects($0.entry) : nil }
+    }
+}

@@ -1,0 +1,187 @@
+// Alignment.swift: finding out which entry of the log has written which row.
+//
+// An entry does not know its revision, and a row does not know its entry. But both contain the key and the value. If
+// only one entry puts this pair, it is an ANCHOR, which ties an index to a revision:
+//
+//     entry    51 put a=x     52 put b=y     53 txn, fails     54 put a=z
+//                 |              :                                |
+//     row      20_0 a=x       21_0 b=?                         22_0 a=z
+//
+// Row 21_0 must come from an entry between 51 and 54, so its value is y, whatever the page says (Salvage-S3).
+//
+// A pair can also match by chance, for example if the same put is older than the log. True anchors have an order: an
+// entry makes at most one revision, so the index minus the revision never decreases. We keep the longest such chain.
+//
+// READ NEXT  LogAudit.swift
+
+internal import Bytes
+internal import EtcdAPI
+internal import Identifiers
+internal import MVCC
+internal import Protobuf
+internal import RaftMessages
+internal import WriteAheadLog
+
+/// What one pass over the log finds.
+struct LogDigest {
+    /// For each pair, the first and the last entry that may have put it.
+    private var puts: [UInt64: ClosedRange<LogIndex>] = [:]
+    /// Keys with a put that does not contain all of its pair.
+    private(set) var partlyPut: Set<ByteSlice> = []
+    /// The keys whose values a transaction compares. Nil if it may be any key.
+    private var comparedValues: Set<ByteSlice>? = []
+    /// Each grant and each revocation. The latter has no TTL.
+    private(set) var leases: [LeaseID: [(index: LogIndex, ttl: Int64?)]] = [:]
+    private(set) var ruleChanges: [LogIndex] = []
+
+    init(_ log: SalvagedLog) {
+        for slot in log.slots {
+            guard let effects = EntryEffects(slot.entry) else { continue }
+            noteReads(of: effects)
+            guard slot.trust == .intact else { continue }
+            let index = effects.index
+            for put in effects.puts where !put.keepsSomething {
+                let pair = Self.fingerprint(put.key.view, put.value.view, put.lease)
+                puts[pair] = (puts[pair]?.lowerBound ?? index)...index
+            }
+            if let grant = effects.granted { leases[grant.id, default: []].append((index, grant.ttl)) }
+            if let lease = effects.revoked { leases[lease, default: []].append((index, nil)) }
+            if effects.changesRules { ruleChanges.append(index) }
+        }
+    }
+
+    private mutating func noteReads(of effects: EntryEffects) {
+        for put in effects.puts where put.keepsSomething { partlyPut.insert(ByteSlice(copying: put.key.view)) }
+        for compare in effects.comparisons where compare.target == .value {
+            if !compare.rangeEnd.isEmpty { comparedValues = nil }
+            comparedValues?.insert(ByteSlice(copying: compare.key.view))
+        }
+    }
+
+    /// Whether the effect of any entry depends on the value of this key.
+    func readsValue(of key: ByteView) -> Bool {
+        let key = ByteSlice(copying: key)
+        return partlyPut.contains(key) || comparedValues?.contains(key) != false
+    }
+
+    func entries(thatPut row: Row) -> ClosedRange<LogIndex>? {
+        guard row.isPut, !puts.isEmpty else { return nil }
+        let pair = row.pair
+        return puts[Self.fingerprint(row.key, pair.value, pair.lease)]
+    }
+
+    private static func fingerprint(_ key: ByteView, _ value: ByteView, _ lease: LeaseID) -> UInt64 {
+        value.fingerprint(seed: key.fingerprint(seed: UInt64(bitPattern: lease.rawValue)))
+    }
+}
+
+struct Anchor {
+    let revision: Int64
+    let index: LogIndex
+
+    fileprivate var lead: Int64 { Int64(index.rawValue) - revision }
+}
+
+struct Alignment {
+    /// In ascending order.
+    let anchors: [Anchor]
+    /// For each row of the image, the entries that put its pair.
+    fileprivate let matches: [ClosedRange<LogIndex>?]
+
+    init(_ image: StoreImage, _ digest: LogDigest) {
+        matches = image.rows.map(digest.entries)
+        var candidates: [Anchor] = []
+        for (row, entries) in zip(image.rows, matches) {
+            guard let entries, entries.lowerBound == entries.upperBound, entries.upperBound <= image.position.index,
+                candidates.last?.revision != row.main
+            else { continue }
+            candidates.append(Anchor(revision: row.main, index: entries.lowerBound))
+        }
+        anchors = Self.longestChain(in: candidates)
+    }
+
+    private static func longestChain(in candidates: [Anchor]) -> [Anchor] {
+        // For each length, the chain that ends with the lowest lead; for each candidate, the one before it in its chain.
+        var (ends, previous): ([Int], [Int?]) = ([], [])
+        for (place, candidate) in candidates.enumerated() {
+            let length = ends.countLeading { candidates[$0].lead <= candidate.lead }
+            previous.append(length > 0 ? ends[length - 1] : nil)
+            if length == ends.count { ends.append(place) } else { ends[length] = place }
+        }
+        guard let last = ends.last else { return [] }
+        return sequence(first: last) { previous[$0] }.map { candidates[$0] }.reversed()
+    }
+
+    func anchor(atOrBefore revision: Int64) -> Anchor? {
+        let count = anchors.countLeading { $0.revision <= revision }
+        return count > 0 ? anchors[count - 1] : nil
+    }
+
+    func anchor(atOrAfter revision: Int64) -> Anchor? {
+        let count = anchors.countLeading { $0.revision < revision }
+        return count < anchors.count ? anchors[count] : nil
+    }
+
+    /// A revision that this entry has not passed.
+    func revision(after index: LogIndex) -> Int64 {
+        let count = anchors.countLeading { $0.index < index }
+        return count < anchors.count ? anchors[count].revision : .max
+    }
+
+    /// A revision that the store had reached before this entry.
+    func revision(before index: LogIndex) -> Int64 {
+        let count = anchors.countLeading { $0.index < index }
+        return count > 0 ? anchors[count - 1].revision : 0
+    }
+}
+
+extension Salvage {
+    /// Marks the rows that the log confirms, and corrects those that it contradicts.
+    func correctValues(of image: inout StoreImage, _ alignment: Alignment) {
+        var gaps: [Gap] = []
+        var entriesLeft = 20 * log.slots.count
+        for (place, row) in image.rows.enumerated() where row.isPut && !row.isVerified {
+            let before = alignment.anchor(atOrBefore: row.main)?.index
+            let after = alignment.anchor(atOrAfter: row.main)?.index ?? image.position.index
+            if let entries = alignment.matches[place], entries.upperBound >= before ?? .zero,
+                entries.lowerBound <= after
+            {
+                (image.rows[place].isVerified, image.rows[place].isSuspect) = (true, false)
+                continue
+            }
+            guard let before, log.isWhole(from: before, to: after),
+                !digest.partlyPut.contains(ByteSlice(copying: row.key))
+            else { continue }
+            entriesLeft -= log.slots(from: before, to: after).count
+            if entriesLeft >= 0, let corrected = correction(of: row, from: before, to: after) {
+                image.rows[place] = corrected
+                image.doubts.corrected.insert(ByteSlice(copying: row.key))
+            } else {
+                image.rows[place].isSuspect = true
+                gaps.append(row.revision..<row.revision.successor)
+            }
+        }
+        image.add(gaps: gaps)
+    }
+
+    /// Damage changes bytes, but not their number. Nil unless exactly one entry fits.
+    private func correction(of row: Row, from first: LogIndex, to last: LogIndex) -> Row? {
+        let pair = row.pair
+        let puts = log.effects(from: first, to: last).flatMap { effects in
+            effects.puts.filter { $0.key.view == row.key && $0.value.count == pair.value.count }
+        }
+        guard let put = puts.first, puts.count == 1 else { return nil }
+        var corrected = makeRow(put, at: row.revision, created: pair.createRevision, version: pair.version)
+        corrected?.isVerified = true
+        return corrected
+    }
+
+    func makeRow(_ put: PutRequest, at revision: KeyRevision, created: Revision, version: Int64) -> Row? {
+        let bytes = KeyValue(
+            key: put.key, createRevision: created, modRevision: revision.main, version: version, value: put.value,
+            lease: put.lease
+        ).encoded()
+        owners.append(bytes)
+        return Row(StoredKey(revision), bytes.view)
+    }
+}

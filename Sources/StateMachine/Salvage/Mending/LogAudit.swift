@@ -1,0 +1,225 @@
+// LogAudit.swift: checking an image against the entries that it should contain, but that cannot be applied again.
+//
+// Before the last compaction, the store that an entry has seen is gone, so its comparisons cannot be repeated. The
+// entries still name their keys. We follow each key through the log, and look at its last write:
+//
+//     the write                                       the image             result
+//     any                                             agrees                fine
+//     may have had its row in a gap                   differs               take the write; the key is in doubt
+//     has certainly taken effect                      differs               the same: a page is stale or damaged
+//     may have failed, and no gap is near             differs               fine: it has failed
+//
+// If the log has all entries between the anchors around a gap, this names every key that the gap can have changed.
+// Otherwise the gap is a LOSS: changes of unknown keys are missing.
+//
+// READ NEXT  Replaying.swift
+
+internal import Backend
+internal import Bytes
+internal import EtcdAPI
+internal import Identifiers
+internal import MVCC
+internal import RaftMessages
+internal import WriteAheadLog
+
+extension Salvage {
+    /// Turns the gaps of an image into doubts. `isCut`: its position is later than its revision. `checksEnd`: it is not
+    /// known whether it has the rows of its last entries.
+    func audit(_ image: inout StoreImage, _ alignment: Alignment, isCut: Bool, checksEnd: Bool) {
+        let lastAnchor = alignment.anchor(atOrBefore: image.revision)
+        var audit = LogAudit(image, alignment, digest)
+        var end = isCut ? lastAnchor?.index ?? .zero : image.position.index
+        for gap in image.gaps {
+            let before = alignment.anchor(atOrBefore: gap.lowerBound.main.rawValue)
+            let after = alignment.anchor(atOrAfter: gap.upperBound.main.rawValue)
+            let (first, last) = (
+                before?.index ?? .zero, min(after?.index ?? image.position.index, image.position.index)
+            )
+            let isNamed = before != nil && log.isWhole(from: first, to: last) && !(isCut && last > end)
+            if !isCut || last <= end { audit.windows.append((first, last, gap)) }
+            image.noteUnknown(gap, isNamed: isNamed)
+        }
+        if checksEnd, !isCut, let lastAnchor {
+            let writers = log.effects(from: lastAnchor.index.next, to: end).count(where: \.mayWrite)
+            if Int64(writers) > image.revision - lastAnchor.revision { audit.unexplainedAfter = lastAnchor.index }
+        }
+        end = min(end, image.position.index)
+        audit.run(log, to: end)
+        apply(audit, to: &image)
+        if !isCut { auditLeases(of: &image, mayReject: audit.mayReject) }
+        for row in image.newestRows() {
+            if row.isSuspect { image.doubts.add(.damaged, row.key) }
+            if row.isPut, row.pair.lease != .none, !image.hasLease(row.pair.lease), !isCut {
+                image.doubts.hasLostLeases = true
+            }
+        }
+        image.gaps = []
+    }
+
+    private func apply(_ audit: LogAudit, to image: inout StoreImage) {
+        var (added, removed): ([Row], Set<ByteView>) = ([], [])
+        for key in audit.inDoubt.sorted() { image.doubts.add(.guessed, key.view) }
+        for (key, guess) in audit.guesses.sorted(by: { $0.key < $1.key }) {
+            image.doubts.add(.guessed, key.view)
+            let old = audit.row(of: key)
+            if let old { removed.insert(old.key) }
+            guard let put = guess.put else { continue }
+            // No real change has so high a sub revision.
+            let main = min(max(2, guess.revision, old?.main ?? 0), max(2, image.revision))
+            let revision = KeyRevision(main: Revision(rawValue: main), sub: 1 << 29 + Int64(added.count))
+            let before = old?.isPut == true ? old?.pair : nil
+            var row = makeRow(
+                put, at: revision, created: before?.createRevision ?? revision.main, version: (before?.version ?? 0) + 1
+            )
+            row?.isVerified = true
+            if let row { added.append(row) }
+        }
+        if !removed.isEmpty { image.rows.removeAll { removed.contains($0.key) } }
+        image.add(rows: added)
+    }
+
+    private func auditLeases(of image: inout StoreImage, mayReject: Bool) {
+        for (lease, events) in digest.leases {
+            guard let last = events.last(where: { $0.index <= image.position.index }),
+                log.isWhole(from: last.index, to: image.position.index), last.ttl != nil || !mayReject
+            else { continue }
+            image.setLease(lease, ttl: last.ttl)
+        }
+    }
+}
+
+extension StoreImage {
+    fileprivate mutating func noteUnknown(_ gap: Gap, isNamed: Bool) {
+        let (first, last) = (gap.lowerBound.main.rawValue, gap.upperBound.main.rawValue)
+        doubts.unknownRevisions.append(first...last)
+        if gap.upperBound == .end { doubts.renumber(after: min(revision, first)) }
+        guard !isNamed else { return }
+        doubts.losses.append(Loss(after: max(1, first - 1), upTo: gap.upperBound == .end ? nil : last))
+        // Up to a finished compaction each key has one row, so a lost row cannot belong to a key that we have.
+        if last > finished { doubts.outdatedUpTo = max(doubts.outdatedUpTo, min(last, revision)) }
+    }
+}
+
+private struct LogAudit {
+    struct Guess {
+        /// Nil for a deletion.
+        let put: PutRequest?
+        let revision: Int64
+        /// Whether a later write in a hole of the log could explain the image instead.
+        let needsWholeLog: Bool
+    }
+
+    /// The entries whose rows may be in each gap.
+    var windows: [(first: LogIndex, last: LogIndex, gap: Gap)] = []
+    /// More entries follow this one than there are revisions, so either some have failed, or rows are missing.
+    var unexplainedAfter: LogIndex?
+    /// Whether permissions or alarms may have rejected an entry.
+    let mayReject: Bool
+    private(set) var guesses: [ByteSlice: Guess] = [:]
+    private(set) var inDoubt: Set<ByteSlice> = []
+
+    private let image: StoreImage
+    private let alignment: Alignment
+    private let digest: LogDigest
+    private let newest: [ByteView: Int]
+    /// The keys without a row that any entry so far has put with a lease.
+    private var leased: Set<ByteSlice> = []
+    private lazy var sortedKeys = newest.keys.sorted()
+    private lazy var keysOfLeases = Dictionary(grouping: newest.keys) { image.rows[newest[$0] ?? 0].pair.lease }
+
+    init(_ image: StoreImage, _ alignment: Alignment, _ digest: LogDigest) {
+        (self.image, self.alignment, self.digest, newest) = (image, alignment, digest, image.newest())
+        mayReject = image.hasAuth || !image[.alarm].isEmpty || !digest.ruleChanges.isEmpty
+    }
+
+    func row(of key: ByteSlice) -> Row? { newest[key.view].map { image.rows[$0] } }
+
+    mutating func run(_ log: SalvagedLog, to end: LogIndex) {
+        var next: LogIndex?
+        for effects in log.effects(from: .zero, to: end) {
+            if effects.index != next { passHole() }
+            next = effects.index.next
+            for write in effects.writes {
+                for key in keys(in: write.keys) {
+                    take(write.put, of: key, by: effects, isSure: isSure(write, effects))
+                }
+            }
+            for key in effects.revoked.map({ keys(of: $0) }) ?? [] {
+                take(nil, of: key, by: effects, isSure: !mayReject)
+            }
+        }
+        if next != end.next { passHole() }
+    }
+
+    private mutating func passHole() { guesses = guesses.filter { !$0.value.needsWholeLog } }
+
+    private mutating func take(_ put: PutRequest?, of key: ByteSlice, by effects: EntryEffects, isSure: Bool) {
+        let (row, reached) = (row(of: key), alignment.revision(before: effects.index))
+        if row == nil, let put, put.lease != .none { leased.insert(ByteSlice(copying: key.view)) }
+        if let row, row.main > alignment.revision(after: effects.index) {
+            // A later write has replaced this one.
+            inDoubt.remove(key)
+            return guesses[key] = nil
+        }
+        // The last window that contains the entry has the latest gap.
+        let place = windows.countLeading { $0.first <= effects.index }
+        let gap = place > 0 && effects.index <= windows[place - 1].last ? windows[place - 1].gap : nil
+        let mayBeInGap = gap.map { row?.revision ?? .start < $0.upperBound } ?? false
+        let isOlder = row.map { $0.main <= reached } ?? false
+        if agrees(row, with: put) {
+            // An earlier write in a gap counts if this one has failed. A later row shows that it has not.
+            if isSure || (row != nil && !mayBeInGap && !isOlder) { inDoubt.remove(key) }
+            if mayBeInGap, isOlder, put != nil { inDoubt.insert(ByteSlice(copying: key.view)) }
+            guesses[key] = nil
+        } else if mayBeInGap || isSure {
+            let revision = max(reached + 1, mayBeInGap ? gap?.lowerBound.main.rawValue ?? 0 : 0)
+            let key = ByteSlice(copying: key.view)
+            if mayBeInGap { inDoubt.insert(key) }
+            guard put?.keepsSomething != true else { return }
+            guesses[key] = Guess(put: put, revision: revision, needsWholeLog: !mayBeInGap && !isOlder)
+        } else if let unexplainedAfter, effects.index > unexplainedAfter, row == nil || isOlder {
+            inDoubt.insert(ByteSlice(copying: key.view))
+        } else if put?.lease != LeaseID.none, guesses[key]?.needsWholeLog == true {
+            // The end of this lease would explain why the key is missing.
+            guesses[key] = nil
+        }
+    }
+
+    private func agrees(_ row: Row?, with put: PutRequest?) -> Bool {
+        guard let row, row.isPut else { return put == nil }
+        guard let put else { return false }
+        let pair = row.pair
+        return (put.ignoreValue || pair.value == put.value.view) && (put.ignoreLease || pair.lease == put.lease)
+    }
+
+    /// Whether the write has taken effect, or else the image is wrong.
+    private func isSure(_ write: EntryEffects.Write, _ effects: EntryEffects) -> Bool {
+        let hadLeases = effects.leases.allSatisfy {
+            image.hasLease($0) && digest.leases[$0]?.last?.index ?? .zero < effects.index
+        }
+        guard !mayReject, write.isInSuccess, !effects.readsRevision, hadLeases else { return false }
+        guard effects.isConditional else { return true }
+        // Kubernetes writes a key if its revision is still the one that it has read.
+        guard effects.compared == [write.keys], write.keys.isOneKey, let compare = effects.comparisons.first,
+            compare.result == .equal, compare.target == .mod, guesses[write.keys.key] == nil
+        else { return false }
+        guard let row = row(of: write.keys.key) else {
+            // After an attempt to create it, the key exists in any case, and only a lease could end without naming it.
+            return write.put != nil && compare.targetUnion == .modRevision(.zero) && !leased.contains(write.keys.key)
+        }
+        guard row.isPut, row.main <= alignment.revision(before: effects.index) else { return false }
+        return compare.targetUnion == .modRevision(row.revision.main)
+    }
+
+    private mutating func keys(in span: KeySpan) -> [ByteSlice] {
+        if span.isOneKey { return [span.key] }
+        let own = sortedKeys.dropFirst(sortedKeys.countLeading { $0 < span.key.view }).prefix(while: span.contains)
+        return own.map { ByteSlice(copying: $0) } + guesses.keys.filter { span.contains($0.view) }
+    }
+
+    private mutating func keys(of lease: LeaseID) -> [ByteSlice] {
+        guard lease != .none else { return [] }
+        let own = (keysOfLeases[lease] ?? []).map { ByteSlice(copying: $0) }.filter { guesses[$0] == nil }
+        return own + guesses.filter { $0.value.put?.lease == lease }.keys
+    }
+}

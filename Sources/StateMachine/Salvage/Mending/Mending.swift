@@ -1,0 +1,126 @@
+// Mending.swift: step 2, which makes the best of a database that has no checksums.
+//
+//     Borrowing.swift    rows from other images and from free pages fill its gaps
+//     Alignment.swift    its rows are matched with the puts in the log, which confirms or corrects their values
+//     this file          it goes back to before its gaps, and the state machine applies the log again from there
+//     LogAudit.swift     the older entries, which cannot be applied again, say which keys are in doubt
+//
+// GOING BACK is possible because the store keeps its history: without the rows after revision 70, it is the store of
+// revision 70. We go back by at least one revision even if nothing seems to be missing, because a page that has lost
+// its last write, or a wrong `consistent_index`, leaves no other trace. The result must repeat the rows that we have.
+//
+// READ NEXT  Borrowing.swift
+
+internal import Backend
+internal import Bytes
+internal import EtcdAPI
+internal import Identifiers
+internal import MVCC
+internal import RaftMessages
+internal import WriteAheadLog
+
+extension Salvage {
+    /// Returns the image at the next hole in the log. `sure` is the result of step 1.
+    func mend(_ original: StoreImage, after sure: StoreImage?, until limit: Int64?) throws -> StoreImage {
+        tools.progress("comparing \(original.source) with the other sources", 0, 1)
+        var image = original
+        if let sure { image.continueFrom(sure) }
+        let others = [sure].compactMap { $0 } + databases.flatMap(\.images)
+        image.borrowRows(from: others, strays: databases.flatMap(\.strays))
+        borrowBuckets(for: &image, from: others)
+        let alignment = Alignment(image, digest)
+        correctValues(of: &image, alignment)
+        image.findBrokenChains()
+
+        var contradicted: Anchor?
+        if let anchor = wayBack(in: image, alignment, until: limit) {
+            let again = try replay(rewind(image, to: anchor, alignment), until: limit)
+            let differs = image.rows.contains { row in
+                anchor.revision...max(anchor.revision, again.revision) ~= row.main && !row.isSuspect
+                    && again.place(of: row.revision).map { again.rows[$0].hasEffect(of: row) } != true
+            }
+            let isPast = again.position.index >= image.position.index
+            let isFurther = again.revision > image.revision || again.revision == limit
+            if !differs, isFurther || (isPast && again.revision == image.revision) { return again }
+            if differs || isPast { contradicted = anchor }
+        }
+        let isCut = limit.map { $0 < image.revision } ?? false
+        var result = image.cut(to: limit)
+        audit(&result, alignment, isCut: isCut, checksEnd: true)
+        if let contradicted {
+            result.doubts.noteHole(nil, at: result.revision)
+            result.doubts.losses.append(Loss(after: contradicted.revision - 1))
+        }
+        return try replay(result, until: limit)
+    }
+
+    /// The last anchor before as many gaps as possible, from which the log can be applied again.
+    private func wayBack(in image: StoreImage, _ alignment: Alignment, until limit: Int64?) -> Anchor? {
+        let end = min(image.position.index, log.lastIndex)
+        // Users and roles have no history, so the way cannot lead through a change of them.
+        let first = digest.ruleChanges.last { $0 <= end } ?? .zero
+        let possible = alignment.anchors.filter {
+            $0.revision > image.completeAfter && $0.revision <= limit ?? .max && $0.index > first
+                && log.isWhole(from: $0.index, to: end)
+        }
+        guard let earliest = possible.first else { return nil }
+        let gap = image.gaps.first { $0.lowerBound.main.rawValue >= earliest.revision }
+        return possible.last { $0.revision <= gap?.lowerBound.main.rawValue ?? .max }
+    }
+
+    /// The image before the entry of the anchor.
+    private func rewind(_ image: StoreImage, to anchor: Anchor, _ alignment: Alignment) -> StoreImage {
+        var past = image.cut(to: anchor.revision - 1)
+        past.position.index = anchor.index.previous
+        let attached = Set(past.newestRows().map(\.pair.lease))
+        let used = Set(image.rows.lazy.map(\.pair.lease))
+        for (lease, events) in digest.leases {
+            guard let next = events.first(where: { $0.index >= anchor.index }), next.index <= image.position.index
+            else { continue }
+            // Without an earlier entry about a lease, its next one tells whether it existed.
+            let wasRevoked = next.ttl == nil && (used.contains(lease) || !image.gaps.isEmpty)
+            let earlier = events.last { $0.index < anchor.index }.map { $0.ttl != nil }
+            past.setLease(lease, ttl: attached.contains(lease) || earlier ?? wasRevoked ? ttl(of: lease) : nil)
+        }
+        audit(&past, alignment, isCut: false, checksEnd: false)
+        return past
+    }
+
+    /// For a file without a usable root. All its leaves are strays, and any row may be missing.
+    func imageOfStrays(in database: DatabasePieces) -> StoreImage? {
+        var image = StoreImage(source: database.source)
+        image.add(rows: database.strays.flatMap { $0 }.sorted { !$0.isSuspect && $1.isSuspect })
+        guard !image.rows.isEmpty else { return nil }
+        image.gaps = [.all]
+        image.completeAfter = image.revision - 1
+        image.damagedBuckets = Set(BackendBucket.allCases)
+        image.position.index = log.lastIndex
+        let last = Alignment(image, digest).anchors.last
+        // Later entries are applied again, so their rows must go.
+        if let last { image = image.cut(to: last.revision) }
+        image.completeAfter = image.revision
+        image.position.index = last?.index ?? log.slots.first?.index.previous ?? .zero
+        return image
+    }
+
+    /// Free pages can show that the store was further than any usable tree or log.
+    func addLaterRows(to image: inout StoreImage) {
+        let revision = image.revision
+        var later = StoreImage(source: image.source, completeAfter: revision)
+        for database in databases {
+            let all = database.strays + database.images.map(\.rows)
+            later.add(rows: all.flatMap { $0.reversed().prefix { $0.main > revision } })
+        }
+        for row in later.rows { image.doubts.add(.stray, row.key) }
+        // A saved snapshot has free pages from after its revision, which a restored cluster does not continue.
+        guard image.doubts.renumberedAfter == nil, !log.mayBeRestored else { return }
+        let end = later.missingRevisions().first?.lowerBound ?? .end
+        image.rows += later.rows.prefix { $0.revision < end }
+    }
+}
+
+extension Row {
+    fileprivate func hasEffect(of other: Row) -> Bool {
+        stored == other.stored && key == other.key && pair.value == other.pair.value && pair.lease == other.pair.lease
+    }
+}

@@ -1,0 +1,229 @@
+// Replaying.swift: moving an image forward, by applying entries with the state machine of a member.
+//
+// Nothing here knows what a put or a transaction does. The image is written to a temporary database, and
+// `StateMachine.apply` does the rest, exactly as in the cluster.
+//
+// DOUBT SPREADS. If the image may be wrong about a key, a transaction that compares this key may take the other branch.
+// Then its writes are in doubt, too. And if it makes one revision more or less, all later revisions get other numbers,
+// so that every later comparison of a revision is in doubt:
+//
+//     the cluster    hole: put a (rev 8)    put b (rev 9)    if b has revision 9, put b=2      succeeds
+//     the replay                            put b (rev 8)    if b has revision 9, put b=2      would fail
+//
+// Kubernetes makes each write in this way, so one lost entry would undo all later ones. We therefore leave out the
+// comparisons with revisions that we do not know, because a client expects its comparison to be true.
+//
+// READ NEXT  Doubts.swift
+
+internal import Auth
+internal import Backend
+internal import BoltFile
+internal import Bytes
+internal import EtcdAPI
+internal import Identifiers
+internal import Leases
+internal import MVCC
+internal import Membership
+internal import Protobuf
+internal import RaftMessages
+internal import StateMachine
+internal import Trace
+internal import WriteAheadLog
+
+extension Salvage {
+    /// Applies the entries after the image, up to the first hole or across all of them.
+    func replay(_ start: StoreImage, crossingHoles: Bool = false, until limit: Int64? = nil) throws -> StoreImage {
+        let first = start.position.index.next
+        let slots = log.slots(from: first, to: crossingHoles ? log.lastIndex : log.endOfRun(at: first) ?? .zero)
+        guard !slots.isEmpty, start.revision < limit ?? .max else { return start }
+        var start = start
+        let rows = start.newestRows()
+        if start.doubts.hasLostLeases { restoreLeases(of: rows, in: &start) }
+        let database = try tools.makeDatabase()
+        owners.append(database)
+        var replay = try Replay(start, rows, try start.prepare(rows, in: database, for: self), by: self)
+        for (done, slot) in slots.enumerated() {
+            guard replay.machine.store.revision.rawValue < limit ?? .max else { break }
+            if done % 1024 == 0 { tools.progress("applying the log", done, slots.count) }
+            try replay.take(slot)
+            if replay.machine.backend.isWorthCommitting { try database.commit(&replay.machine.backend) }
+        }
+        try database.commit(&replay.machine.backend)
+        return try replay.result()
+    }
+}
+
+private struct Replay: ~Copyable {
+    var machine: StateMachine
+    private var image: StoreImage
+    private unowned let salvage: Salvage
+    /// The keys that are known to exist. Only needed if keys may be missing.
+    private var existing: Set<ByteView> = []
+    /// The ranges and the leases whose keys a doubtful entry may have deleted.
+    private var doubtfulSpans: Set<KeySpan> = []
+    private var doubtfulLeases: Set<LeaseID> = []
+    /// For each key, the last revision that a comparison has expected.
+    private var expected: [ByteSlice: Revision] = [:]
+    private var revoked: Set<LeaseID> = []
+    /// Only to read the version of the cluster.
+    private var announcements = Membership(clusterID: .none, ownID: .none)
+
+    init(_ image: StoreImage, _ rows: [Row], _ backend: consuming Backend, by salvage: Salvage) throws {
+        machine = try StateMachine(
+            restoring: backend, membership: Membership(clusterID: .none, ownID: .none), seed: 0, trace: .off)
+        (self.image, self.salvage) = (image, salvage)
+        machine.auth.hashPassword = salvage.tools.hashPassword
+        if !image.doubts.isEmpty { existing = Set(rows.lazy.filter { $0.isPut }.map(\.key)) }
+    }
+
+    private var revision: Int64 { machine.store.revision.rawValue }
+
+    mutating func take(_ slot: LogSlot) throws {
+        let (next, last) = (image.position.index.next, slot.trust == .intact ? slot.index.previous : slot.index)
+        if next <= last { image.doubts.noteHole(next...last, at: revision) }
+        var entry = slot.entry
+        let kind = (try? Command(entry))?.kind ?? .unrecognized
+        // A member that is alone is a majority.
+        let isAlone = image[.members].count == 1 && !image.damagedBuckets.contains(.members)
+        if !slot.isCommitted, !(isAlone && slot.term >= image.position.term), kind.changesData, slot.trust == .intact {
+            image.doubts.noteUncommitted(slot.index, at: revision)
+        }
+        image.position = LogPosition(term: slot.trust == .intact ? slot.term : image.position.term, index: slot.index)
+        guard kind.changesData else { return slot.trust == .intact ? readAboutCluster(entry) : () }
+        if !image.doubts.isEmpty {
+            guard let effects = EntryEffects(entry) else { return }
+            if slot.trust == .damaged {
+                for write in effects.writes where write.keys.isOneKey { image.doubts.add(.lost, write.keys.key.view) }
+                return
+            }
+            try spreadDoubts(effects, isUnchecked: slot.trust != .intact)
+            if kind == .txn { leaveOutUnknownRevisions(in: &entry) }
+        }
+        try apply(entry)
+    }
+
+    /// The temporary database counts its own entries, because we skip some and add others.
+    private mutating func apply(_ entry: Entry) throws {
+        var entry = entry
+        var response = ByteBuffer()
+        entry.index = machine.backend.applied.index.next
+        _ = try machine.apply(try Command(entry), header: HeaderFields(), into: &response)
+        withExtendedLifetime(entry) {}
+    }
+
+    private mutating func readAboutCluster(_ entry: Entry) {
+        if announcements.readAnnouncement(entry) != nil { image.version = announcements.version ?? image.version }
+        guard entry.type != .normal else { return }
+        guard entry.type == .confChange, let change = try? ConfChange(decoding: entry.data) else {
+            image.damagedBuckets.insert(.members)
+            return
+        }
+        let key = ByteSlice(utf8: "\(change.nodeID)")
+        if change.type == .removeNode {
+            image[.members][key] = nil
+        } else if image[.members][key] == nil {
+            image[.members][key] = change.context
+        }
+    }
+
+    // MARK: Doubts
+
+    private mutating func spreadDoubts(_ effects: EntryEffects, isUnchecked: Bool) throws {
+        if let lease = effects.granted?.id { revoked.remove(lease) }
+        if let lease = effects.revoked { revoked.insert(lease) }
+        if image.doubts.hasLostLeases { try grantMissing(effects.leases) }
+        let mayBeRejected =
+            (image.doubts.hasLostUsers && (effects.hasUser || machine.auth.isEnabled))
+            || (image.doubts.hasLostLeases && !effects.leases.isEmpty)
+        let mayDiffer =
+            effects.isConditional
+            && (image.doubts.renumberedAfter != nil || effects.compared.contains { isInDoubt($0) })
+        let isDoubtful = isUnchecked || mayBeRejected || mayDiffer
+        // A deletion makes a revision only if one of its keys exists.
+        let mayCountWrong = effects.revoked != nil || effects.writes.contains { $0.put == nil && isInDoubt($0.keys) }
+        if (isDoubtful && effects.mayWrite) || mayCountWrong { image.doubts.renumber(after: revision) }
+        if isDoubtful, let lease = effects.revoked { doubtfulLeases.insert(lease) }
+        for write in effects.writes {
+            if !isDoubtful {
+                if !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled, image[.alarm].isEmpty,
+                    write.isInSuccess, write.keys.isOneKey
+                {
+                    image.doubts.noteOverwritten(write.keys.key, isDeleted: write.put == nil)
+                }
+            } else if write.keys.isOneKey {
+                image.doubts.add(.guessed, write.keys.key.view)
+            } else {
+                doubtfulSpans.insert(write.keys)
+            }
+        }
+    }
+
+    private func isInDoubt(_ span: KeySpan) -> Bool {
+        guard span.isOneKey, image.doubts.outdatedUpTo == 0 else { return true }
+        return image.doubts.keys[span.key] != nil || (!image.doubts.losses.isEmpty && !existing.contains(span.key.view))
+    }
+
+    /// A client has used these leases, so their grants are probably among what is lost.
+    private mutating func grantMissing(_ leases: [LeaseID]) throws {
+        for lease in leases where !machine.leases.contains(lease) && !revoked.contains(lease) {
+            let grant = LeaseGrantRequest(ttl: salvage.ttl(of: lease), id: lease)
+            try apply(Entry(data: InternalRaftRequest(command: .leaseGrant(grant)).encoded()))
+            image.doubts.restoredLeases.insert(lease)
+        }
+    }
+
+    private mutating func leaveOutUnknownRevisions(in entry: inout Entry) {
+        guard var request = try? InternalRaftRequest(decoding: entry.data), case .txn(var txn) = request.command else {
+            return
+        }
+        txn.compare = txn.compare.compactMap { compare in
+            guard compare.result == .equal, compare.target == .mod, case .modRevision(let number) = compare.targetUnion,
+                image.doubts.unknownRevisions.contains(where: { $0.contains(number.rawValue) }), number > .zero,
+                isInDoubt(KeySpan(key: compare.key, end: compare.rangeEnd))
+            else { return compare }
+            // Of two writers that have read the same revision, the second one has failed.
+            guard number > expected[compare.key] ?? .zero else {
+                return Compare(target: .mod, key: compare.key, targetUnion: .modRevision(-1))
+            }
+            expected[ByteSlice(copying: compare.key.view)] = number
+            return nil
+        }
+        request.command = .txn(txn)
+        entry.data = request.encoded()
+    }
+
+    // MARK: The result
+
+    /// Call it after a commit. The new rows refer to the temporary database. It has them all, because we only schedule
+    /// compactions, and never run them.
+    mutating func result() throws -> StoreImage {
+        var cursor = try machine.backend.tree(.key).cursor()
+        let first = StoredKey(KeyRevision(first: image.revision + 1)).bytes
+        try first.withView { (key) throws(BoltError) in _ = try cursor.seek(key) }
+        while cursor.isValid {
+            if let stored = StoredKey(cursor.key), var row = Row(stored, cursor.value) {
+                // A put can keep the old value.
+                row.isVerified = image.isVerified || !salvage.digest.partlyPut.contains(ByteSlice(copying: row.key))
+                image.rows.append(row)
+            }
+            try cursor.next()
+        }
+        (image.revision, image.compacted) = (revision, machine.store.compacted.rawValue)
+        for bucket in StoreImage.copiedBuckets + [.alarm] { image[bucket] = try machine.backend.content(of: bucket) }
+        for row in doubtfulSpans.isEmpty ? [] : image.newestRows() {
+            if doubtfulSpans.contains(where: { $0.contains(row.key) }) { image.doubts.add(.guessed, row.key) }
+        }
+        for row in doubtfulLeases.isEmpty ? [] : image.rows where doubtfulLeases.contains(row.pair.lease) {
+            image.doubts.add(.guessed, row.key)
+        }
+        return image
+    }
+}
+
+extension Command.Kind {
+    /// The members are not among the data, because the new cluster has others.
+    fileprivate var changesData: Bool {
+        [.put, .deleteRange, .txn, .compaction, .leaseGrant, .leaseRevoke, .leaseCheckpoint, .alarm].contains(self)
+            || changesUsers
+    }
+}

@@ -1,0 +1,276 @@
+// Salvaged.swift: the result: what to tell the operator, and the new database.
+//
+// The new database has only the newest row of each key. Its revision is raised and marked as compacted, as after
+// `snapshot restore --bump-revision`, because clients may have seen changes that it lacks.
+//
+// This is the last file of the module. OfflineData/SalvageCommand.swift gives it real files.
+
+internal import Backend
+internal import BoltFile
+package import Bytes
+internal import EtcdAPI
+package import Identifiers
+internal import MVCC
+package import Membership
+internal import Protobuf
+internal import RaftMessages
+
+package struct Findings {
+    /// What is known about the writes after `revision`.
+    package enum End: Equatable {
+        /// Nothing shows that there were any. (A log that has lost its last records looks the same.)
+        case intact
+        /// The log ends in damage or in an incomplete write.
+        case torn
+        /// No log reaches as far as the database.
+        case unknown
+        case lost(ClosedRange<LogIndex>)
+        /// The operator has asked for this revision.
+        case chosen
+    }
+
+    package struct Key {
+        package let name: ByteSlice
+        package var value: ByteView?
+
+        package var exists: Bool { value != nil }
+    }
+
+    package var revision = Revision.zero
+    package var end = End.intact
+    package var keyCount = 0
+    package var losses: [Loss] = []
+    /// Each list is in the order of the keys.
+    package var doubts: [KeyDoubt: [Key]] = [:]
+    /// The keys whose values only a page without a checksum shows.
+    package var unverified: [Key] = []
+    package var corrected: [Key] = []
+    package var uncommitted: ClosedRange<LogIndex>?
+    /// Later changes may have had other revisions in the cluster, and their keys other versions.
+    package var renumberedAfter: Revision?
+    package var hasLostLeases = false
+    package var hasLostUsers = false
+    /// Whether leases, users or roles come from pages without a checksum.
+    package var hasUnverifiedAccounts = false
+    /// The keys whose lease no longer existed, and was granted again.
+    package var withRestoredLease: [Key] = []
+    /// Whether auth was turned off, because the user root is lost.
+    package var hasDisabledAuth = false
+    /// What is wrong with the files.
+    package var damage: [String] = []
+    /// The member to which the newest log belongs, and the size of its cluster.
+    package var member: ClusterPeer?
+    package var memberCount = 0
+
+    /// Whether no loss and no doubt was found.
+    package var isWhole: Bool {
+        (end == .intact || end == .chosen) && losses.isEmpty && doubts.isEmpty && uncommitted == nil
+            && renumberedAfter == nil && !hasLostLeases && !hasLostUsers && !hasDisabledAuth
+    }
+}
+
+extension Findings.Key {
+    fileprivate init(_ row: Row) {
+        self.init(name: ByteSlice(copying: row.key), value: row.isPut ? row.pair.value : nil)
+    }
+}
+
+/// Valid as long as the sources.
+package struct Salvaged {
+    package private(set) var findings = Findings()
+    private var image: StoreImage
+    private let existing: [Row]
+    private let salvage: Salvage
+
+    init(_ image: StoreImage, end: Findings.End, by salvage: Salvage) {
+        let rows = image.newestRows()
+        (self.image, self.salvage, existing) = (image, salvage, rows.filter(\.isPut))
+        salvage.restoreLeases(of: existing, in: &self.image)
+        if image.hasAuth, image[.authUsers]["root"] == nil {
+            self.image[.auth]["authEnabled"] = [0]
+            findings.hasDisabledAuth = true
+        }
+        (findings.revision, findings.end, findings.keyCount) = (Revision(rawValue: image.revision), end, existing.count)
+        (findings.losses, findings.uncommitted) = (image.doubts.losses, image.doubts.uncommitted?.entries)
+        (findings.hasLostLeases, findings.hasLostUsers) = (image.doubts.hasLostLeases, image.doubts.hasLostUsers)
+        findings.hasUnverifiedAccounts =
+            !image.isVerified && [.lease, .authUsers, .authRoles].contains { !image[$0].isEmpty }
+        findings.renumberedAfter = image.doubts.renumberedAfter.map(Revision.init(rawValue:))
+        findings.damage = salvage.log.members.flatMap(\.damage) + salvage.databases.flatMap(\.damage)
+        let peers = image[.members].values.compactMap { try? ClusterPeer(json: $0.view) }
+        let own = salvage.log.members.first?.owner?.nodeID
+        (findings.member, findings.memberCount) = (peers.first { $0.id == own || peers.count == 1 }, peers.count)
+        listKeys(rows)
+    }
+
+    private mutating func listKeys(_ rows: [Row]) {
+        let doubts = image.doubts
+        var unlisted = doubts.keys
+        let databases = salvage.databases.compactMap(\.images.first)
+        for row in rows {
+            let key = Findings.Key(row)
+            let name = key.name
+            var doubt = unlisted.removeValue(forKey: name)
+            if row.isPut, row.main <= doubts.outdatedUpTo { doubt = min(doubt ?? .outdated, .outdated) }
+            if row.main > doubts.uncommitted?.after ?? .max { doubt = min(doubt ?? .uncommitted, .uncommitted) }
+            if let doubt { findings.doubts[doubt, default: []].append(key) }
+            guard row.isPut else { continue }
+            if doubt == nil, !row.isVerified { findings.unverified.append(key) }
+            if doubts.restoredLeases.contains(row.pair.lease) { findings.withRestoredLease.append(key) }
+            let differs = databases.contains { other in
+                other.place(of: row.revision).map { !other.rows[$0].isSame(as: row) } ?? false
+            }
+            if doubt == nil, doubts.corrected.contains(name) || (differs && row.isVerified && doubts.isEmpty) {
+                findings.corrected.append(key)
+            }
+        }
+        for (name, doubt) in unlisted {
+            findings.doubts[doubt, default: []].append(Findings.Key(name: name))
+        }
+        findings.doubts = findings.doubts.mapValues { $0.sorted { $0.name < $1.name } }
+        for list in [\Findings.unverified, \.corrected, \.withRestoredLease] {
+            findings[keyPath: list].sort { $0.name < $1.name }
+        }
+    }
+
+    /// All changes of these keys that the sources show, oldest first.
+    package func changes(under prefix: ByteSlice) -> [(revision: Revision, key: Findings.Key)] {
+        image.rows.filter { $0.key.starts(with: prefix.view) }.map { ($0.revision.main, Findings.Key($0)) }
+    }
+
+    /// Fills a new database, and returns its revision. With a `raise` of 0, a store without doubts keeps its history.
+    package func write(to database: any DatabaseOutput, raise: Int64) throws -> Revision {
+        let keepsHistory = raise == 0 && findings.isWhole
+        let rows = keepsHistory ? image.rows : existing
+        var backend = try image.fill(database, with: rows) {
+            salvage.tools.progress("writing the new database", $0, rows.count)
+        }
+        if let version = image.version?.decided { try Membership.setVersionOfNewCluster(version, in: &backend) }
+        var revision = findings.revision
+        if keepsHistory {
+            try backend.mark(StoreImage.scheduledMark, min(image.compacted, image.revision))
+            try backend.mark(StoreImage.finishedMark, min(image.finished, image.revision))
+        } else {
+            // A client may have seen any revision that a source has.
+            let seen = salvage.databases.flatMap(\.images).reduce(image.revision) { max($0, $1.revision) }
+            let target = max(seen, image.rows.last?.main ?? 0) + min(max(1, raise), Row.highestNumber)
+            revision = try Store.raiseRevision(by: target - (rows.last?.main ?? 0), in: &backend)
+        }
+        try database.commit(&backend)
+        return revision
+    }
+}
+
+// MARK: - Writing an image to a database
+
+extension StoreImage {
+    static let scheduledMark: ByteSlice = "scheduledCompactRev"
+    static let finishedMark: ByteSlice = "finishedCompactRev"
+    /// Alarms are not among them, because they are about members that the new cluster does not have.
+    static let copiedBuckets = userBuckets + [.lease]
+
+    fileprivate func fill(
+        _ database: any DatabaseOutput, with rows: [Row], needsValue: (Row) -> Bool = { _ in true },
+        progress: (Int) -> Void
+    ) throws -> Backend {
+        var backend = try database.backend(Backend.Limits())
+        for (done, row) in rows.enumerated() {
+            if done % 1024 == 0 { progress(done) }
+            let short = needsValue(row) ? nil : row.withoutValue
+            try withExtendedLifetime(short) { try backend.put(row.stored, short?.view ?? row.bytes) }
+            if backend.isWorthCommitting { try database.commit(&backend) }
+        }
+        for bucket in Self.copiedBuckets { try backend.put(self[bucket], in: bucket) }
+        return backend
+    }
+
+    /// A database from which a state machine continues as the cluster did. `rows` are the newest ones. It gets only the
+    /// values that an entry reads, which keeps it small.
+    func prepare(_ rows: [Row], in database: any DatabaseOutput, for salvage: Salvage) throws -> Backend {
+        var backend = try fill(database, with: rows, needsValue: { salvage.digest.readsValue(of: $0.key) }) {
+            salvage.tools.progress("copying the keys", $0, rows.count)
+        }
+        try backend.put(self[.alarm], in: .alarm)
+        if revision > max(1, rows.last?.main ?? 1) {
+            try backend.put(StoredKey(KeyRevision(first: revision)), ByteView())
+        }
+        for mark in [Self.scheduledMark, Self.finishedMark] { try backend.mark(mark, min(compacted, revision)) }
+        return backend
+    }
+
+    func hasLease(_ lease: LeaseID) -> Bool { self[.lease][Self.key(of: lease)] != nil }
+
+    /// Removes the lease if `ttl` is nil. An existing lease keeps its own.
+    mutating func setLease(_ lease: LeaseID, ttl: Int64?) {
+        guard ttl == nil || !hasLease(lease) else { return }
+        self[.lease][Self.key(of: lease)] = ttl.map { StoredLease(id: lease, ttl: min($0, 9_000_000_000)).encoded() }
+    }
+
+    private static func key(of lease: LeaseID) -> ByteSlice {
+        ByteSlice((0..<8).reversed().map { UInt8(truncatingIfNeeded: lease.rawValue >> Int64(8 * $0)) })
+    }
+}
+
+extension Salvage {
+    /// The TTL of a lease whose grant no source has, in seconds.
+    package static let usualTTL: Int64 = 3600
+
+    func ttl(of lease: LeaseID) -> Int64 {
+        let stored = databases.lazy.flatMap(\.images).compactMap { $0.ttl(of: lease) }.first
+        return stored ?? digest.leases[lease]?.compactMap(\.ttl).last ?? Self.usualTTL
+    }
+
+    /// Grants the missing leases of these rows again. A key whose lease does not exist would never expire.
+    func restoreLeases(of rows: [Row], in image: inout StoreImage) {
+        for lease in Set(rows.lazy.map(\.pair.lease)) where lease != .none && !image.hasLease(lease) {
+            image.setLease(lease, ttl: ttl(of: lease))
+            image.doubts.restoredLeases.insert(lease)
+        }
+    }
+}
+
+extension StoreImage {
+    fileprivate func ttl(of lease: LeaseID) -> Int64? {
+        self[.lease][Self.key(of: lease)].flatMap { try? StoredLease(decoding: $0).ttl }
+    }
+}
+
+extension Row {
+    fileprivate var withoutValue: ByteSlice {
+        let pair = pair
+        return KeyValue(
+            key: ByteSlice(copying: key), createRevision: pair.createRevision, modRevision: pair.modRevision,
+            version: pair.version, lease: pair.lease
+        ).encoded()
+    }
+}
+
+extension Backend {
+    /// Changed pages stay in memory until a commit.
+    var isWorthCommitting: Bool { file.residentBytes > 48 << 20 }
+
+    fileprivate mutating func put(_ stored: StoredKey, _ value: ByteView) throws(BoltError) {
+        let key = stored.bytes
+        try key.withView { (key) throws(BoltError) in try put(key, value, in: .key) }
+    }
+
+    fileprivate mutating func put(_ content: SmallBucket, in bucket: BackendBucket) throws(BoltError) {
+        for (key, value) in content.sorted(by: { $0.key < $1.key }) { try put(key.view, value.view, in: bucket) }
+    }
+
+    fileprivate mutating func mark(_ name: ByteSlice, _ revision: Int64) throws(BoltError) {
+        guard revision >= 0 else { return }
+        let value = StoredKey(KeyRevision(first: revision)).bytes
+        try value.withView { (value) throws(BoltError) in try put(name.view, value, in: .meta) }
+    }
+
+    func content(of bucket: BackendBucket) throws(BoltError) -> SmallBucket {
+        var (cursor, content) = (try tree(bucket).cursor(), SmallBucket())
+        try cursor.first()
+        while cursor.isValid {
+            content[ByteSlice(copying: cursor.key)] = ByteSlice(copying: cursor.value)
+            try cursor.next()
+        }
+        return content
+    }
+}

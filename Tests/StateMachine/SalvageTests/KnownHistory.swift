@@ -1,0 +1,192 @@
+// KnownHistory.swift: the files of a simulated cluster, and what was really in its store at each revision.
+//
+// The truth comes from a watcher, which has nothing to do with the code under test. The clients write as Kubernetes does,
+// and also use ranges, leases and nested transactions. Members crash, and leaders are cut off with entries that the next
+// leader replaces.
+//
+// READ NEXT  Damage.swift
+
+import Bytes
+import Disk
+import EtcdAPI
+import Identifiers
+import Member
+import Protobuf
+import Raft
+import RandomGenerator
+import Simulation
+import StateMachine
+
+/// The files of one member, by their names.
+typealias MemberFiles = [String: [UInt8]]
+
+final class KnownHistory {
+    /// The keys after each revision. The first element is for revision 1.
+    private(set) var states: [[ByteSlice: KeyValue]] = [[:]]
+    /// Each value that a client has sent, also in a request that failed.
+    private(set) var values: Set<ByteSlice> = [ByteSlice()]
+    private(set) var leases: Set<LeaseID> = []
+    private(set) var roles: Set<ByteSlice> = []
+    /// At the moment when all members were killed.
+    private(set) var members: [MemberFiles] = []
+    /// Earlier versions of each member's database, oldest first.
+    private(set) var oldDatabases: [[[UInt8]]] = []
+    /// No compaction was later than this.
+    private(set) var compacted: Int64 = 1
+    /// A revision that each member had.
+    private(set) var settled: Int64 = 1
+
+    private let cluster: Cluster
+    private var random: RandomGenerator
+    private var watch: (() -> Void)?
+
+    var revision: Int64 { Int64(states.count) }
+
+    init(seed: UInt64, size: Int, requests: Int = 220) throws {
+        var settings = Cluster.Settings()
+        (settings.size, settings.checksRules) = (size, false)
+        cluster = Cluster(settings, seed: seed)
+        random = RandomGenerator(seed: seed)
+        (members, oldDatabases) = (cluster.ids.map { _ in [:] }, cluster.ids.map { _ in [] })
+        settle()
+        for step in 1...requests {
+            act(at: cluster.leader ?? 1)
+            if random.once(in: 5) { cluster.run(for: 110) }
+            if step % 12 == 0 { try copyFiles() }
+            if random.once(in: 70) { disturb() }
+        }
+        settle()
+        settled = revision
+        // These are only in the log.
+        for _ in 0..<random.roll(6) { send(.txn, update(of: anyKey()), to: cluster.leader ?? 1) }
+        try copyFiles()
+        cluster.run(for: 300)
+        if size == 1 { settled = revision }
+        watch = nil
+    }
+
+    /// Keeps the log files that a member deletes.
+    private func copyFiles() throws {
+        for (place, id) in cluster.ids.enumerated() {
+            if let old = members[place]["db"] { oldDatabases[place].append(old) }
+            members[place] = members[place].filter { $0.key.hasSuffix(".wal") }.merging(try files(of: id)) { _, new in
+                new
+            }
+        }
+    }
+
+    private func files(of id: MemberID) throws -> MemberFiles {
+        let found = try cluster.member(id).disk.files(in: ["/data/member/wal", "/data/member/snap"])
+        let named = found.map { (String($0.key.split(separator: "/").last ?? ""), $0.value.array) }
+        return MemberFiles(uniqueKeysWithValues: named.filter { !$0.0.contains("tmp") })
+    }
+
+    // MARK: Faults
+
+    private func disturb() {
+        let id = cluster.leader ?? 1
+        if cluster.ids.count > 1, random.once(in: 2) {
+            cluster.intercepts = { $0.from == id || $0.to == id }
+            for _ in 0..<3 { send(.put, put(anyKey()), to: id) }
+            cluster.run(for: 4000)
+            for _ in 0..<random.pick([4, 60]) { act(at: cluster.leader ?? 1) }
+            cluster.intercepts = nil
+        } else {
+            cluster.crash(id, .killed)
+            cluster.start(id)
+        }
+        settle()
+    }
+
+    private func settle() {
+        repeat { cluster.run(for: 700) } while cluster.leader == nil
+        watch?()
+        let create = WatchCreateRequest(key: [0], rangeEnd: [0], startRevision: Revision(rawValue: revision + 1))
+        let stream = cluster.watch(WatchRequest(requestUnion: .createRequest(create)).encoded(), at: 1) {
+            [unowned self] in
+            for event in (try? WatchResponse(decoding: $0))?.events ?? [] { record(event) }
+        }
+        watch = { [cluster] in cluster.endWatch(stream, at: 1) }
+        cluster.run(for: 700)
+    }
+
+    private func record(_ event: EtcdAPI.Event) {
+        guard let pair = event.kv else { return }
+        if pair.modRevision.rawValue > revision { states.append(states[states.count - 1]) }
+        precondition(pair.modRevision.rawValue == revision, "the watcher has missed a revision")
+        states[states.count - 1][pair.key] = event.type == .put ? pair : nil
+    }
+
+    // MARK: Requests
+
+    @discardableResult
+    private func send(_ method: Member.Method, _ request: some WireMessage, to id: MemberID) -> Bool {
+        var isDone: Bool?
+        _ = cluster.call(method, request.encoded(), at: id) {
+            if case .response = $0 { isDone = true } else { isDone = false }
+        }
+        for _ in 0..<20 where isDone == nil { cluster.run(for: 10) }
+        return isDone == true
+    }
+
+    private func act(at id: MemberID) {
+        let (key, lease) = (anyKey(), LeaseID(rawValue: Int64(random.roll(1...6))))
+        switch random.roll(100) {
+        case 0..<25: send(.put, put(key), to: id)
+        case 25..<33: send(.put, put(key, lease: lease), to: id)
+        case 33..<35: send(.put, PutRequest(key: key, ignoreValue: true), to: id)
+        case 35..<70: send(.txn, update(of: key), to: id)
+        case 70..<76: send(.txn, branching(on: key), to: id)
+        case 76..<83: send(.deleteRange, DeleteRangeRequest(key: key), to: id)
+        case 83..<85:
+            send(.deleteRange, DeleteRangeRequest(key: key, rangeEnd: ByteSlice(key.array.dropLast() + [0x3A])), to: id)
+        case 85..<92: if send(.leaseGrant, LeaseGrantRequest(ttl: 9000, id: lease), to: id) { leases.insert(lease) }
+        case 92..<96: if send(.leaseRevoke, LeaseRevokeRequest(id: lease), to: id) { leases.remove(lease) }
+        case 96:
+            let name = "role\(random.roll(1000))"
+            if send(.command(.authRoleAdd), AuthRoleAddRequest(name: name), to: id) {
+                roles.insert(ByteSlice(utf8: name))
+            }
+        default:
+            compacted = max(compacted, revision - Int64(random.roll(40)))
+            send(.compact, CompactionRequest(revision: Revision(rawValue: compacted)), to: id)
+        }
+    }
+
+    private func anyKey() -> ByteSlice { ByteSlice(utf8: "/key/\(10 + random.roll(random.pick([12, 90])))") }
+
+    /// Some values span several pages, and some are written again and again.
+    private func put(_ key: ByteSlice, lease: LeaseID = .none) -> PutRequest {
+        let length = random.once(in: 25) ? random.roll(5000...11000) : random.roll(10...700)
+        let letters = (0..<10).map { _ in UInt8(random.roll(97...122)) }
+        let value = random.once(in: 12) ? "same" : ByteSlice(Array(repeatElement(letters, count: length / 10).joined()))
+        values.insert(value)
+        return PutRequest(key: key, value: value, lease: lease)
+    }
+
+    private func deletion(of key: ByteSlice) -> RequestOp {
+        RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
+    }
+
+    /// As Kubernetes does it. One in eight has an old revision, and fails.
+    private func update(of key: ByteSlice) -> TxnRequest {
+        let known = states[max(0, states.count - (random.once(in: 8) ? 30 : 1))][key]?.modRevision ?? .zero
+        let write = known != .zero && random.once(in: 5) ? deletion(of: key) : RequestOp(request: .requestPut(put(key)))
+        return TxnRequest(
+            compare: [Compare(target: .mod, key: key, targetUnion: .modRevision(known))], success: [write],
+            failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
+    }
+
+    private func branching(on key: ByteSlice) -> TxnRequest {
+        let isOld = Compare(result: .greater, target: .version, key: key, targetUnion: .version(Int64(random.roll(3))))
+        let isSame = Compare(
+            target: .value, key: key, targetUnion: .value(states[states.count - 1][key]?.value ?? "same"))
+        let others = ["/a", "/b", "/c"].map { ByteSlice(utf8: "\($0)/\(random.roll(6))") }
+        return TxnRequest(
+            compare: [random.pick([isOld, isSame])],
+            success: [RequestOp(request: .requestPut(put(others[0]))), deletion(of: others[1])],
+            failure: [
+                RequestOp(request: .requestPut(put(others[1]))), RequestOp(request: .requestTxn(update(of: others[2]))),
+            ])
+    }
+}

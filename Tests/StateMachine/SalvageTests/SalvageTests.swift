@@ -1,0 +1,130 @@
+// SalvageTests.swift: a campaign with known truth: no key is wrong or missing unless the findings say so. START HERE.
+//
+// Each seed is one history of a simulated cluster. From its files we make many directories, each with one to three
+// random damages. Half of them have lost their oldest log files, as in any cluster that has run for a while.
+//
+// READ NEXT  KnownHistory.swift
+
+import Bytes
+import Foundation
+import Identifiers
+import RandomGenerator
+import RawClient
+import Salvage
+import Testing
+
+/// Damaged files from one history.
+private struct Trial: CustomStringConvertible {
+    var members: [MemberFiles] = []
+    var backup: [UInt8]?
+    var limit: Int64?
+    var damages: [Damage] = []
+    let isPurged: Bool
+
+    init(of history: KnownHistory, seed: UInt64, isIntact: Bool = false) {
+        var random = RandomGenerator(seed: seed)
+        let first = random.roll(history.members.count)
+        let chosen = (0..<random.roll(1...history.members.count)).map { ($0 + first) % history.members.count }
+        isPurged = random.once(in: 2)
+        members = chosen.map { history.members[$0] }
+        for place in members.indices where isPurged {
+            let logs = members[place].keys.filter { $0.hasSuffix(".wal") }.sorted()
+            // A member deletes a file only if a snapshot has replaced its entries. Both names end in an index.
+            let snapshot = members[place].keys.filter { $0.hasSuffix(".snap") }.max()?.dropFirst(17) ?? ""
+            for (name, next) in zip(logs, logs.dropFirst()).prefix(random.roll(1...2))
+            where next.dropFirst(17) < snapshot {
+                members[place][name] = nil
+            }
+        }
+        for _ in 0..<(isIntact ? 0 : random.roll(1...3)) {
+            let (damage, place) = (random.pick(Damage.allCases), random.roll(members.count))
+            damage.apply(to: &members[place], old: history.oldDatabases[chosen[place]], &random)
+            damages.append(damage)
+        }
+        if random.once(in: 4) { backup = random.pick(history.oldDatabases[first]) }
+        if random.once(in: 5) { limit = Int64(random.roll(1...Int(history.settled))) }
+    }
+
+    var description: String {
+        "\(damages) in \(members.count) directories, purged: \(isPurged), backup: \(backup != nil), until: \(limit ?? 0)"
+    }
+
+    /// Why not everything can come back.
+    var cause: String {
+        let hasDatabaseDamage = damages.contains { !$0.isInLog && $0 != .snapshotFiles }
+        guard damages.contains(where: \.isInLog) else {
+            return isPurged ? "database, and the log is purged" : "database"
+        }
+        return hasDatabaseDamage ? "log and database" : "log"
+    }
+}
+
+extension Findings {
+    fileprivate var firstDoubt: String {
+        if !losses.isEmpty { return "a gap" }
+        if end != .intact, end != .chosen { return "the end of the log" }
+        return uncommitted != nil ? "a commit" : doubts.keys.min().map { "\($0)" } ?? "leases, users or numbers"
+    }
+}
+
+@Suite("Salvage: a campaign")
+struct SalvageTests {
+    private static func setting(_ name: String, or usual: UInt64) -> UInt64 {
+        ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) } ?? usual
+    }
+
+    @Test("no key is wrong or missing without being in the findings", .needsOptimizer)
+    func campaign() throws {
+        let first = Self.setting("ETCD_TEST_FIRST_SEED", or: 1)
+        var counts: [String: Int] = [:]
+        for seed in first..<first + min(Self.setting("ETCD_TEST_SEEDS", or: 6), 400) {
+            let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
+            for number in 0..<UInt64(4) {
+                let trial = Trial(of: history, seed: 1000 * seed + 100 + number, isIntact: true)
+                _ = try run(trial, of: history, named: "seed \(seed), intact: \(trial)")
+            }
+            for number in 0..<UInt64(50) {
+                let trial = Trial(of: history, seed: 1000 * seed + number)
+                let result = try run(trial, of: history, named: "seed \(seed), trial \(number): \(trial)")
+                counts[result == "whole" ? result : "\(result): \(trial.cause)", default: 0] += 1
+            }
+        }
+        let all = counts.values.reduce(0, +)
+        for (result, count) in counts.sorted(by: { $0.key < $1.key }) { print("salvage: \(count) of \(all) \(result)") }
+        #expect(counts["whole", default: 0] > all / 5, "doubting everything is not enough")
+    }
+
+    private func run(_ trial: Trial, of history: KnownHistory, named name: String) throws -> String {
+        let outcome: Outcome
+        do {
+            outcome = try Outcome(of: trial.members, backup: trial.backup, until: trial.limit)
+        } catch SalvageError.nothingFound {
+            #expect(trial.cause.hasPrefix("log and") || trial.isPurged, "\(name)")
+            return "nothing left"
+        } catch SalvageError.unreachable {
+            return "revision refused"
+        } catch {
+            Issue.record("\(name): \(error)")
+            return "error"
+        }
+        let verdict = Judge(history: history, outcome: outcome, damages: trial.damages).verdict
+        if case .wrong(let what) = verdict { Issue.record("\(name): \(what)") }
+        if trial.cause == "database" || trial.damages.isEmpty, history.members.count == 1 {
+            #expect(verdict == .whole, "\(name)")
+        }
+        return verdict == .rightButInDoubt ? "\(verdict) (\(outcome.findings.firstDoubt))" : "\(verdict)"
+    }
+
+    @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
+    func hiddenDoubts() throws {
+        let history = try KnownHistory(seed: 1, size: 1)
+        let isNoticed = (0..<UInt64(50)).contains { number in
+            let trial = Trial(of: history, seed: number)
+            guard var outcome = try? Outcome(of: trial.members), !outcome.findings.doubts.isEmpty else { return false }
+            outcome.findings.doubts = [:]
+            if case .wrong = Judge(history: history, outcome: outcome, damages: trial.damages).verdict { return true }
+            return false
+        }
+        #expect(isNoticed)
+    }
+}

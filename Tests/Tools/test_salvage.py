@@ -1,0 +1,296 @@
+"""test_salvage.py: `etcdutl salvage` and `--until-revision`, with the files of real servers.
+
+test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator.
+"""
+import re
+import shutil
+import struct
+import subprocess
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import pb
+from harness.members import PATIENCE
+from harness.salvage import DOUBTS, PAGE, Salvaged, ask, backup, database_of, etcdutl, flip, keys_of, logs_of, overwrite, pages_with
+from harness.servers import Server, work_directory
+
+pytestmark = pytest.mark.etcd
+
+
+def value(number, size=300):
+    return b"<%03d>" % number + b"v" * size
+
+
+def filled(kind, count=40, flags=()):
+    server = Server(kind, flags=flags).start()
+    for number in range(count):
+        ask(server, "Put", key=b"key%03d" % number, value=value(number))
+    return server
+
+
+def restored(server):
+    """A new server with the keys of this one, which are therefore not in its log."""
+    directory = str(Path(work_directory(), "restored.etcd"))
+    assert etcdutl("snapshot", "restore", backup(server, "first.db"), "--data-dir", directory).returncode == 0
+    server.kill()
+    return Server("ours", directory).start()
+
+
+def runs_with(salvaged, truth, kind="ours"):
+    assert salvaged.code == 0, salvaged
+    server = Server(kind, salvaged.directory).start()
+    assert keys_of(server) == truth, salvaged
+    assert ask(server, "Put", key=b"later").header.revision > 10 ** 9
+    with pytest.raises(grpc.RpcError, match="compacted"):
+        ask(server, "Range", key=b"later", revision=salvaged.revision)
+    return server
+
+
+# ---- The reports of etcd's users, by their kind of damage
+
+def lose_writes_to_the_database(directory, old):
+    database_of(directory).write_bytes(old)
+
+
+def refer_to_a_page_twice(directory, _):
+    data = database_of(directory).read_bytes()
+    for start in range(2 * PAGE, len(data), PAGE):
+        if data[start + 8:start + 10] == b"\1\0":
+            overwrite(database_of(directory), start + 40, data[start + 24:start + 32])
+
+
+def zero_a_leaf(directory, _):
+    for start in pages_with(database_of(directory), b"<020>"):
+        overwrite(database_of(directory), start, bytes(PAGE))
+
+
+def zero_both_meta_pages(directory, _):
+    overwrite(database_of(directory), 0, bytes(2 * PAGE))
+
+
+def break_the_list_of_free_pages(directory, _):
+    """etcd stores such a list if it is older than 3.3, or if a tool has opened the file."""
+    for start in 0, PAGE:
+        meta = bytearray(database_of(directory).read_bytes()[start + 16:start + 72])
+        meta[32:40] = meta[16:24]
+        checksum = 0xCBF29CE484222325
+        for byte in meta:
+            checksum = (checksum ^ byte) * 0x100000001B3 % 2 ** 64
+        overwrite(database_of(directory), start + 16, bytes(meta) + struct.pack("<Q", checksum))
+
+
+def flip_a_bit_in_the_log(directory, _):
+    with open(logs_of(directory)[0], "rb") as log:
+        flip(logs_of(directory)[0], log.read(1 << 20).index(b"<039>") + 100)
+
+
+def lose_the_log(directory, _):
+    logs_of(directory)[0].write_bytes(b"")
+
+
+REPORTS = {
+    "etcd 11949, first member; etcd 12492; Kubernetes 88574": (lose_writes_to_the_database, "failed to find database snapshot file"),
+    "etcd 11949, other members; bbolt 335": (refer_to_a_page_twice, "freepages: failed to get all reachable pages"),
+    "etcd 18096": (zero_a_leaf, "self identifies as 0|failed to get all reachable pages|invalid page type"),
+    "etcd 11220": (flip_a_bit_in_the_log, "crc mismatch"),
+    "both meta pages": (zero_both_meta_pages, "invalid database"),
+    "the list of free pages": (break_the_list_of_free_pages, "invalid freelist page"),
+}
+
+
+@pytest.fixture(scope="module", params=["real", pytest.param("old", marks=pytest.mark.releases)])
+def written(request):
+    """The kind of a server, its directory, its keys, and an early copy of its database."""
+    server = filled(request.param, 3, ["--snapshot-count=15"])
+    old = backup(server).read_bytes()[:-32]
+    for number in range(3, 40):
+        ask(server, "Put", key=b"key%03d" % number, value=value(number))
+    truth = keys_of(server)
+    server.stop()
+    return request.param, server.directory, truth, old
+
+
+def copy_of(directory):
+    copy = str(Path(work_directory(), "copy.etcd"))
+    subprocess.run(["cp", "-r", "--sparse=always", directory, copy], check=True)
+    return copy
+
+
+@pytest.mark.parametrize("report", REPORTS)
+def test_what_etcd_refuses_comes_back(written, report):
+    kind, directory, truth, old = written
+    damage, error = REPORTS[report]
+    directory = copy_of(directory)
+    damage(directory, old)
+    broken = Server(kind, directory).spawn()
+    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
+    runs_with(Salvaged(directory), truth, kind)
+
+
+# ---- What comes back, and what the report says
+
+@pytest.mark.essential
+def test_a_refused_start_and_db_check_lead_to_a_salvage():
+    server = filled("ours")
+    truth = keys_of(server)
+    server.stop()
+    zero_a_leaf(server.directory, None)
+    assert server.spawn().process.wait(PATIENCE) == 1 and "add it again" in server.tail(3) and "etcdutl salvage" in server.tail(3)
+    assert "replace this member. Otherwise, `etcdutl salvage`" in etcdutl("db", "check", server.directory).stderr
+    dry = Salvaged(server.directory, flags=["--dry-run"])
+    assert dry.report.startswith("Everything up to revision 41 is back") and not Path(dry.directory).exists(), dry
+    salvaged = Salvaged(server.directory)
+    assert "leave no trace" in salvaged.report and "static pod" in salvaged.report, salvaged
+    runs_with(salvaged, truth)
+
+
+def test_without_a_log_the_report_says_so_and_names_the_unverified_keys(written):
+    directory = copy_of(written[1])
+    lose_the_log(directory, None)
+    salvaged = Salvaged(directory)
+    assert salvaged.code == DOUBTS and "later writes may be lost" in salvaged.report, salvaged
+    assert salvaged.keys() == written[2] and salvaged.listed("not verified") == set(written[2]), salvaged
+
+
+@pytest.mark.parametrize("place", ["in the log", "before the log"])
+def test_a_zeroed_page_inside_a_large_value_is_corrected_or_named(place):
+    server = filled("ours", 3)
+    if place == "in the log":
+        server = restored(server)
+        ask(server, "Put", key=b"first", value=b"1")
+    ask(server, "Put", key=b"large", value=b"a" * 9000 + b"middle" + b"z" * 9000)
+    if place == "before the log":
+        server = restored(server)
+    ask(server, "Put", key=b"last", value=b"2")
+    truth = keys_of(server)
+    server.stop()
+    for start in pages_with(database_of(server.directory), b"middle"):
+        overwrite(database_of(server.directory), start, bytes(PAGE))
+    assert "pages are lost" in etcdutl("db", "check", server.directory).stdout
+    # A backup of such a member has the zeros, too, and a checksum that is right.
+    saved = backup(server.start())
+    server.stop()
+    salvaged = Salvaged(server.directory, saved)
+    if place == "in the log":
+        assert salvaged.listed("corrected") == {b"large"}, salvaged
+        runs_with(salvaged, truth)
+    else:
+        assert salvaged.code == DOUBTS and salvaged.doubted == {b"large"}, salvaged
+
+
+def test_a_restored_member_without_its_database_is_not_taken_for_an_empty_one():
+    server = restored(filled("ours", 3))
+    ask(server, "Put", key=b"later")
+    server.stop()
+    shutil.rmtree(database_of(server.directory).parent)
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == DOUBTS and "Lost: " in salvaged.report and set(salvaged.keys()) == {b"later"}, salvaged
+
+
+@pytest.mark.parametrize("kind", ["ours", pytest.param("old", marks=pytest.mark.releases)])
+def test_leases_users_and_roles_come_back_from_the_log_alone(kind):
+    server = filled(kind, 1)
+    ask(server, "LeaseGrant", ID=7, TTL=5000)
+    ask(server, "Put", key=b"leased", lease=7)
+    ask(server, "RoleAdd", name="root")
+    ask(server, "UserAdd", name="root", password="secret")
+    ask(server, "UserGrantRole", user="root", role="root")
+    truth = keys_of(server)
+    ask(server, "AuthEnable")
+    with pytest.raises(grpc.RpcError):
+        ask(server, "Put", key=b"forbidden")
+    server.kill()
+    database_of(server.directory).unlink()
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == 0, salvaged
+    server = Server(kind, salvaged.directory).start()
+    token = ask(server, "Authenticate", name="root", password="secret").token
+    assert keys_of(server, token) == truth and ask(server, "LeaseTimeToLive", token, ID=7).grantedTTL == 5000
+
+
+def test_members_and_a_backup_give_more_than_each_alone(cluster):
+    def put(numbers):
+        for number in numbers:
+            cluster.leader().ask("Put", pb.PutRequest(key=b"key%03d" % number, value=value(number, 2000)), PATIENCE)
+    put(range(10))
+    saved = backup(cluster.leader())
+    put(range(10, 30))
+    truth = keys_of(cluster.leader())
+    for member in cluster.members:
+        keys_of(member)
+    for member, lost in zip(cluster.members, (15, 25, 5)):
+        member.stop()
+        database_of(member.directory).unlink()
+        with open(logs_of(member.directory)[0], "rb") as log:
+            start = log.read(1 << 20)
+        for number in lost, 5:
+            overwrite(logs_of(member.directory)[0], start.index(b"<%03d>" % number) + 600, bytes(1024))
+    directories = [member.directory for member in cluster.members[:2]]
+    alone = Salvaged(*directories)
+    assert alone.code == DOUBTS and alone.listed("lost a change") == {b"key005"}, alone
+    together = Salvaged(*directories, saved)
+    assert together.keys() == truth and together.doubted <= {b"key029"} and "Lost" not in together.report, together
+
+
+def test_different_histories_are_refused():
+    """Both clusters have the same IDs, and the same first writes."""
+    one, other = filled("ours", 5), filled("ours", 5)
+    for server in one, other:
+        for number in range(3):
+            ask(server, "Put", key=b"name", value=b"%d %s" % (number, server.directory.encode()))
+    saved = backup(other)
+    for server in one, other:
+        server.stop()
+    for sources in [(one.directory, other.directory), (one.directory, saved), (database_of(one.directory), saved),
+                    (logs_of(one.directory)[0], database_of(other.directory))]:
+        salvaged = Salvaged(*sources)
+        assert salvaged.code == 1 and "different histories" in salvaged.errors and not Path(salvaged.directory).exists(), salvaged
+
+
+def test_it_warns_about_a_running_server():
+    server = filled("ours", 3)
+    done = etcdutl("salvage", server.directory, "--dry-run")
+    assert "a running server uses" in done.stderr and "revision 4 is back" in done.stdout.lower(), done
+
+
+# ---- Back in time
+
+def test_a_snapshot_goes_back_to_a_revision_in_its_history():
+    server = filled("ours", 10)
+    ask(server, "LeaseGrant", ID=7, TTL=5000)
+    revision = ask(server, "Put", key=b"leased", lease=7).header.revision
+    truth = keys_of(server)
+    ask(server, "LeaseRevoke", ID=7)
+    ask(server, "DeleteRange", key=b"key", range_end=b"kez")
+    ask(server, "RoleAdd", name="later")
+    ask(server, "Compact", revision=5, physical=True)
+    saved = backup(server)
+    for wanted, advice in (4, "The earliest possible one is 5."), (99, f"The last one before it is {revision + 2}."):
+        done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={wanted}")
+        assert done.returncode == 1 and advice in done.stderr, done
+    done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={revision}")
+    assert done.returncode == 0 and "granted again:\n    leased" in done.stderr and "as in the newest source" in done.stderr, done
+    past = Server("real", str(Path(work_directory(), "past.etcd"))).start()
+    assert keys_of(past) == truth and list(ask(past, "RoleList").roles) == ["later"]
+    assert list(ask(past, "LeaseTimeToLive", ID=7, keys=True).keys) == [b"leased"]
+    assert ask(past, "Range", key=b"key", range_end=b"kez", revision=6).count == 5
+
+
+def test_a_backup_and_the_log_reach_a_revision_that_is_compacted():
+    server = restored(filled("ours", 5))
+    ask(server, "Put", key=b"before", value=b"1")
+    saved = backup(server)
+    revision = ask(server, "Put", key=b"after", value=b"2").header.revision
+    truth = keys_of(server)
+    ask(server, "DeleteRange", key=b"\0", range_end=b"\0")
+    # After the first one, the file would still have the older tree.
+    for _ in range(4):
+        ask(server, "Compact", revision=ask(server, "Put", key=b"too late").header.revision, physical=True)
+    server.stop()
+    flags = [f"--until-revision={revision}"]
+    assert "The earliest possible one is" in Salvaged(server.directory, flags=flags).errors
+    history = Salvaged(server.directory, saved, flags=["--history", "after"]).report
+    assert history == f"{revision}  put  after\n{revision + 1}  delete  after\n"
+    runs_with(Salvaged(server.directory, saved, flags=flags), truth)

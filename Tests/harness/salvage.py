@@ -1,0 +1,107 @@
+"""salvage.py: damages data directories, runs `etcdutl salvage`, and reads its report and its result."""
+import hashlib
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+from harness import boltfile
+from harness.api import METHODS, pb
+from harness.members import PATIENCE
+from harness.servers import program, work_directory
+
+DOUBTS = 6
+PAGE = 4096
+
+
+def ask(server, name, token=None, /, **fields):
+    method = METHODS[name]
+    with server.direct_channel() as channel:
+        reply = channel.unary_unary(method.path)(method.request(**fields).SerializeToString(), timeout=PATIENCE,
+                                                 metadata=[("token", token)] if token else None)
+    return method.response.FromString(reply)
+
+
+def keys_of(server, token=None):
+    return {pair.key: pair for pair in ask(server, "Range", token, key=b"\0", range_end=b"\0").kvs}
+
+
+def backup(server, name="backup.db"):
+    path = Path(work_directory(), name)
+    with server.direct_channel() as channel:
+        path.write_bytes(b"".join(pb.SnapshotResponse.FromString(part).blob for part in channel.unary_stream(METHODS["Snapshot"].path)(b"")))
+    return path
+
+
+def etcdutl(*words):
+    return subprocess.run([program("etcdutl"), *map(str, words)], capture_output=True, text=True, errors="replace", timeout=10 * PATIENCE,
+                          cwd=work_directory())
+
+
+def fingerprints(*paths):
+    files = [file for path in map(Path, paths) for file in [path, *path.rglob("*")] if file.is_file()]
+    return {file: (file.stat().st_mtime_ns, file.stat().st_size, file.name.endswith(".wal") or hashlib.sha1(file.read_bytes()).digest())
+            for file in files}
+
+
+class Salvaged:
+    """One run. It must not change a source, and must not crash."""
+
+    def __init__(self, *sources, flags=()):
+        self.directory = str(Path(tempfile.mkdtemp(dir=work_directory()), "salvaged.etcd"))
+        before = fingerprints(*sources)
+        done = etcdutl("salvage", *sources, "--data-dir", self.directory, "--list-all", *flags)
+        self.code, self.report, self.errors = done.returncode, done.stdout, done.stderr
+        assert self.code in (0, 1, DOUBTS), f"salvage ended with {self.code}: {self.errors[-2000:]}"
+        assert fingerprints(*sources) == before, "a source has changed"
+        assert self.report.startswith("Everything up to") == (self.code == 0) or "--history" in flags, self.report
+
+    def __str__(self):
+        return f"exit code {self.code}\n{self.report[:3000]}{self.errors}"
+
+    @property
+    def revision(self):
+        return int(re.search(r"evision (\d+) is back", self.report)[1])
+
+    def listed(self, *titles):
+        """The keys below the headings that contain one of these words."""
+        paragraphs = [paragraph.splitlines() for paragraph in self.report.split("\n\n") if re.match(r"\d+ keys? (is|are) ", paragraph)]
+        return {line.split()[0].encode() for heading, *lines in paragraphs if any(title in heading for title in titles) for line in lines}
+
+    @property
+    def doubted(self):
+        return self.listed("lost a change", "probably damaged", "outdated", "another effect", "committed", "free pages")
+
+    def keys(self):
+        """Read from the new database without a server."""
+        content = boltfile.contents(Path(self.directory, "member/snap/db").read_bytes())
+        pairs = [pb.KeyValue.FromString(value) for path, value in sorted(content.items()) if len(path) == 2 and path[0] == b"key"]
+        return {pair.key: pair for pair in pairs if pair.key}
+
+
+def database_of(directory):
+    return Path(directory, "member/snap/db")
+
+
+def logs_of(directory):
+    return sorted(Path(directory).glob("member/wal/*.wal"))
+
+
+def overwrite(path, place, data):
+    with open(path, "r+b") as file:
+        file.seek(place)
+        file.write(data)
+
+
+def flip(path, place, bit=0):
+    with open(path, "rb") as file:
+        file.seek(place)
+        old = file.read(1)
+    if old:
+        overwrite(path, place, bytes([old[0] ^ 1 << bit]))
+
+
+def pages_with(path, text):
+    """The offsets of the pages that contain these bytes."""
+    data = path.read_bytes()
+    return [start for start in range(0, len(data), PAGE) if text in data[start:start + PAGE]]
