@@ -1,0 +1,9 @@
+# Tutorials/labs/no-backup/solution.sh: a new directory from the damaged one.
+sed -i 's/^prediction:.*/prediction: yes/' answers.txt
+etcdutl salvage m1.etcd --data-dir salvaged.etcd
+sed -i 's/^--data-dir=.*/--data-dir=salvaged.etcd/' m1.flags
+member start
+until etcdctl endpoint health; do sleep 0.2; done
+
+# Think further: the record of the order in the log, and its row in the database, with all older copies of that row on free pages. If the
+# name was in the zeros both times, no source has it. The report then says which entries and revisions are lost.
