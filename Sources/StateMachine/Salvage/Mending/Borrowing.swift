@@ -36,7 +36,7 @@ extension StoreImage {
         (completeAfter, revision) = (sure.completeAfter, max(revision, sure.revision))
     }
 
-    mutating func borrowRows(from others: [StoreImage], strays: [[Row]]) {
+    mutating func borrowRows(from others: [StoreImage], strays: [[Row]], until limit: Int64?) {
         var (borrowed, unneeded): ([Row], [Row]) = ([], [])
         var (open, certain): ([Gap], Set<KeyRevision>) = (gaps, [])
         for other in others {
@@ -65,7 +65,7 @@ extension StoreImage {
         open.removeAll {
             $0.lowerBound.main.rawValue > completeAfter && $0.upperBound.main.rawValue <= revision && leaves.cover($0)
         }
-        take(borrowed, certain: certain, laterRows: unneeded)
+        take(borrowed, certain: certain, laterRows: unneeded, until: limit)
         gaps = open
     }
 
@@ -96,7 +96,7 @@ extension StoreImage {
     }
 
     /// `laterRows` are those that this image has lost to a compaction, or should have.
-    private mutating func take(_ borrowed: [Row], certain: Set<KeyRevision>, laterRows: [Row]) {
+    private mutating func take(_ borrowed: [Row], certain: Set<KeyRevision>, laterRows: [Row], until limit: Int64?) {
         var last: [ByteView: KeyRevision] = [:]
         for row in laterRows { last[row.key] = max(last[row.key] ?? .start, row.revision) }
         let current = borrowed.filter { $0.revision > last[$0.key] ?? .start || $0.main > completeAfter }
@@ -104,7 +104,8 @@ extension StoreImage {
         let new = Set(current.map(\.revision))
         let old = self
         add(rows: current.sorted { !$0.isSuspect && $1.isSuspect })
-        for row in newestRows() where row.isPut {
+        // A row that is replaced only after the limit is still the last word about its key.
+        for row in cut(to: limit).newestRows() where row.isPut {
             let isExpected = old.gap(at: row.revision) != nil
             let isCertain = isExpected && (row.main > completeAfter || certain.contains(row.revision))
             if (new.contains(row.revision) && !isCertain) || row.revision < last[row.key] ?? .start {

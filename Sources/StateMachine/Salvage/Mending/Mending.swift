@@ -26,7 +26,7 @@ extension Salvage {
         var image = original
         if let sure { image.continueFrom(sure) }
         let others = [sure].compactMap { $0 } + databases.flatMap(\.images)
-        image.borrowRows(from: others, strays: databases.flatMap(\.strays))
+        image.borrowRows(from: others, strays: databases.flatMap(\.strays), until: limit)
         borrowBuckets(for: &image, from: others)
         let alignment = Alignment(image, digest)
         correctValues(of: &image, alignment)
