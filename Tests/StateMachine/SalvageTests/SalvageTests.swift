@@ -115,6 +115,13 @@ struct SalvageTests {
         return verdict == .rightButInDoubt ? "\(verdict) (\(outcome.findings.firstDoubt))" : "\(verdict)"
     }
 
+    @Test("a borrowed row is in doubt if its key is written again only after the chosen revision", .needsOptimizer)
+    func borrowedRowAtLimit() throws {
+        let history = try KnownHistory(seed: 320, size: 1)
+        let trial = Trial(of: history, seed: 320_024)
+        _ = try run(trial, of: history, named: "\(trial)")
+    }
+
     @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
     func hiddenDoubts() throws {
         let history = try KnownHistory(seed: 1, size: 1)
