@@ -9,11 +9,6 @@
 
 import PackageDescription
 
-let products: [Product] = [
-    .library(name: "EtcdClient", targets: ["EtcdClient"]),
-    .library(name: "Raft", targets: ["Raft"]),
-]
-
 /// For code that every request passes through, where the check for exclusive access costs a tenth of the time.
 let hot: [SwiftSetting] = [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 /// For code that works for milliseconds at a time. It compiles in a quarter of the time.
@@ -624,7 +619,45 @@ let layers = [
     system, net, client, server, commands, compatibility, visualizer, tools,
     hasTestPrograms ? testPrograms : [], tests,
 ]
-let package = Package(name: "etcd", products: products, targets: layers.flatMap { $0 })
+// Swift's `InlineArray`, and the `span` of an array, need macOS 26.
+let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })
+
+// MARK: Other systems, and the products
+
+extension Target {
+    var imports: [String] { dependencies.compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } } }
+}
+
+#if os(Linux)
+    let hasShell = Context.environment["ETCD_PURE_LAYERS"] == nil
+#else
+    let hasShell = false
+#endif
+
+// Without the shell, what remains is the pure layers, and those of their tests that need no module of `System`.
+if !hasShell {
+    let pure = [base, wire, consensus, storage, stateMachine, member, simulation].joined().map(\.name)
+    // The simulator's tests draw. These four take only their conditions from `RawClient`, and none of its sockets.
+    let kept = Set(pure + ["TraceModel", "Diagrams", "RawClient"])
+    let withoutSockets = ["RaftMessagesTests", "BoltFileTests", "MemberTests", "SimulationTests"]
+    package.targets.removeAll { target in
+        guard target.type == .test else { return !kept.contains(target.name) }
+        return !pure.contains(String(target.name.dropLast("Tests".count))) || !kept.isSuperset(of: target.imports)
+            || target.imports.contains("RawClient") && !withoutSockets.contains(target.name)
+    }
+    let conditions = package.targets.first { $0.name == "RawClient" }!
+    (conditions.dependencies, conditions.exclude) = ([], ["Frame.swift", "FreePorts.swift", "RawClient.swift"])
+}
+
+// A product lists all its modules, because an alias cannot rename one that it reaches only through others.
+for name in hasShell ? ["EtcdClient", "Raft"] : ["Raft"] {
+    var modules = [name]
+    for target in package.targets.reversed() where modules.contains(target.name) {
+        modules += target.imports.filter { !modules.contains($0) }
+    }
+    let libraries = package.targets.filter { $0.type == .system }.map(\.name)
+    package.products.append(.library(name: name, targets: modules.filter { !libraries.contains($0) }))
+}
 
 // MARK: Settings for all targets
 

@@ -25,6 +25,8 @@ others=(
     gpg                               # signs a toolchain, for a test of its installation
     chromium firefox-esr              # replays, the book, and the cluster in a browser tab
     wasi-libc libclang-rt-14-dev-wasm32 # WebAssembly
+    qemu-user libc6-dev-arm64-cross   # the C files on arm64
+    git                               # a tag, on which the examples for Swift depend
     strace valgrind                   # kill a program at a chosen system call, and count instructions
     rustc default-jdk-headless        # templates of the course
 )

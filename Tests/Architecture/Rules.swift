@@ -44,8 +44,10 @@ enum Rules {
 
     /// Modules of the toolchain that all modules may import.
     private static let standard: Set<String> = ["Swift", "_Concurrency", "Synchronization", "Testing"]
-    /// The C library, whose name depends on the platform. Only modules that may use `unsafe` can import it.
+    /// The C library, whose name depends on the platform. Only wrappers outside the pure layers can import it.
     private static let system: Set<String> = ["Glibc", "Musl", "Darwin"]
+    /// Other packages want to pass `Data`. No program of this project contains this file.
+    private static let userOfData = "Sources/Client/EtcdClient/DataValues.swift"
 
     /// Returns the module that a line imports, and whether the import is `@testable`.
     static func importedModule(_ line: String) -> (module: String, testable: Bool)? {
@@ -76,7 +78,9 @@ enum Rules {
                 return found("A1", file, index, "a test reaches \(module) only through its wrapper")
             }
             if importer.imports.contains(module) || standard.contains(module) { return nil }
+            if module == "FoundationEssentials", file.path == userOfData { return nil }
             if system.contains(module) {
+                if table.isPure(file.path) { return found("A1", file, index, "a pure module must build on any system") }
                 if ModuleTable.unsafePlaces.contains(where: file.path.hasPrefix) { return nil }
                 return found("A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
             }
@@ -114,7 +118,7 @@ enum Rules {
         let isPure = table.isPure(file.path)
         return file.code.enumerated().flatMap { index, line -> [Violation] in
             if let (module, _) = importedModule(line) {
-                if inSources, module.hasPrefix("Foundation") || module == "Dispatch" {
+                if inSources, file.path != userOfData, module.hasPrefix("Foundation") || module == "Dispatch" {
                     return [found("A2", file, index, "\(module) is not used outside of tests")]
                 }
             }

@@ -3,7 +3,7 @@
 // libc uses the widest vector instructions that the processor has, so it is faster than a loop in Swift. A search in
 // the B+tree spends most of its time comparing keys.
 
-import Glibc
+internal import CChecksum
 
 /// `memcmp`: negative, zero or positive, in the order of unsigned bytes.
 @usableFromInline @unsafe

@@ -22,7 +22,7 @@
 //
 // READ NEXT  RecordCursor.swift, for writing trace records.
 
-import Glibc
+internal import CChecksum
 
 /// The size of the header in front of each block. It holds the block's length; 16 bytes keep the block itself aligned.
 @usableFromInline let blockHeaderBytes = 16

@@ -20,7 +20,7 @@
 // COST     A write is a bounds check and a memcpy.
 // READ NEXT  WritableView.swift, for editing pages in place.
 
-import Glibc
+internal import CChecksum
 
 /// A block of memory at a fixed address. Initially zero; freed with its last reference.
 ///

@@ -16,7 +16,7 @@
 //
 // READ NEXT  PageMemory.swift, which allocates these blocks.
 
-import Glibc
+internal import CChecksum
 
 /// Borrowed, writable bytes: an address and a length.
 ///

@@ -5,7 +5,6 @@
 // combine their results. That is not worthwhile, because a disk is slower than one loop.
 
 #include "CChecksum.h"
-#include <string.h>
 
 #if defined(__x86_64__)
 
@@ -18,7 +17,7 @@ uint32_t checksum_crc32c_by_instruction(uint32_t reg, const uint8_t *bytes, size
     uint64_t wide = reg;
     while (count >= 8) {
         uint64_t word;
-        memcpy(&word, bytes, 8);
+        __builtin_memcpy(&word, bytes, 8);
         wide = _mm_crc32_u64(wide, word);
         bytes += 8;
         count -= 8;
@@ -40,7 +39,7 @@ int checksum_crc32c_has_instruction(void) { return 1; }
 uint32_t checksum_crc32c_by_instruction(uint32_t reg, const uint8_t *bytes, size_t count) {
     while (count >= 8) {
         uint64_t word;
-        memcpy(&word, bytes, 8);
+        __builtin_memcpy(&word, bytes, 8);
         reg = __crc32cd(reg, word);
         bytes += 8;
         count -= 8;

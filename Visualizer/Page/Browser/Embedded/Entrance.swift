@@ -11,7 +11,7 @@
 
 import Bytes
 import Diagrams
-import Glibc
+import JavaScript
 import Prompts
 import Replay
 import Sandbox

@@ -2,6 +2,7 @@
 
 #include "runtime.h"
 
+#include <stddef.h>
 #include <stdint.h>
 
 extern char __heap_base;
@@ -22,7 +23,7 @@ void *sbrk(intptr_t bytes) {
 __attribute__((export_name("usedBytes"))) uintptr_t used_bytes(void) { return (uintptr_t)sbrk(0); }
 
 // Swift asks for random bytes only to seed its hash tables.
-void arc4random_buf(void *bytes, size_t count) { memset(bytes, 1, count); }
+void arc4random_buf(void *bytes, size_t count) { __builtin_memset(bytes, 1, count); }
 
 // Swift prints why it traps.
 int putchar(int byte) {

@@ -1,0 +1,27 @@
+# Tests the other systems. These jobs have not run yet, so a release does not wait for them.
+name: platforms
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+jobs:
+  # On macOS, Package.swift has only the pure layers and their tests. The runner's Xcode must have Swift 6.3.
+  macos:
+    runs-on: macos-26
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: swift test
+
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+      - run: bash Tests/run.sh
