@@ -58,6 +58,8 @@ package final class EtcdCaller {
     var token: String?
     /// The calls that wait for the login in progress, if logins are shared.
     var waitingForLogin: [(GRPCStatus?) -> Void] = []
+    /// Receives the path of each call that is about to be repeated, and the reason.
+    package var repeatObserver: ((String, GRPCStatus) -> Void)?
 
     /// Without a loop, the client creates one, which runs only while the client waits for a reply.
     package init(_ settings: ClientSettings, on loop: EventLoop? = nil) throws(ClientSettingsError) {
@@ -133,6 +135,7 @@ package final class EtcdCaller {
         changed.endpoints = [endpoint]
         (changed.repeatsCalls, changed.requiresLeader) = (false, false)
         let client = try EtcdCaller(changed, on: loop)
+        client.channel.observer = channel.observer
         singles[endpoint.exact] = client
         return client
     }

@@ -30,6 +30,10 @@ package class LastingCall: GRPCClientHandler {
     private let fields: [(String, String)]
     /// Nil between two attempts.
     private var call: GRPCClientCall?
+    /// When the latest message of `call` was sent, on the clock of the loop.
+    private(set) var sent: UInt64 = 0
+    /// Earlier attempts that have not replied yet, oldest first.
+    private var overtaken: [(call: GRPCClientCall, sent: UInt64)] = []
     private var pauses = Backoff(base: 25_000_000, factor: 2, limit: 1_000_000_000)
     /// The end of the current pause.
     private let pause = Deadline()
@@ -58,8 +62,8 @@ package class LastingCall: GRPCClientHandler {
         guard !hasEnded else { return }
         leave()
         client.logIn(timeout: client.settings.requestTimeout) { [self] failure in
-            // The call may have been canceled meanwhile.
-            guard !hasEnded else { return }
+            // Meanwhile the call may have been canceled, or another attempt may have taken its place.
+            guard !hasEnded, self.call == nil else { return }
             if let failure { return retry(after: failure) }
             let call = client.channel.call(
                 path, metadata: client.metadata(fields + [("hasleader", "true")]), waitsForReady: true, handler: self)
@@ -70,7 +74,22 @@ package class LastingCall: GRPCClientHandler {
         }
     }
 
-    final func send(_ message: some WireMessage) { call?.send(message) }
+    /// Asks the next member, too. The current one may only be slow, so the call continues with the first that replies.
+    final func openAnother() {
+        if let silent = call, silent.reachedServer, !silent.isEnded {
+            client.repeatObserver?(path, GRPCStatus(.deadlineExceeded, "the member has not replied yet"))
+            client.channel.turnAway(from: silent)
+            overtaken.append((silent, sent))
+            call = nil
+            if overtaken.count > 3 { overtaken.removeFirst().call.cancel() }
+        }
+        open()
+    }
+
+    final func send(_ message: some WireMessage) {
+        sent = client.loop.now
+        call?.send(message)
+    }
 
     /// A member has sent a valid response, so the first pause after the next failure is short again.
     final func succeeded() {
@@ -87,6 +106,7 @@ package class LastingCall: GRPCClientHandler {
         client.token = nil
         pause.action = { [self] in open() }
         client.loop.deadlines.arm(pause, after: pauses.next())
+        client.repeatObserver?(path, status)
         interrupted?()
     }
 
@@ -113,7 +133,10 @@ package class LastingCall: GRPCClientHandler {
     package func cancel() {
         hasEnded = true
         leave()
+        leaveOvertaken()
     }
+
+    private func leaveOvertaken() { while let old = overtaken.popLast() { old.call.cancel() } }
 
     final func end(_ status: GRPCStatus) {
         guard !hasEnded else { return }
@@ -122,7 +145,13 @@ package class LastingCall: GRPCClientHandler {
     }
 
     package func call(_ call: GRPCClientCall, received message: ByteView) {
-        if call === self.call { received(message) }
+        if let position = overtaken.firstIndex(where: { $0.call === call }) {
+            leave()
+            (self.call, sent) = (call, overtaken.remove(at: position).sent)
+        }
+        guard call === self.call else { return }
+        leaveOvertaken()
+        received(message)
     }
 
     package func callEnded(_ call: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {

@@ -7,8 +7,9 @@
 //     client -- KeepAlive lease 7 --> member        after 0, 3, 6, ... seconds for a TTL of 9 seconds
 //     client <-------- TTL 9 -------- member
 //
-// If the connection breaks, or if there is no reply before the next renewal is due, the client continues with another
-// member. If no renewal has succeeded for a whole TTL, the client must assume that the lease has expired, even if it
+// If the connection breaks, the client continues with another member. A frozen leader breaks no connection, and the
+// followers forward renewals to it until they have elected another, so a client without a reply asks one member after
+// the other. If no renewal has succeeded for a whole TTL, the client must assume that the lease has expired, even if it
 // cannot ask: another client may already hold its lock.
 //
 // THE TTL BEGINS when the client sends the request, because the client cannot know when the server renewed the lease.
@@ -52,8 +53,6 @@ package final class LeaseKeeper: LastingCall {
     private let next = Deadline()
     /// The time between two renewals, in nanoseconds: a third of the TTL, which the first reply contains.
     private var interval: UInt64 = 1_000_000_000
-    /// When the request was sent that the next reply answers, on the clock of the loop.
-    private var sent: UInt64 = 0
     /// Fires when a whole TTL has passed since the last successful renewal was sent.
     private let expiry = Deadline()
 
@@ -84,15 +83,14 @@ package final class LeaseKeeper: LastingCall {
     }
 
     private func renew() {
-        sent = client.loop.now
         send(LeaseKeepAliveRequest(id: lease))
-        // A reply replaces this by the next renewal.
-        schedule { [unowned self] in open() }
+        // A reply replaces this by the next renewal. A TTL of 10 seconds leaves time to ask seven times.
+        schedule(after: min(interval, max(interval / 4, 1_000_000_000))) { [unowned self] in openAnother() }
     }
 
-    private func schedule(_ action: @escaping () -> Void) {
+    private func schedule(after delay: UInt64, _ action: @escaping () -> Void) {
         next.action = action
-        client.loop.deadlines.arm(next, after: interval)
+        client.loop.deadlines.arm(next, after: delay)
     }
 
     override func received(_ message: ByteView) {
@@ -102,7 +100,7 @@ package final class LeaseKeeper: LastingCall {
         let lifetime = UInt64(reply.ttl) * 1_000_000_000
         interval = lifetime / 3
         expect(sent + lifetime)
-        schedule { [unowned self] in renew() }
+        schedule(after: interval) { [unowned self] in renew() }
         report(.success(reply))
     }
 }

@@ -66,7 +66,9 @@ package final class UnaryCall<Request: UnaryRequest> {
 
     private func send() {
         attempt = nil
-        let fields = client.settings.requiresLeader ? [("hasleader", "true")] : []
+        // A serializable read is meant to work without a leader.
+        let needsLeader = client.settings.requiresLeader && (request as? RangeRequest)?.serializable != true
+        let fields = needsLeader ? [("hasleader", "true")] : []
         attempt = client.channel.unary(
             Request.path, request, metadata: client.metadata(fields), timeout: timeLeft,
             waitsForReady: client.settings.repeatsCalls
@@ -87,6 +89,7 @@ package final class UnaryCall<Request: UnaryRequest> {
             return done(.failure(status))
         }
         attempt = nil
+        client.repeatObserver?(Request.path, status)
         client.loop.deadlines.arm(Deadline { [self] in start() }, after: pause)
     }
 }

@@ -48,6 +48,13 @@ package struct GRPCChannelOptions: Sendable {
     package init() {}
 }
 
+/// What can happen to the connection to an endpoint.
+package enum ConnectionChange: Sendable {
+    case opened
+    case failed(reason: String)
+    case closed(reason: String)
+}
+
 /// Sends calls to one or more endpoints of the same service.
 package final class GRPCChannel {
     let loop: EventLoop
@@ -60,6 +67,8 @@ package final class GRPCChannel {
     private(set) var isClosed = false
     /// The error of the last failed attempt to connect, in the wording of Go clients.
     package private(set) var lastConnectionError: String?
+    /// Must not use the channel.
+    package var observer: ((Endpoint, ConnectionChange) -> Void)?
 
     /// Uses TLS if `tls` is given. The channel connects when it is first used.
     package init(
@@ -94,6 +103,13 @@ package final class GRPCChannel {
 
     /// Connects to all endpoints now, without waiting for the first call.
     package func connect() { for endpoint in endpoints { endpoint.connectIfIdle() } }
+
+    /// Sends the next call to another endpoint than this call, which got no reply, if another one is ready.
+    package func turnAway(from call: GRPCClientCall) {
+        connect()
+        guard let index = endpoints.firstIndex(where: { $0.endpoint == call.endpoint }) else { return }
+        nextEndpoint = (index + 1) % endpoints.count
+    }
 
     /// Closes all connections. All calls fail.
     package func close() {
@@ -132,6 +148,7 @@ package final class GRPCChannel {
         while let call = waiting.first {
             guard let (endpoint, connection) = pick() else { break }
             waiting.removeFirst()
+            call.endpoint = endpoint.endpoint
             call.start(on: connection, authority: endpoint.authority, isTLS: isTLS)
         }
         guard !waiting.isEmpty, !isClosed else { return }
@@ -255,6 +272,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         stage = .waiting
         hasFailed = true
         channel.loop.deadlines.arm(alarm, after: backoff.next())
+        channel.observer?(endpoint, .failed(reason: reason))
         channel.failed(self, "transport: Error while dialing: \(reason)")
     }
 
@@ -280,6 +298,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         stage = .ready
         hasFailed = false
         backoff.reset()
+        channel.observer?(endpoint, .opened)
         channel.dispatch()
     }
 
@@ -304,6 +323,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
             // After losing a connection that worked, connect again without a pause, as soon as a call is waiting. Only
             // failed attempts cause a pause.
             stage = .idle
+            channel.observer?(endpoint, .closed(reason: reason))
             channel.dispatch()
         case .idle, .waiting, .closed: break
         }

@@ -55,6 +55,8 @@ package final class GRPCClientCall {
     /// `releaseMessages` is called.
     package var holdsMessages = false { didSet { stream?.holdsWindow = holdsMessages } }
 
+    /// Where the call was sent.
+    var endpoint: Endpoint?
     private let path: String
     private let metadata: HeaderList?
     private let deadline: UInt64?

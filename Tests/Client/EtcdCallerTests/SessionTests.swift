@@ -173,6 +173,16 @@ private final class SessionServer: GRPCCallHandler {
         #expect(server.renewals == 5)
     }
 
+    @Test("a reply to a renewal counts although the client has meanwhile asked another member")
+    func slowMember() throws {
+        let server = try SessionServer()
+        (server.ttl, server.delay) = (60, 1_500_000_000)
+        var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
+        server.client.keepAlive(7) { results.append($0) }
+        #expect(server.loop.run { !results.isEmpty })
+        #expect(results == [.success(LeaseKeepAliveResponse(id: 7, ttl: 60))])
+    }
+
     @Test("a lease that no member renews ends at its time, although its keeper has just begun")
     func unansweredLease() throws {
         let server = try SessionServer()
