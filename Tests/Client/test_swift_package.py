@@ -1,10 +1,12 @@
 """test_swift_package.py: other Swift packages can use the products Raft and EtcdClient.
 
 Every example of the documentation is taken from its page or comment, and runs twice against the same cluster.
-The examples and Tests/Client/trials are packages of their own. They share one build folder, so each module is compiled once.
+The examples and Tests/Client/trials are packages of their own. Each is built with a tag of this checkout as its dependency, and with
+the documented aliases. They share one build folder, so each module is compiled once.
 With ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's Go client.
 """
 import functools
+import json
 import os
 import re
 import resource
@@ -22,6 +24,7 @@ from harness.api import pb
 from harness.go import go
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import CHECKOUT, JUDGES_TIMES, SANITIZE, at_end, certificates, free_ports, work_directory
+from harness.servers import program as our_program
 from harness.web_server import serve_folder
 
 # The first tests compile both products.
@@ -40,18 +43,50 @@ def run(*command, **variables):
 
 
 @functools.cache
+def tagged():
+    """A dependency on a tag that has the sources of this checkout. The same files get the same tag, and need no new build."""
+    repository, when = SCRATCH.parent / "tags/etcd.git", "2026-01-01T00:00Z"
+    run("git", "init", "--bare", repository)
+    git = functools.partial(run, "git", f"--git-dir={repository}", f"--work-tree={TOP}", "-C", TOP, "-c", "user.name=test", "-c",
+                            "user.email=test@example.org", GIT_AUTHOR_DATE=when, GIT_COMMITTER_DATE=when)
+    git("add", "Package.swift", "Sources")
+    commit = git("commit-tree", "-m", "A release", git("write-tree"))
+    git("update-ref", f"refs/tags/{(version := f'0.1.{int(commit[:7], 16)}')}", commit)
+    return f'.package(url: "file://{repository}", exact: "{version}")'
+
+
+def as_a_user_has_it(package):
+    """A copy that depends on the tag, and has targets `Files` and `JSON` of its own. Other aliases would compile all modules again."""
+    copy = shutil.copytree(package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build"))
+    dependency = re.search(r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest := (copy / "Package.swift").read_text())
+    assert not dependency[1] or (package / dependency[1]).resolve() == TOP.resolve(), dependency[0]
+    manifest = manifest.replace(dependency[0], tagged())
+    for_client, for_raft = (block for block in documented("swift") if "moduleAliases" in block)
+    if '"EtcdClient"' in manifest:
+        manifest = manifest.replace('.product(name: "EtcdClient", package: "etcd")', for_client)
+    else:
+        manifest = manifest.replace('.product(name: "Raft", package: "etcd")', for_raft)
+    for name in "Files", "JSON":
+        (copy / name).mkdir()
+        (copy / name / "Own.swift").write_text("public struct Own {}\n")
+        manifest += f'\npackage.targets.append(.target(name: "{name}", path: "{name}"))\npackage.targets[0].dependencies.append("{name}")\n'
+    (copy / "Package.swift").write_text(manifest)
+    return copy
+
+
+@functools.cache
 def built(package):
     sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
     # Otherwise the package manager would reuse the plan of the package that it has built before.
-    run("nice", "-n2", "swift", "build", "-c", MODE, "--package-path", package, "--scratch-path", SCRATCH, "--disable-build-manifest-caching",
-        "--disable-index-store", *sanitizer)
+    run("nice", "-n2", "swift", "build", "-c", MODE, "--package-path", as_a_user_has_it(package), "--scratch-path", SCRATCH,
+        "--disable-build-manifest-caching", "--disable-dependency-cache", "--disable-index-store", *sanitizer)
     return SCRATCH / MODE / package.name
 
 
 def modules(package):
     """The modules that a program consists of, except its own."""
     objects = (built(package).parent / f"{package.name}.product/Objects.LinkFileList").read_text()
-    return {*re.findall(r"(\w+)\.build/", objects)} - {package.name.replace("-", "_")}
+    return {*re.findall(r"(\w+)\.build/", objects)} - {package.name.replace("-", "_"), "Files", "JSON"}
 
 
 class Program:
@@ -83,39 +118,78 @@ def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
     for _ in range(2):
         lines = run(built(EXAMPLES / "counter")).splitlines()
         assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
-    pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "Protobuf", "RaftMessages"}
+    pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "EtcdJSON", "Protobuf", "RaftMessages"}
     assert "Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used
     assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed
 
 
 def test_the_examples_are_short():
-    for name in "counter", "leader-service":
+    for name, limit in ("counter", 150), ("election", 150), ("job-service", 200):
         files = [EXAMPLES / name / "Package.swift", *EXAMPLES.glob(f"{name}/Sources/*")]
-        assert sum(file.read_text().count("\n") for file in files) <= 150, f"{name} is too long"
+        assert sum(file.read_text().count("\n") for file in files) <= limit, f"{name} is too long"
 
 
 def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualizer():
     allowed = {folder.name for layer in ("Base", "Wire", "System", "Net", "Client") for folder in TOP.glob(f"Sources/{layer}/*")}
-    assert "EtcdClient" in (used := modules(EXAMPLES / "leader-service")) and used <= allowed, used
+    assert "EtcdClient" in (used := modules(EXAMPLES / "job-service")) and used <= allowed | {"EtcdFiles", "EtcdJSON"}, used
 
 
 @with_both_servers
-def test_a_service_survives_the_death_of_the_clusters_leader_and_then_of_its_own(kind):
-    program = built(EXAMPLES / "leader-service")
-    cluster = Cluster([kind] * 3).start()
-    anna = Program(program, "anna", *endpoints(cluster))
-    anna.prints("I lead")
-    bert = Program(program, "bert", *endpoints(cluster))
-    bert.prints("the leader is (anna|bert)")
-    for color in "blue", "green":
-        cluster.ask("Put", pb.PutRequest(key=b"config/color", value=color.encode()))
-        anna.prints(f"config/color = {color}")
-        bert.prints(f"config/color = {color}")
-        if color == "blue":
-            cluster.leader().kill()
-    anna.process.kill()
-    bert.prints("I lead")
-    bert.prints("the leader is bert")
+def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kind):
+    program, cluster = built(EXAMPLES / "job-service"), Cluster([kind] * 3).start()
+    workers = {name: Program(program, name, *endpoints(cluster)) for name in ("anna", "bert", "carl")}
+    jobs = []
+
+    def under(place):
+        return cluster.ask("Range", pb.RangeRequest(key=b"service/%s/" % place, range_end=b"service/%s0" % place)).kvs
+
+    def submit():
+        jobs.extend(new := range(len(jobs), len(jobs) + 20))
+        puts = [{"request_put": {"key": b"service/waiting/%d" % job, "value": b'{"number": %d}' % job}} for job in new]
+        # The condition makes a second attempt harmless.
+        mark = b"submitted/%d" % len(jobs)
+        cluster.ask("Txn", pb.TxnRequest(compare=[{"key": mark, "version": 0}], success=[*puts, {"request_put": {"key": mark}}]))
+
+    def survives(fault):
+        submit()
+        fault()
+        submit()
+        wait_for(lambda: len(under(b"done")) == len(jobs), f"{len(jobs)} results", 5 * PATIENCE)
+
+    wait_for(lambda: len(under(b"workers")) == 3, "all workers")
+    survives((victim := cluster.leader()).kill)
+    victim.spawn()
+    victim.wait_until_ready(PATIENCE)
+    survives((victim := cluster.leader()).pause)
+    victim.resume()
+    oldest = min(wait_for(lambda: under(b"leader"), "a leader of the service"), key=lambda entry: entry.create_revision)
+    survives(workers.pop(oldest.value.decode()).process.kill)
+
+    results = {int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"]) for entry in under(b"done")}
+    assert results == {job: (1, job * job) for job in jobs} and not under(b"waiting") and not under(b"assigned")
+    assert all(worker.process.poll() is None for worker in workers.values())
+
+
+def test_three_processes_on_raft_elect_leaders_over_udp_and_their_traces_are_drawn():
+    program, folder, ports = built(EXAMPLES / "election"), f"{work_directory()}/nodes", [*map(str, free_ports(3))]
+    nodes = {node: Program(program, node, folder, *ports) for node in "123"}
+    first = nodes["1"].prints(r"the leader is (\d)")[1]
+    nodes[first].prints(f"the leader is {first}")
+    nodes[first].process.kill()
+    nodes[first].process.wait()
+    nodes[min(nodes.keys() - {first})].prints(f"the leader is (?!{first})")
+    nodes[first] = Program(program, first, folder, *ports)
+    nodes[first].prints("the leader is")
+    for node in nodes.values():
+        node.process.kill()
+        node.process.wait()
+    events = [json.loads(line) for line in run(our_program("visualizer"), "export", "--from", folder, "--format", "ndjson").splitlines()]
+    names = {kind: {(one["conn"], one["ord"]) for one in events if one["event"] == f"raft-message-{kind}"} for kind in ("transmitted", "received")}
+    # A node that is killed loses the events of its last turn, in which it may have sent messages.
+    assert len(names["received"] & names["transmitted"]) > len(names["received"]) / 2
+    assert {one["epoch"] for one in events if one["member"] == first} == {1, 2}
+    print(picture := run(our_program("visualizer"), "election", "--from", folder))
+    assert all(word in picture for word in ("n1", "n2", "n3", "leader")), picture
 
 
 def test_raft_nodes_agree_through_crashes_snapshots_and_reads():
@@ -132,7 +206,41 @@ def test_the_client_has_keys_transactions_watches_leases_locks_and_errors(kind):
     trial.finish()
 
 
-def test_a_canceled_task_resets_its_stream_and_learns_whether_its_write_may_have_happened():
+@with_both_servers
+def test_the_client_has_the_calls_for_members_maintenance_and_users(kind):
+    program, cluster = built(TRIALS), Cluster([kind], flags=["--strict-reconfig-check=false", "--bcrypt-cost=4"]).start()
+    cluster.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=7, alarm="NOSPACE"))
+    run(program, "operators", *endpoints(cluster))
+
+
+def test_the_client_follows_the_member_list_and_reads_serializably_without_a_leader():
+    program, cluster = built(TRIALS), Cluster(["ours"] * 3).start()
+    trial = Program(program, "shrinking", endpoints(cluster)[0])
+    first, second, last = cluster.members
+    trial.prints("following 3")
+    first.kill()
+    trial.process.stdin.write(b"\n")
+    trial.prints("read from another member")
+    wait_for(lambda: last.ask("Range", pb.RangeRequest(key=b"a", serializable=True)).count, "the key at the last member")
+    second.kill()
+    wait_for(lambda: (status := last.status()) and not status.leader, "the loss of the leader")
+    trial.finish()
+
+
+@pytest.mark.benchmark
+@pytest.mark.night
+@with_both_servers
+def test_no_lease_of_ten_seconds_is_lost_while_the_leader_is_frozen(kind):
+    program, cluster = built(TRIALS), Cluster([kind] * 3).start()
+    trial = Program(program, "leases", *endpoints(cluster))
+    trial.prints("holding")
+    (leader := cluster.leader()).pause()
+    time.sleep(12)
+    leader.resume()
+    trial.finish()
+
+
+def test_a_canceled_task_resets_its_stream_and_a_closed_client_says_which_write_may_have_happened():
     program, (port, closed) = built(TRIALS), free_ports(2)
     with socket.create_server(("127.0.0.1", port)) as server:
         trial = Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed}")
@@ -143,7 +251,7 @@ def test_a_canceled_task_resets_its_stream_and_learns_whether_its_write_may_have
         incoming = connection.makefile("rb")
         incoming.read(24)
         headers, reset, ping = 1, 3, 6
-        for wanted in headers, headers, None, reset, reset:
+        for wanted in headers, headers, None, reset, None:
             if wanted is None:
                 trial.process.stdin.write(b"\n")
             while wanted is not None:
@@ -169,14 +277,17 @@ def secure_cluster(folder):
     return cluster
 
 
-def test_a_hundred_tasks_share_a_login_over_tls_with_a_client_certificate():
+def test_a_hundred_tasks_share_a_login_over_tls_and_a_wrong_ca_is_reported():
     program, folder = built(TRIALS), certificates()
-    run(program, "secure", *endpoints(secure_cluster(folder)), folder)
+    trial = Program(program, "secure", *endpoints(secure_cluster(folder)), folder)
+    trial.finish()
+    trial.prints("etcd client: cannot connect to .*certificate")
+    trial.prints("observed: .*certificate")
 
 
 def documented(language):
     """The blocks of code in the articles, in package.md, and in the comments of public declarations."""
-    pages = [file.read_text() for file in [*sorted(EXAMPLES.glob("*.docc/*.md")), TOP / "Tutorials/reference/package.md"]]
+    pages = [file.read_text() for file in [*sorted(TOP.glob("Sources/*/*/*.docc/*.md")), TOP / "Tutorials/reference/package.md"]]
     sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/**/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
     comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
     for text in pages + comments:
@@ -187,8 +298,7 @@ def documented(language):
 
 def package_of_examples():
     """The package that the first article describes, with a second program for the examples that are not whole programs."""
-    manifest, program, *fragments = documented("swift")
-    manifest = re.sub(r"\.package\(url: .*?\)", f'.package(name: "etcd", path: "{TOP}")', manifest)
+    manifest, program, *fragments = (block for block in documented("swift") if "moduleAliases" not in block)
     manifest += """package.targets.append(.executableTarget(
         name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""
     # An example can declare its own `etcd`, which connects only when it is used.
@@ -216,7 +326,8 @@ def test_each_documented_example_runs_twice_against_the_same_cluster():
             example = Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=folder)
             example.finish()
             lines += example.log.read_text().splitlines()
-        wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]"}
+        wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]",
+                  "the job is to wash", "1 of 1", "10 became 7, 0 became 3", "reports: 1"}
         assert wanted <= set(lines) and lines.count("done") == count, lines
     for key, value in (b"color", b"green"), (b"owner", b"me"):
         assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}"
@@ -250,7 +361,7 @@ def test_docc_has_no_warnings_and_the_public_api_is_the_recorded_one():
     for _ in range(2):
         run("nice", "-n2", EXAMPLES / "document", f"{work_directory()}/site", **usual)
     site = serve_folder(f"{work_directory()}/site")
-    for module, article in ("EtcdClient", "firststeps"), ("Raft", "replicating"):
+    for module, article in ("EtcdClient", "firststeps"), ("EtcdClient", "services"), ("Raft", "replicating"):
         for page in "", f"{article}/":
             urllib.request.urlopen(f"{site}/{module}/documentation/{module.lower()}/{page}", timeout=PATIENCE).close()
 

@@ -8,25 +8,31 @@
 // transaction. Its place is therefore a revision and a key. To continue, it reads that revision again and skips the
 // changes up to that key.
 //
-// READ NEXT  LeasesAndLocks.swift
+// READ NEXT  HeldLeases.swift
 
 internal import Bytes
 internal import EtcdAPI
-internal import EtcdCaller
 internal import Identifiers
 
 extension EtcdClient {
     /// A change of one key.
     public enum Change: Hashable, Sendable {
-        /// The key was written.
-        case put(Entry)
+        /// The key was written. `previous` is nil for a new key, and without ``EtcdClient/Changes/withPreviousEntries``.
+        case put(Entry, previous: Entry? = nil)
         /// The key was deleted. The entry has no value, and its `modRevision` is that of the deletion.
-        case delete(Entry)
+        case delete(Entry, previous: Entry? = nil)
 
         /// The entry of either case.
         public var entry: Entry {
             switch self {
-            case .put(let entry), .delete(let entry): entry
+            case .put(let entry, _), .delete(let entry, _): entry
+            }
+        }
+
+        /// The previous entry of either case.
+        public var previous: Entry? {
+            switch self {
+            case .put(_, let previous), .delete(_, let previous): previous
             }
         }
     }
@@ -37,60 +43,88 @@ extension EtcdClient {
     /// or the changes that it needs were compacted. Leaving the loop ends the watch.
     public struct Changes: AsyncSequence, Sendable {
         let client: EtcdClient
-        let keys: Keys
-        let start: Revision
-        /// The key of the last change in `start` that the reader has already handled.
+        var request: WatchCreateRequest
+        /// The key of the last change in the first revision that the reader has already handled.
         var handled: ByteSlice?
 
+        init(_ keys: Keys, from start: Revision, handled: ByteSlice? = nil, of client: EtcdClient) {
+            (self.client, self.handled) = (client, handled)
+            // Progress notifications keep the revision of a quiet watch ahead of compactions.
+            request = WatchCreateRequest(
+                key: keys.start, rangeEnd: keys.end, startRevision: start, progressNotify: true)
+        }
+
+        /// The same changes, each with the entry that it has replaced, unless that entry was compacted.
+        public var withPreviousEntries: Changes { changed { $0.prevKV = true } }
+        /// The same changes without deletions.
+        public var onlyPuts: Changes { changed { $0.filters.append(.nodelete) } }
+        /// The same changes without puts.
+        public var onlyDeletions: Changes { changed { $0.filters.append(.noput) } }
+        /// The same changes, with all those of one revision in one array, so that you never see half a transaction.
+        public var revisions: Revisions { Revisions(source: self) }
+
+        private func changed(_ change: (inout WatchCreateRequest) -> Void) -> Changes {
+            var copy = self
+            change(&copy.request)
+            return copy
+        }
+
         /// Each iterator has a watch of its own, from the same revision.
-        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(source: self, revision: start) }
+        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(source: self, request: request) }
 
         /// Reads the changes.
         public struct AsyncIterator: AsyncIteratorProtocol {
             let source: Changes
-            /// The first revision that has not reached `unread` yet.
-            var revision: Revision
-            var responses: AsyncStream<Result<WatchResponse, EtcdError>>.Iterator?
-            var unread: ArraySlice<Event> = []
+            /// It starts at the first revision that has not reached `unread` yet.
+            var request: WatchCreateRequest
+            var responses: AsyncThrowingStream<[Event], any Error>.Iterator?
+            var unread: ArraySlice<Change> = []
 
             /// Waits for the next change.
-            public mutating func next() async throws(EtcdError) -> Change? {
-                while !Task.isCancelled {
-                    if let event = unread.popFirst(), let stored = event.kv {
-                        return event.type == .delete ? .delete(Entry(stored)) : .put(Entry(stored))
-                    }
-                    if responses == nil { responses = source.open(at: revision).makeAsyncIterator() }
-                    guard let response = try await responses?.next()?.get() else {
+            public mutating func next() async throws -> Change? {
+                while true {
+                    try Task.checkCancellation()
+                    if let change = unread.popFirst() { return change }
+                    if responses == nil { responses = source.client.thread.watch(request).makeAsyncIterator() }
+                    guard let events = try await responses?.next() else {
                         responses = nil
                         continue
                     }
-                    unread = source.unhandled(response.events)
-                    revision = response.events.last?.kv?.modRevision.next ?? revision
+                    unread = source.unhandled(events).compactMap(Change.init)[...]
+                    request.startRevision = events.last?.kv?.modRevision.next ?? request.startRevision
                 }
-                throw EtcdError(stopped: .canceled)
             }
         }
 
         private func unhandled(_ events: [Event]) -> ArraySlice<Event> {
-            let last = events.firstIndex { $0.kv?.modRevision == start && $0.kv?.key == handled }
+            let last = events.firstIndex { $0.kv?.modRevision == request.startRevision && $0.kv?.key == handled }
             return events.dropFirst(last.map { $0 + 1 } ?? 0)
         }
+    }
 
-        private func open(at revision: Revision) -> AsyncStream<Result<WatchResponse, EtcdError>> {
-            // Progress notifications keep the revision of a quiet watch ahead of compactions.
-            let request = WatchCreateRequest(
-                key: keys.start, rangeEnd: keys.end, startRevision: revision, progressNotify: true)
-            return client.thread.stream(limit: 256) { caller, report in
-                caller.watch(request) { result in
-                    if case .success(let response) = result, response.events.isEmpty { return }
-                    report(result.mapError { EtcdError($0) })
-                }
+    /// The changes of a watch, one revision at a time. No array is empty.
+    public struct Revisions: AsyncSequence, Sendable {
+        let source: Changes
+
+        /// Each iterator has a watch of its own, from the same revision.
+        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(changes: source.makeAsyncIterator()) }
+
+        /// Reads the revisions.
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            var changes: Changes.AsyncIterator
+
+            /// Waits for the next revision.
+            public mutating func next() async throws -> [Change]? {
+                guard let first = try await changes.next() else { return nil }
+                let others = changes.unread.prefix { $0.entry.modRevision == first.entry.modRevision }
+                changes.unread.removeFirst(others.count)
+                return [first] + others
             }
         }
     }
 
     /// The changes from now on. It includes every write that begins after this function has returned.
-    public func watch(_ keys: Keys) async throws(EtcdError) -> Changes {
+    public func watch(_ keys: Keys) async throws -> Changes {
         let now = try await thread.call(RangeRequest(key: keys.start, countOnly: true), writes: false)
         return watch(keys, after: now.header.revision)
     }
@@ -100,7 +134,7 @@ extension EtcdClient {
     /// To continue an earlier watch, pass its last ``Change`` instead. Its revision alone is not enough, because the same
     /// transaction may have changed more keys.
     public func watch(_ keys: Keys, after revision: Int64) -> Changes {
-        Changes(client: self, keys: keys, start: Revision(rawValue: min(max(revision, 0), .max - 1)).next)
+        Changes(keys, from: Revision(rawValue: min(max(revision, 0), .max - 1)).next, of: self)
     }
 
     /// Continues a watch after the last change that you have handled, even in the middle of a transaction.
@@ -111,6 +145,14 @@ extension EtcdClient {
     /// Continues a watch after the change with this ``Entry/modRevision`` and this key. Store both to continue after a
     /// restart of your program. If `keys` has no such change, the watch begins with the whole revision.
     public func watch(_ keys: Keys, after revision: Int64, key: some EtcdBytes) -> Changes {
-        Changes(client: self, keys: keys, start: Revision(rawValue: max(revision, 1)), handled: ByteSlice(of: key))
+        Changes(keys, from: Revision(rawValue: max(revision, 1)), handled: ByteSlice(of: key), of: self)
+    }
+}
+
+extension EtcdClient.Change {
+    fileprivate init?(_ event: Event) {
+        guard let entry = event.kv.map(EtcdClient.Entry.init) else { return nil }
+        let previous = event.prevKV.map(EtcdClient.Entry.init)
+        self = event.type == .delete ? .delete(entry, previous: previous) : .put(entry, previous: previous)
     }
 }

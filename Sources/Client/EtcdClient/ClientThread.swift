@@ -19,22 +19,31 @@ internal import Synchronization
 /// What only the client's thread may touch.
 final class ClientState {
     let caller: EtcdCaller
-    /// For each call, watch and renewal in progress: how to stop it with an error of this kind.
-    var running: [Int: (EtcdError.Kind) -> Void] = [:]
+    /// For each call, watch and renewal in progress: how to stop it, and how to tell its task that it was stopped.
+    var running: [Int: (stop: ClientThread.Stop, fail: (any Error) -> Void)] = [:]
 
     init(_ caller: EtcdCaller) { self.caller = caller }
 
-    func stop(_ number: Int, as kind: EtcdError.Kind) { running.removeValue(forKey: number)?(kind) }
+    func stop(_ number: Int, isClosing: Bool) {
+        guard let (stop, fail) = running.removeValue(forKey: number) else { return }
+        let mayHaveHappened = stop()
+        fail(isClosing ? EtcdError.closed(mayHaveHappened: mayHaveHappened) : CancellationError())
+    }
 }
 
 final class ClientThread: Sendable {
     typealias Job = @Sendable (ClientState) -> Void
+    typealias Done<Value> = (Result<Value, EtcdError>) -> Void
+    /// Stops something that is in progress, and returns whether it may have changed data.
+    typealias Stop = () -> Bool
 
+    let observer: EtcdClient.Observer
     /// Nil once the client is closed. The lock makes sure that the job which closes it is the last one.
     private let mailbox = Mutex<Mailbox<Job>?>(nil)
     private let numbers = Atomic(0)
 
-    init(_ settings: ClientSettings) throws(EtcdError) {
+    init(_ settings: ClientSettings, observer: @escaping EtcdClient.Observer) throws(EtcdError) {
+        self.observer = observer
         let started = BinarySemaphore()
         let failure = Mutex<ClientSettingsError?>(nil)
         _ = WorkerThread(named: "etcd-client") { [self] in
@@ -42,6 +51,7 @@ final class ClientThread: Sendable {
             defer { loop.close() }
             do throws(ClientSettingsError) {
                 let state = ClientState(try EtcdCaller(settings, on: loop))
+                state.caller.report(to: observer)
                 let jobs = Mailbox<Job>(on: loop) { for job in $0 { job(state) } }
                 mailbox.withLock { $0 = jobs }
                 started.signal()
@@ -58,7 +68,7 @@ final class ClientThread: Sendable {
     func close() {
         mailbox.withLock { mailbox in
             mailbox?.post { state in
-                for number in state.running.keys { state.stop(number, as: .closed) }
+                for number in state.running.keys { state.stop(number, isClosing: true) }
                 state.caller.close()
                 state.caller.loop.stop()
             }
@@ -70,68 +80,87 @@ final class ClientThread: Sendable {
     @discardableResult
     private func post(_ job: @escaping Job) -> Bool { mailbox.withLock { $0?.post(job) != nil } }
 
-    private func cancel(_ number: Int) { post { $0.stop(number, as: .canceled) } }
+    private func cancel(_ number: Int) { post { $0.stop(number, isClosing: false) } }
 
-    /// Makes a call with one reply. `writes` says whether it can change data.
-    func call<Request: UnaryRequest & Sendable>(_ request: Request, writes: Bool) async throws(EtcdError)
-        -> Request.Response
-    where Request.Response: Sendable {
-        guard !Task.isCancelled else { throw EtcdError(stopped: .canceled) }
+    /// Starts something on the client's thread, and waits until it calls `done`, after which it is stopped.
+    func perform<Value: Sendable>(
+        _ name: String, _ start: @escaping @Sendable (EtcdCaller, @escaping Done<Value>) throws -> Stop
+    ) async throws -> Value {
+        try Task.checkCancellation()
         let number = numbers.add(1, ordering: .relaxed).newValue
-        let result: Result<Request.Response, EtcdError> = await withTaskCancellationHandler {
-            await withCheckedContinuation { task in
-                let isOpen = post { Self.start(request, writes: writes, as: number, in: $0, for: task) }
-                if !isOpen { task.resume(returning: .failure(EtcdError(stopped: .closed))) }
+        return try await withTaskCancellationHandler {
+            try await withCheckedThrowingContinuation { (task: CheckedContinuation<Value, any Error>) in
+                let isOpen = post { [observer] state in
+                    let done: Done<Value> = { result in
+                        guard let running = state.running.removeValue(forKey: number) else { return }
+                        _ = running.stop()
+                        if case .failure(let error) = result { observer(.failed(call: callName(name), error: error)) }
+                        task.resume(with: result)
+                    }
+                    state.running[number] = ({ false }, { task.resume(throwing: $0) })
+                    do {
+                        let stop = try start(state.caller, done)
+                        state.running[number]?.stop = stop
+                    } catch { done(.failure(EtcdError(.invalid, "\(error)"))) }
+                }
+                if !isOpen { task.resume(throwing: EtcdError.closed()) }
                 // A cancellation before the post has found nothing to stop.
                 if Task.isCancelled { cancel(number) }
             }
         } onCancel: {
             cancel(number)
         }
-        return try result.get()
     }
 
-    private static func start<Request: UnaryRequest>(
-        _ request: Request, writes: Bool, as number: Int, in state: ClientState,
-        for task: CheckedContinuation<Result<Request.Response, EtcdError>, Never>
-    ) where Request.Response: Sendable {
-        // `running` owns the call until it ends.
-        weak var current: UnaryCall<Request>?
-        let call = UnaryCall(request, of: state.caller, timeout: state.caller.settings.requestTimeout) { result in
-            let wasSent = current?.wasSent ?? true
-            state.running[number] = nil
-            task.resume(returning: result.mapError { EtcdError($0, afterWrite: writes && wasSent) })
-        }
-        current = call
-        state.running[number] = { kind in
-            call.cancel()
-            task.resume(returning: .failure(EtcdError(stopped: kind, mayHaveHappened: writes && call.wasSent)))
-        }
-        call.start()
-    }
-
-    /// Runs a watch or a renewal until the stream ends or is released. If `limit` elements are unread, the stream ends
-    /// without an error after them.
-    func stream<Element: Sendable>(
-        limit: Int,
-        _ open: @escaping @Sendable (EtcdCaller, @escaping (Result<Element, EtcdError>) -> Void) -> LastingCall
-    ) -> AsyncStream<Result<Element, EtcdError>> {
-        let number = numbers.add(1, ordering: .relaxed).newValue
-        let (stream, reader) = AsyncStream<Result<Element, EtcdError>>.makeStream(
-            bufferingPolicy: .bufferingOldest(limit))
-        reader.onTermination = { [self] _ in cancel(number) }
-        let report: @Sendable (Result<Element, EtcdError>) -> Void = { result in
-            if case .enqueued = reader.yield(result), case .success = result { return }
-            reader.finish()
-        }
-        let isOpen = post { state in
-            let call = open(state.caller, report)
-            state.running[number] = { kind in
+    /// Makes a call with one reply, at any member or at one endpoint. `writes` says whether it can change data.
+    @discardableResult
+    func call<Request: UnaryRequest & Sendable>(_ request: Request, writes: Bool, at endpoint: String? = nil)
+        async throws -> Request.Response
+    where Request.Response: Sendable {
+        try await perform(Request.path) { caller, done in
+            let caller = try endpoint.map(caller.only) ?? caller
+            // The function that stops the call owns it.
+            weak var current: UnaryCall<Request>?
+            let call = UnaryCall(request, of: caller, timeout: caller.settings.requestTimeout) { result in
+                done(result.mapError { EtcdError($0, afterWrite: writes && current?.wasSent != false) })
+            }
+            current = call
+            call.start()
+            return {
                 call.cancel()
-                report(.failure(EtcdError(stopped: kind)))
+                return writes && call.wasSent
             }
         }
-        if !isOpen { report(.failure(EtcdError(stopped: .closed))) }
+    }
+
+    /// Runs a watch until the stream ends or is released. If 256 responses are unread, the stream ends without an
+    /// error after them.
+    func watch(_ request: WatchCreateRequest) -> AsyncThrowingStream<[Event], any Error> {
+        let number = numbers.add(1, ordering: .relaxed).newValue
+        let (stream, reader) = AsyncThrowingStream.makeStream(of: [Event].self, bufferingPolicy: .bufferingOldest(256))
+        reader.onTermination = { [self] _ in cancel(number) }
+        let isOpen = post { [observer] state in
+            let watcher = state.caller.watch(request) { result in
+                switch result.mapError({ EtcdError($0) }) {
+                case .success(let response):
+                    if !response.events.isEmpty, case .dropped = reader.yield(response.events) { reader.finish() }
+                case .failure(let error):
+                    observer(.failed(call: "Watch", error: error))
+                    reader.finish(throwing: error)
+                }
+            }
+            state.running[number] = (watcher.stopper, { reader.finish(throwing: $0) })
+        }
+        if !isOpen { reader.finish(throwing: EtcdError.closed()) }
         return stream
+    }
+}
+
+extension LastingCall {
+    var stopper: ClientThread.Stop {
+        {
+            self.cancel()
+            return false
+        }
     }
 }

@@ -12,59 +12,118 @@ extension EtcdClient {
         let compare: Compare
 
         /// The key exists.
-        public static func exists(_ key: some EtcdBytes) -> Condition {
-            Condition(key, .greater, .version, .version(0))
-        }
+        public static func exists(_ key: some EtcdBytes) -> Condition { version(of: .key(key), .greater, 0) }
 
         /// The key does not exist.
-        public static func isAbsent(_ key: some EtcdBytes) -> Condition {
-            Condition(key, .equal, .version, .version(0))
-        }
+        public static func isAbsent(_ key: some EtcdBytes) -> Condition { version(of: .key(key), .equal, 0) }
 
         /// The key was neither written nor deleted since this entry was read.
         public static func isUnchanged(_ entry: Entry) -> Condition {
-            Condition(entry.keyBytes, .equal, .mod, .modRevision(Revision(rawValue: entry.modRevision)))
+            modRevision(of: .key(entry.keyBytes), .equal, entry.modRevision)
         }
 
         /// The key exists and has this value.
         public static func value(of key: some EtcdBytes, is value: some EtcdBytes) -> Condition {
-            Condition(key, .equal, .value, .value(ByteSlice(of: value)))
+            .value(of: .key(key), .equal, value)
         }
 
         /// The cluster still counts this client as the owner of the lock.
         public static func holds(_ lock: Lock) -> Condition {
-            Condition(lock.key, .equal, .create, .createRevision(Revision(rawValue: lock.revision)))
+            createRevision(of: .key(lock.key), .equal, lock.revision)
         }
 
-        private init(
-            _ key: some EtcdBytes, _ result: Compare.CompareResult, _ target: Compare.CompareTarget,
-            _ value: Compare.TargetUnion
-        ) {
-            compare = Compare(result: result, target: target, key: ByteSlice(of: key), targetUnion: value)
+        /// Compares the value of each of these keys. False if none exists.
+        public static func value(of keys: Keys, _ relation: Relation, _ value: some EtcdBytes) -> Condition {
+            Condition(keys, relation, .value, .value(ByteSlice(of: value)))
         }
+
+        /// Compares the version of each of these keys, or 0 if none exists.
+        public static func version(of keys: Keys, _ relation: Relation, _ version: Int64) -> Condition {
+            Condition(keys, relation, .version, .version(version))
+        }
+
+        /// Compares the revision at which each of these keys was created, or 0 if none exists.
+        public static func createRevision(of keys: Keys, _ relation: Relation, _ revision: Int64) -> Condition {
+            Condition(keys, relation, .create, .createRevision(Revision(rawValue: revision)))
+        }
+
+        /// Compares the revision at which each of these keys was last written, or 0 if none exists.
+        public static func modRevision(of keys: Keys, _ relation: Relation, _ revision: Int64) -> Condition {
+            Condition(keys, relation, .mod, .modRevision(Revision(rawValue: revision)))
+        }
+
+        /// Each of these keys has this lease. Nil matches a key without a lease, and one that does not exist.
+        public static func lease(of keys: Keys, is lease: Lease?) -> Condition {
+            Condition(keys, .equal, .lease, .lease(lease?.leaseID ?? .none))
+        }
+
+        private init(_ keys: Keys, _ relation: Relation, _ target: Compare.CompareTarget, _ value: Compare.TargetUnion)
+        {
+            let result: Compare.CompareResult =
+                switch relation {
+                case .equal: .equal
+                case .notEqual: .notEqual
+                case .less: .less
+                case .greater: .greater
+                }
+            compare = Compare(result: result, target: target, key: keys.start, targetUnion: value, rangeEnd: keys.end)
+        }
+    }
+
+    /// How what is stored must relate to what a ``Condition`` names.
+    public enum Relation: Hashable, Sendable {
+        case equal, notEqual, less, greater
     }
 
     /// Something that a transaction does.
     public struct Operation: Sendable {
-        let request: RequestOp.Request
+        /// An invalid operation makes its transaction throw.
+        let request: @Sendable () throws -> RequestOp.Request
+        var writes = true
 
         /// Reads keys into ``EtcdClient/Outcome/entries``.
-        public static func get(_ keys: Keys) -> Operation {
-            Operation(request: .requestRange(RangeRequest(key: keys.start, rangeEnd: keys.end)))
+        public static func get(_ keys: Keys, limit: Int? = nil, at revision: Int64? = nil, options: [ReadOption] = [])
+            -> Operation
+        {
+            Operation(
+                request: { .requestRange(try RangeRequest(keys, limit: limit, at: revision, options)) }, writes: false)
         }
 
-        /// Writes a key.
-        public static func put(_ key: some EtcdBytes, _ value: some EtcdBytes, lease: Lease? = nil) -> Operation {
-            let put = PutRequest(key: ByteSlice(of: key), value: ByteSlice(of: value), lease: lease?.leaseID ?? .none)
-            return Operation(request: .requestPut(put))
+        /// Writes a key. `returningPrevious` adds its earlier entry to ``EtcdClient/Outcome/previous``.
+        public static func put(
+            _ key: some EtcdBytes, _ value: some EtcdBytes, lease: Lease? = nil, returningPrevious: Bool = false
+        ) -> Operation {
+            let (key, value, lease) = (ByteSlice(of: key), ByteSlice(of: value), lease?.leaseID ?? .none)
+            return Operation(.requestPut(PutRequest(key: key, value: value, lease: lease, prevKV: returningPrevious)))
         }
 
-        /// Deletes keys.
-        public static func delete(_ keys: Keys) -> Operation {
-            Operation(request: .requestDeleteRange(DeleteRangeRequest(key: keys.start, rangeEnd: keys.end)))
+        /// Gives a new value to a key that exists, and keeps its lease.
+        public static func setValue(of key: some EtcdBytes, to value: some EtcdBytes) -> Operation {
+            Operation(.requestPut(PutRequest(key: ByteSlice(of: key), value: ByteSlice(of: value), ignoreLease: true)))
         }
 
-        var writes: Bool { if case .requestRange = request { false } else { true } }
+        /// Gives another lease, or none, to a key that exists, and keeps its value.
+        public static func setLease(of key: some EtcdBytes, to lease: Lease?) -> Operation {
+            Operation(
+                .requestPut(PutRequest(key: ByteSlice(of: key), lease: lease?.leaseID ?? .none, ignoreValue: true)))
+        }
+
+        /// Deletes keys. `returningPrevious` adds their entries to ``EtcdClient/Outcome/previous``.
+        public static func delete(_ keys: Keys, returningPrevious: Bool = false) -> Operation {
+            let request = DeleteRangeRequest(key: keys.start, rangeEnd: keys.end, prevKV: returningPrevious)
+            return Operation(.requestDeleteRange(request))
+        }
+
+        /// A transaction inside of another. Its conditions see the keys as they were before the outer one.
+        public static func transaction(
+            if conditions: [Condition], then success: [Operation], else failure: [Operation] = []
+        )
+            -> Operation
+        {
+            Operation(
+                request: { .requestTxn(try TxnRequest(conditions, success, failure)) },
+                writes: (success + failure).contains(where: \.writes))
+        }
     }
 
     /// The result of a transaction.
@@ -72,9 +131,28 @@ extension EtcdClient {
         /// Whether all conditions were true.
         public let succeeded: Bool
         /// What its reads have found, in their order.
-        public let entries: [Entry]
+        public private(set) var entries: [Entry]
+        /// The entries that it has replaced or deleted, as far as its operations have asked for them.
+        public private(set) var previous: [Entry]
         /// The revision after it.
         public let revision: Int64
+
+        /// For tests of your own code.
+        public init(succeeded: Bool, entries: [Entry] = [], previous: [Entry] = [], revision: Int64) {
+            (self.succeeded, self.entries, self.previous, self.revision) = (succeeded, entries, previous, revision)
+        }
+
+        fileprivate mutating func add(_ responses: [ResponseOp]) {
+            for operation in responses {
+                switch operation.response {
+                case .responseRange(let range): entries += range.kvs.map(Entry.init)
+                case .responsePut(let put): if let stored = put.prevKV { previous.append(Entry(stored)) }
+                case .responseDeleteRange(let deletion): previous += deletion.prevKVs.map(Entry.init)
+                case .responseTxn(let inner): add(inner.responses)
+                case nil: break
+                }
+            }
+        }
     }
 
     /// Checks all conditions and executes one of two lists, with no other write in between.
@@ -82,15 +160,26 @@ extension EtcdClient {
     ///     try await etcd.transaction(if: [.isAbsent("owner")], then: [.put("owner", "me")], else: [.get(.key("owner"))])
     @discardableResult
     public func transaction(if conditions: [Condition] = [], then success: [Operation], else failure: [Operation] = [])
-        async throws(EtcdError) -> Outcome
+        async throws -> Outcome
     {
-        let request = TxnRequest(
-            compare: conditions.map(\.compare), success: success.map { RequestOp(request: $0.request) },
-            failure: failure.map { RequestOp(request: $0.request) })
+        let request = try TxnRequest(conditions, success, failure)
         let reply = try await thread.call(request, writes: (success + failure).contains(where: \.writes))
-        let found = reply.responses.flatMap {
-            if case .responseRange(let range) = $0.response { range.kvs } else { [KeyValue]() }
-        }
-        return Outcome(succeeded: reply.succeeded, entries: found.map(Entry.init), revision: reply.header.revision)
+        var outcome = Outcome(succeeded: reply.succeeded, revision: reply.header.revision)
+        outcome.add(reply.responses)
+        return outcome
+    }
+}
+
+extension EtcdClient.Operation {
+    fileprivate init(_ write: RequestOp.Request) { self.init(request: { write }) }
+}
+
+extension TxnRequest {
+    fileprivate init(
+        _ conditions: [EtcdClient.Condition], _ success: [EtcdClient.Operation], _ failure: [EtcdClient.Operation]
+    ) throws {
+        self.init(
+            compare: conditions.map(\.compare), success: try success.map { RequestOp(request: try $0.request()) },
+            failure: try failure.map { RequestOp(request: try $0.request()) })
     }
 }

@@ -8,7 +8,7 @@
 //                               <-- resume -----  its callback
 //     task.cancel() --------------- mailbox --->  cancel the call
 //
-// Its public declarations use only types of this module and of the standard library.
+// Its public declarations use only types of this module and of the standard library, and `Data`.
 //
 // SHOWN BY  Tests/Client/test_swift_package.py
 // READ NEXT  ClientThread.swift
@@ -19,7 +19,8 @@ internal import TLS
 /// A client of one etcd cluster, for any number of tasks.
 ///
 /// It connects when it is first used, and continues with another member when one fails. It repeats a call only if that
-/// is safe. Canceling a task cancels its call.
+/// is safe. Canceling a task cancels its call, which throws `CancellationError`. A write that was canceled may have
+/// happened.
 public final class EtcdClient: Sendable {
     /// The files for TLS, in PEM format.
     public struct Certificates: Sendable {
@@ -39,6 +40,9 @@ public final class EtcdClient: Sendable {
     }
 
     let thread: ClientThread
+    /// As they were at the start.
+    let settings: ClientSettings
+    let usesTLS: Bool
 
     /// Creates a client with a thread of its own. Like most network libraries, it makes the process ignore SIGPIPE.
     ///
@@ -47,14 +51,14 @@ public final class EtcdClient: Sendable {
     ///   - certificates: The files for endpoints with https.
     ///   - login: A user, if the cluster requires authentication.
     ///   - timeout: How long a call may take, including its repetitions. Watches and locks wait without a limit.
+    ///   - observer: Receives connections, repetitions and errors. Without one, the client writes to standard error
+    ///     when it cannot connect to a member.
     public init(
         endpoints: [String] = ["http://127.0.0.1:2379"], certificates: Certificates? = nil,
-        login: (user: String, password: String)? = nil, timeout: Duration = .seconds(10)
+        login: (user: String, password: String)? = nil, timeout: Duration = .seconds(10), observer: Observer? = nil
     ) throws(EtcdError) {
         guard timeout > .zero else { throw EtcdError(.invalid, "the timeout must be positive") }
-        if certificates != nil,
-            let plain = endpoints.first(where: { !["https", "unixs"].contains(ClientSettings.split($0).scheme) })
-        {
+        if certificates != nil, let plain = endpoints.first(where: { !Self.isEncrypted($0) }) {
             throw EtcdError(.invalid, "endpoint \(plain): with certificates, it must begin with https://")
         }
         var settings = ClientSettings(endpoints: endpoints)
@@ -65,7 +69,13 @@ public final class EtcdClient: Sendable {
         settings.requiresLeader = true
         settings.addsConnections = true
         settings.sharesLogins = true
-        thread = try ClientThread(settings)
+        thread = try ClientThread(settings, observer: observer ?? Self.standardErrorObserver())
+        self.settings = settings
+        usesTLS = endpoints.contains(where: Self.isEncrypted)
+    }
+
+    static func isEncrypted(_ endpoint: String) -> Bool {
+        ["https", "unixs"].contains(ClientSettings.split(endpoint).scheme)
     }
 
     deinit { close() }

@@ -3,20 +3,18 @@
 // An error does not mean that nothing was written: the reply may be all that was lost. A write has certainly not
 // happened only if no member has received it, or if a member has answered with a reason for rejecting it.
 //
-// READ NEXT  Keys.swift
+// READ NEXT  Notices.swift
 
 internal import EtcdAPI
 internal import EtcdCaller
 internal import GRPC
 
-/// The error of every call of ``EtcdClient/EtcdClient``.
+/// The error of every call of ``EtcdClient/EtcdClient``, except in a canceled task, which gets `CancellationError`.
 public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The causes that a program can tell apart.
     public enum Kind: Hashable, Sendable {
         /// No member could serve the call in time. Trying again can help.
         case unavailable
-        /// The task was canceled.
-        case canceled
         /// The client was closed.
         case closed
         /// The revision is no longer in the history. Read the keys again, and continue from there.
@@ -44,15 +42,15 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The message, with a warning if the write may have happened.
     public var description: String { message + (mayHaveHappened ? " (the write may have happened)" : "") }
 
-    init(_ kind: Kind, _ message: String, mayHaveHappened: Bool = false) {
+    /// For tests of your own code.
+    public init(_ kind: Kind, _ message: String, mayHaveHappened: Bool = false) {
         self.kind = kind
         self.message = message
         self.mayHaveHappened = mayHaveHappened
     }
 
-    init(stopped kind: Kind, mayHaveHappened: Bool = false) {
-        self.init(
-            kind, kind == .closed ? "the client was closed" : "the task was canceled", mayHaveHappened: mayHaveHappened)
+    static func closed(mayHaveHappened: Bool = false) -> EtcdError {
+        EtcdError(.closed, "the client was closed", mayHaveHappened: mayHaveHappened)
     }
 
     /// `afterWrite` says whether a member may have received a write.

@@ -1,13 +1,13 @@
 // Keys.swift: reading, writing and deleting keys.
 //
-// READ NEXT  Conditions.swift
+// READ NEXT  DataValues.swift
 
 internal import Bytes
 internal import EtcdAPI
 internal import EtcdCaller
 internal import Identifiers
 
-/// A key or a value: a string, an array of bytes, or a type of yours.
+/// A key or a value: a string, an array of bytes, `Data`, or a type of yours.
 public protocol EtcdBytes {
     /// The bytes that etcd stores.
     var etcdBytes: [UInt8] { get }
@@ -40,12 +40,25 @@ extension EtcdClient {
         public let modRevision: Int64
         /// How often it was written since its creation.
         public let version: Int64
+        /// The lease with which the key ends, if it has one.
+        public let lease: Lease?
         /// The key as text. Invalid UTF-8 becomes U+FFFD.
         public var key: String { String(decoding: keyBytes, as: UTF8.self) }
         /// The value as text. Invalid UTF-8 becomes U+FFFD.
         public var value: String { String(decoding: valueBytes, as: UTF8.self) }
 
+        /// For tests of your own code.
+        public init(
+            key: some EtcdBytes, value: some EtcdBytes, createRevision: Int64 = 1, modRevision: Int64 = 1,
+            version: Int64 = 1, lease: Lease? = nil
+        ) {
+            (keyBytes, valueBytes) = (key.etcdBytes, value.etcdBytes)
+            (self.createRevision, self.modRevision) = (createRevision, modRevision)
+            (self.version, self.lease) = (version, lease)
+        }
+
         init(_ stored: KeyValue) {
+            lease = stored.lease == .none ? nil : Lease(id: stored.lease.rawValue)
             keyBytes = stored.key.array
             valueBytes = stored.value.array
             version = stored.version
@@ -68,6 +81,18 @@ extension EtcdClient {
             return Keys(start: start, end: end)
         }
 
+        /// The keys from this one on, in the order of their bytes.
+        public static func from(_ first: some EtcdBytes) -> Keys {
+            Keys(start: max(ByteSlice(of: first), [0]), end: [0])
+        }
+
+        /// The keys from `first` up to `end`, which is not included.
+        public static func range(_ first: some EtcdBytes, upTo end: some EtcdBytes) -> Keys {
+            let (start, end) = (from(first).start, ByteSlice(of: end))
+            // An empty end and an end of one zero byte have other meanings in etcd's API.
+            return start < end ? Keys(start: start, end: end) : Keys(start: [1], end: [1])
+        }
+
         /// Those of these keys that come after an entry, for reading the next page.
         public func after(_ entry: Entry) -> Keys {
             let next = max(start, ByteSlice(entry.keyBytes + [0]))
@@ -75,53 +100,128 @@ extension EtcdClient {
         }
     }
 
+    /// Changes what a read returns, or how.
+    public enum ReadOption: Hashable, Sendable {
+        /// Leaves the values empty.
+        case keysOnly
+        /// Lets any member answer from its own data without asking the leader. The result may be outdated.
+        case serializable
+        /// Sorts the entries, before a limit is applied.
+        case sorted(by: Field, descending: Bool = false)
+        /// Returns only the entries whose ``EtcdClient/Entry/modRevision`` is in this range.
+        case modified(ClosedRange<Int64>)
+        /// Returns only the entries whose ``EtcdClient/Entry/createRevision`` is in this range.
+        case created(ClosedRange<Int64>)
+    }
+
+    /// A part of an ``Entry``.
+    public enum Field: Hashable, Sendable {
+        case key, value, version, createRevision, modRevision
+    }
+
     /// Keys as they were at one moment.
     public struct Listing: Hashable, Sendable {
-        /// The entries, in the order of their keys.
+        /// The entries, in the order of their keys unless the read has asked for another.
         public let entries: [Entry]
         /// Whether the limit has left some out.
         public let hasMore: Bool
         /// The revision that was read. A watch after it misses no change.
         public let revision: Int64
+
+        /// For tests of your own code.
+        public init(entries: [Entry], hasMore: Bool = false, revision: Int64) {
+            (self.entries, self.hasMore, self.revision) = (entries, hasMore, revision)
+        }
     }
 
-    /// Reads a key, or returns nil if it does not exist. Like all reads, it sees every write that was complete before.
-    public func get(_ key: some EtcdBytes) async throws(EtcdError) -> Entry? { try await list(.key(key)).entries.first }
+    /// Reads a key, or returns nil if it does not exist. Like all reads that are not ``ReadOption/serializable``, it
+    /// sees every write that was complete before.
+    public func get(_ key: some EtcdBytes, options: [ReadOption] = []) async throws -> Entry? {
+        try await list(.key(key), options: options).entries.first
+    }
 
     /// Reads at most `limit` keys, as they are now or were at an earlier `revision`.
-    public func list(_ keys: Keys, limit: Int? = nil, at revision: Int64? = nil) async throws(EtcdError) -> Listing {
-        guard limit ?? 1 > 0, revision ?? 1 > 0 else {
-            throw EtcdError(.invalid, "a limit or a revision must be positive")
-        }
-        let request = RangeRequest(
-            key: keys.start, rangeEnd: keys.end, limit: Int64(limit ?? 0), revision: Revision(rawValue: revision ?? 0))
-        let reply = try await thread.call(request, writes: false)
+    public func list(_ keys: Keys, limit: Int? = nil, at revision: Int64? = nil, options: [ReadOption] = [])
+        async throws -> Listing
+    {
+        let reply = try await thread.call(RangeRequest(keys, limit: limit, at: revision, options), writes: false)
         return Listing(
             entries: reply.kvs.map(Entry.init), hasMore: reply.more, revision: revision ?? reply.header.revision)
     }
 
+    /// Counts keys without reading them.
+    public func count(_ keys: Keys, at revision: Int64? = nil, serializable: Bool = false) async throws -> Int {
+        var request = try RangeRequest(keys, limit: nil, at: revision, serializable ? [.serializable] : [])
+        request.countOnly = true
+        return Int(try await thread.call(request, writes: false).count)
+    }
+
     /// Writes a key, and returns the revision of the write. With a lease, the key is deleted when the lease ends.
     @discardableResult
-    public func put(_ key: some EtcdBytes, _ value: some EtcdBytes, lease: Lease? = nil) async throws(EtcdError)
+    public func put(_ key: some EtcdBytes, _ value: some EtcdBytes, lease: Lease? = nil) async throws
         -> Int64
     {
         let request = PutRequest(key: ByteSlice(of: key), value: ByteSlice(of: value), lease: lease?.leaseID ?? .none)
         return try await thread.call(request, writes: true).header.revision
     }
 
+    /// Writes a key, and returns the entry that it has replaced.
+    public func replace(_ key: some EtcdBytes, with value: some EtcdBytes, lease: Lease? = nil) async throws -> Entry? {
+        try await transaction(then: [.put(key, value, lease: lease, returningPrevious: true)]).previous.first
+    }
+
+    /// Deletes keys, and returns their last entries.
+    public func take(_ keys: Keys) async throws -> [Entry] {
+        try await transaction(then: [.delete(keys, returningPrevious: true)]).previous
+    }
+
     /// Deletes a key, and returns whether it existed.
     @discardableResult
-    public func delete(_ key: some EtcdBytes) async throws(EtcdError) -> Bool { try await delete(.key(key)) > 0 }
+    public func delete(_ key: some EtcdBytes) async throws -> Bool { try await delete(.key(key)) > 0 }
 
     /// Deletes keys, and returns how many there were.
     @discardableResult
-    public func delete(_ keys: Keys) async throws(EtcdError) -> Int {
+    public func delete(_ keys: Keys) async throws -> Int {
         Int(try await thread.call(DeleteRangeRequest(key: keys.start, rangeEnd: keys.end), writes: true).deleted)
     }
 
     /// Deletes the history before a revision.
-    public func compact(before revision: Int64) async throws(EtcdError) {
-        _ = try await thread.call(CompactionRequest(revision: Revision(rawValue: revision)), writes: true)
+    public func compact(before revision: Int64) async throws {
+        try await thread.call(CompactionRequest(revision: Revision(rawValue: revision)), writes: true)
+    }
+}
+
+extension RangeRequest {
+    init(_ keys: EtcdClient.Keys, limit: Int?, at revision: Int64?, _ options: [EtcdClient.ReadOption]) throws {
+        // To etcd, zero means that there is no limit or bound.
+        func positive(_ number: Int64?) throws -> Int64 {
+            guard number ?? 1 > 0 else { throw EtcdError(.invalid, "a limit or a revision must be positive") }
+            return number ?? 0
+        }
+        func bounds(_ range: ClosedRange<Int64>) throws -> (Revision, Revision) {
+            (Revision(rawValue: range.lowerBound), Revision(rawValue: try positive(range.upperBound)))
+        }
+        self.init(
+            key: keys.start, rangeEnd: keys.end, limit: try positive(limit.map(Int64.init)),
+            revision: Revision(rawValue: try positive(revision)))
+        for option in options {
+            switch option {
+            case .keysOnly: keysOnly = true
+            case .serializable: serializable = true
+            case .modified(let range): (minModRevision, maxModRevision) = try bounds(range)
+            case .created(let range): (minCreateRevision, maxCreateRevision) = try bounds(range)
+            case .sorted(let field, let descending):
+                sortOrder = descending ? .descend : .ascend
+                sortTarget =
+                    switch field {
+                    case .key: .key
+                    case .value: .value
+                    case .version: .version
+                    case .createRevision: .create
+                    case .modRevision: .mod
+                    }
+            }
+        }
     }
 }
 

@@ -9,7 +9,7 @@
 // The leader needs no disk for this, because after a restart it never leads the same term again. A follower can restart
 // within a term, and must not use a number twice, or the leader would drop a new proposal.
 //
-// This is the last file of the module.
+// READ NEXT  NodeTrace.swift
 
 import Identifiers
 

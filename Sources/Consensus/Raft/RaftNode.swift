@@ -16,10 +16,12 @@ import Bytes
 import Identifiers
 import Protobuf
 import RaftMessages
+import Trace
 
 /// One member of a Raft cluster, as a value without a clock, a disk or a network.
 ///
-/// After each input, call ``nextAction()`` until it returns nil, and execute each action before the next call.
+/// Give it all inputs that are waiting, so that they share one sync. Then call ``nextAction()`` until it returns nil, and
+/// execute each action before the next call.
 public struct RaftNode {
     /// What the node asks of your program.
     public enum Action: Hashable, Sendable {
@@ -50,6 +52,9 @@ public struct RaftNode {
     public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
         /// What happened, and what to do.
         public let description: String
+
+        /// For tests of your own code.
+        public init(description: String) { self.description = description }
     }
 
     private var raft: Raft
@@ -61,6 +66,13 @@ public struct RaftNode {
     private var snapshot = Snapshot()
     /// Term, vote and commit index for the next record.
     private var hardState = HardState()
+    /// The record of the one `.save` among the steps. Later writes join it until that step is taken.
+    private var unsaved: Message?
+    /// For each follower that was sent a snapshot, the ticks until that snapshot counts as lost.
+    private var snapshotTicks: [MemberID: Int] = [:]
+    /// How often this node has started with a trace.
+    private var epoch: UInt64 = 0
+    private var trace: NodeTrace?
     /// Confirmed reads that wait for the state machine.
     private var reads: [(index: LogIndex, id: UInt64)] = []
     /// For the ID of each read without an answer, the ticks until the node forgets it.
@@ -70,6 +82,8 @@ public struct RaftNode {
 
     private enum Step {
         case action(Action)
+        case save
+        case send(Message, reportedBy: EventSequence)
         case input(Raft.Input)
         case apply(Entry)
         case restore(Snapshot)
@@ -83,7 +97,10 @@ public struct RaftNode {
     ///     also on nodes that were added later.
     ///   - records: All records that this node has saved, in order.
     ///   - electionTicks: After this many ticks without a leader, or up to twice as many, the node campaigns.
-    public init(id: UInt64, founders: [UInt64], records: [[UInt8]] = [], electionTicks: Int = 10) throws(Refusal) {
+    ///   - traces: Whether the node keeps its events for ``takeTrace(at:)``. Copies of such a node share its trace.
+    public init(
+        id: UInt64, founders: [UInt64], records: [[UInt8]] = [], electionTicks: Int = 10, traces: Bool = false
+    ) throws(Refusal) {
         guard id != 0, !founders.isEmpty, !founders.contains(0), Set(founders).count == founders.count else {
             throw Refusal(description: "a cluster needs founders with different IDs, and no ID may be 0")
         }
@@ -96,7 +113,7 @@ public struct RaftNode {
                 throw Self.damaged
             }
             try Self.replay(record, onto: &stored, &snapshot)
-            numbers = ProposalNumbers(after: record.index.rawValue)
+            (numbers, epoch) = (ProposalNumbers(after: record.index.rawValue), record.logTerm.rawValue)
         }
         let hasSnapshot = stored.snapshot.index > .zero
         stored.confState =
@@ -105,8 +122,23 @@ public struct RaftNode {
         raft = Raft(id: MemberID(rawValue: id), options: options, restoring: stored)
         hardState = stored.hardState
         if hasSnapshot { steps = [.action(.restore(snapshot: snapshot.data.array))] }
+        if traces { startTrace() }
         step(.applied(through: stored.snapshot.index))
     }
+
+    /// The epoch distinguishes the events of this start from those of earlier ones, so it is saved first.
+    private mutating func startTrace() {
+        epoch += 1
+        save(nil, [])
+        trace = NodeTrace(epoch: epoch)
+        trace?.start(&raft)
+    }
+
+    /// Returns the events since the last call, as lines to append to a file whose name ends with `.ndjson`.
+    ///
+    /// Call it each time ``nextAction()`` has returned nil, with the nanoseconds since 1970. The result is empty unless
+    /// the node was started with `traces`.
+    public mutating func takeTrace(at nanoseconds: Int64) -> [UInt8] { trace?.takeLines(at: nanoseconds) ?? [] }
 
     /// The leader, as far as this node knows.
     public var leader: UInt64? { raft.leader == .none ? nil : raft.leader.rawValue }
@@ -120,6 +152,10 @@ public struct RaftNode {
     /// Lets one unit of time pass, such as 100 ms. A leader sends heartbeats at each tick.
     public mutating func tick() {
         unanswered = unanswered.compactMapValues { $0 > 0 ? $0 - 1 : nil }
+        let lost = snapshotTicks.filter { $0.value == 0 }.keys.sorted()
+        snapshotTicks = snapshotTicks.compactMapValues { $0 > 0 ? $0 - 1 : nil }
+        // Raft ignores this report if the follower has acknowledged the snapshot.
+        for follower in lost { step(.snapshotReported(to: follower, delivered: false)) }
         step(.tick)
     }
 
@@ -133,7 +169,8 @@ public struct RaftNode {
                 forwarded.isNew(message.index.rawValue, from: message.from, in: raft.term)
             else { return }
         }
-        step(.received(message))
+        raft.receive(message, as: trace == nil ? nil : NodeTrace.name(of: message), into: &output)
+        queueEffects()
     }
 
     /// Proposes a command, which must not be empty. A follower forwards it to the leader.
@@ -197,6 +234,11 @@ public struct RaftNode {
     private mutating func take(_ next: Step) -> Action? {
         switch next {
         case .action(let action): return action
+        case .save: return unsaved.take().map { .save(record: $0.encoded().array, replacesAll: $0.snapshot != nil) }
+        case .send(var message, let event):
+            trace?.stamp(&message)
+            raft.trace.emit(RaftMessageTransmitted(sent: event), because: event, message: NodeTrace.name(of: message))
+            return .send(message: message.encoded().array, to: message.to.rawValue)
         case .input(let input): step(input)
         case .restore(let restored):
             snapshot = restored
@@ -214,10 +256,16 @@ public struct RaftNode {
         return nil
     }
 
-    /// Steps Raft, and turns its effects into steps. Returns the reason if it has rejected a proposal.
+    /// Returns the reason if Raft has rejected a proposal.
     @discardableResult
     private mutating func step(_ input: Raft.Input) -> Refusal? {
         raft.step(input, into: &output)
+        return queueEffects()
+    }
+
+    /// Turns the effects of an input into steps.
+    @discardableResult
+    private mutating func queueEffects() -> Refusal? {
         defer { output.removeAll() }
         var refusal: Refusal?
         for effect in output.effects {
@@ -228,8 +276,8 @@ public struct RaftNode {
                 guard write.mustSync else { continue }
                 save(write.snapshot, write.entries)
                 steps.append(.input(.durable(write.ticket)))
-            case .send(let slot), .promise(let slot, _): send(output.messages[slot])
-            case .sendSnapshot(let slot): sendSnapshot(output.messages[slot])
+            case .send(let slot), .promise(let slot, _): send(output.messages[slot], output.event(ofMessage: slot))
+            case .sendSnapshot(let slot): sendSnapshot(output.messages[slot], output.event(ofMessage: slot))
             case .apply(let first, let last):
                 steps += raft.log.entries(from: first, through: last, limit: .max).map { .apply($0) }
             case .restore(let snapshot): steps.append(.restore(snapshot))
@@ -244,17 +292,17 @@ public struct RaftNode {
         return refusal
     }
 
-    private mutating func send(_ message: Message) {
+    private mutating func send(_ message: Message, _ event: EventSequence) {
         var message = message
         if message.type == .prop {
             if numbers.advance() { save(nil, []) }
             // A proposal has no other use for these two fields.
             (message.logTerm, message.index) = (raft.term, LogIndex(rawValue: numbers.last))
         }
-        steps.append(.action(.send(message: message.encoded().array, to: message.to.rawValue)))
+        steps.append(.send(message, reportedBy: event))
     }
 
-    private mutating func sendSnapshot(_ request: Message) {
+    private mutating func sendSnapshot(_ request: Message, _ event: EventSequence) {
         var message = request
         message.snapshot = snapshot
         // A follower ignores a snapshot that does not list it. One that was added later applies its own addition from
@@ -262,19 +310,26 @@ public struct RaftNode {
         if !Raft.Configuration(snapshot.metadata.confState).contains(message.to) {
             message.snapshot?.metadata.confState.learners.append(message.to)
         }
-        send(message)
-        // If it was lost, the follower rejects the next append, and the leader sends it again.
-        steps.append(.input(.snapshotReported(to: message.to, delivered: false)))
+        send(message, event)
+        snapshotTicks[message.to] = raft.options.electionTicks
     }
 
     // MARK: Records
 
-    /// A record is encoded as a message, which has fields for all its parts.
+    /// Adds a write to the next record, which is encoded as a message, because that has fields for all its parts.
+    ///
+    /// A write that joins a waiting record becomes durable earlier than Raft has asked for, which breaks no promise.
     private mutating func save(_ snapshot: Snapshot?, _ entries: [Entry]) {
-        var record = Message(type: .storageAppend, term: hardState.term, entries: entries, snapshot: snapshot)
-        (record.vote, record.commit) = (hardState.vote, hardState.commit)
-        record.index = LogIndex(rawValue: numbers.reserved)
-        steps.append(.action(.save(record: record.encoded().array, replacesAll: snapshot != nil)))
+        if unsaved == nil { steps.append(.save) }
+        var record = unsaved.take() ?? Message(type: .storageAppend)
+        if let snapshot { (record.snapshot, record.entries) = (snapshot, []) }
+        while let first = entries.first, let last = record.entries.last, last.index >= first.index {
+            record.entries.removeLast()
+        }
+        record.entries += entries
+        (record.term, record.vote, record.commit) = (hardState.term, hardState.vote, hardState.commit)
+        (record.index, record.logTerm) = (LogIndex(rawValue: numbers.reserved), Term(rawValue: epoch))
+        unsaved = record
     }
 
     private static var damaged: Refusal { Refusal(description: "the records are damaged, incomplete or out of order") }

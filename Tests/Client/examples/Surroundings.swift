@@ -5,6 +5,7 @@
 import Raft
 
 let password = "secret"
+let logger = Logger()
 let (storage, network) = (Storage(), Network())
 @MainActor var machine = Machine([])
 
@@ -32,6 +33,13 @@ struct Storage {
     }
 
     func writeAndSync(_ record: [UInt8], replacingAll: Bool) throws { print("saved", record.count, "bytes") }
+}
+
+/// Has the one function of swift-log's type that the example calls, because the tests fetch no package.
+struct Logger {
+    enum Level { case debug, warning }
+
+    func log(level: Level, _ message: String) { print(level, message) }
 }
 
 struct Network {

@@ -38,6 +38,9 @@ func calls(_ endpoints: [String]) async throws {
     await expect(.invalid) { try await etcd.put("", "") }
     await expect(.invalid) { try EtcdClient(endpoints: ["ftp://a:1"]) }
     try await continuedWatches(etcd)
+    try await reads(etcd)
+    try await leasesWithoutScope(etcd)
+    try await Accountant().count(etcd)
     try await locks(etcd)
     try await strangersInTheQueue(etcd)
     let waiting = Task { [watch = try await etcd.watch(.key("quiet"))] in try await watch.first { _ in true } }
@@ -95,7 +98,7 @@ private func locks(_ etcd: EtcdClient) async throws {
         let second = Task { try await etcd.withLock("lock", ttl: .seconds(60)) { _ in expect(false, "two owners") } }
         _ = try await queue.first { _ in true }
         second.cancel()
-        await expect(.canceled) { try await second.value }
+        await expectCancellation { try await second.value }
         expect(try await etcd.list(.prefix("lock/")).entries.count == 1, "a canceled task is still in the queue")
         return lock
     }
@@ -112,7 +115,8 @@ private func locks(_ etcd: EtcdClient) async throws {
     }
 }
 
-/// The first member reads requests and never replies. The script writes a line when it has received one.
+/// The first member reads requests and never replies. The script writes a line when it has both, and one
+/// when the canceled call has reset its stream.
 func silence(_ silent: String, nothingAt closed: String) async throws {
     await expect(.unavailable) { try await EtcdClient(endpoints: [closed], timeout: .milliseconds(100)).put("a", "b") }
     let (etcd, nowhere) = (
@@ -124,23 +128,25 @@ func silence(_ silent: String, nothingAt closed: String) async throws {
         Task { try await nowhere.put("a", "b") }
     )
     _ = readLine()
-    write.cancel()
     read.cancel()
-    unsent.cancel()
-    await expect(.canceled, mayHaveHappened: true) { try await write.value }
-    await expect(.canceled) { try await read.value }
-    await expect(.canceled) { try await unsent.value }
+    await expectCancellation { try await read.value }
     _ = readLine()
+    etcd.close()
+    nowhere.close()
+    await expect(.closed, mayHaveHappened: true) { try await write.value }
+    await expect(.closed) { try await unsent.value }
     say("only the write that was sent may have happened")
 }
 
 func secure(_ endpoint: String, folder: String) async throws {
-    func client(_ password: String, ca: String = "ca", seconds: Int = 120) throws -> EtcdClient {
+    func client(_ password: String, ca: String = "ca", seconds: Int = 120, observer: EtcdClient.Observer? = nil) throws
+        -> EtcdClient
+    {
         try EtcdClient(
             endpoints: [endpoint],
             certificates: .init(
                 trustedCA: "\(folder)/\(ca).pem", certificate: "\(folder)/alice.pem", key: "\(folder)/alice.key"),
-            login: ("root", password), timeout: .seconds(seconds))
+            login: ("root", password), timeout: .seconds(seconds), observer: observer)
     }
     let etcd = try client("secret")
     try await withThrowingDiscardingTaskGroup {
@@ -149,6 +155,14 @@ func secure(_ endpoint: String, folder: String) async throws {
     try await etcd.withLock("lock", ttl: .seconds(60)) { _ in }
     await expect(.denied) { try await client("wrong").put("a", "b") }
     await expect(.unavailable) { try await client("secret", ca: "other-ca", seconds: 1).put("a", "b") }
+    let (notices, observer) = AsyncStream.makeStream(of: EtcdClient.Notice.self)
+    let stranger = try client("secret", ca: "other-ca", seconds: 1) { observer.yield($0) }
+    let watch = Task { try await stranger.watch(.key("a"), after: 1).first { _ in true } }
+    var unread = notices.makeAsyncIterator()
+    if case .cannotConnect(_, let reason) = await unread.next() { say("observed: \(reason)") }
+    while let notice = await unread.next() { if case .retrying(call: "Watch", _) = notice { break } }
+    watch.cancel()
+    await expectCancellation { try await watch.value }
     say("TLS and logins")
 }
 
@@ -203,7 +217,7 @@ private func writeAndWatch(_ key: String, _ etcd: EtcdClient, isOver: (Int) -> B
         var attempt = 0
         while revision == nil {
             attempt += 1
-            do { revision = try await etcd.put(key, "\(round).\(attempt)") } catch {
+            do { revision = try await etcd.put(key, "\(round).\(attempt)") } catch let error as EtcdError {
                 expect(error.kind == .unavailable || error.mayHaveHappened, "\(error)")
                 if !error.mayHaveHappened { rejected.insert("\(round).\(attempt)") }
             }

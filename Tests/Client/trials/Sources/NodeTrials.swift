@@ -13,6 +13,7 @@ private struct Dice: RandomNumberGenerator {
 
 private struct World {
     var dice: Dice
+    var traces = false
     var nodes: [RaftNode] = []
     var disks = [[[UInt8]]](repeating: [], count: 4)
     /// Each state machine is the list of its commands, and all are prefixes of `history`.
@@ -26,9 +27,11 @@ private struct World {
     var proposals = 0
     var restores = 0
     var answers = 0
+    var largestMessage = Int.max
+    var oversized = 0
 
     func start(_ place: Int) throws -> RaftNode {
-        try RaftNode(id: UInt64(place + 1), founders: [1, 2, 3], records: disks[place])
+        try RaftNode(id: UInt64(place + 1), founders: [1, 2, 3], records: disks[place], traces: traces)
     }
 
     /// Returns whether the node has nothing more to do.
@@ -38,7 +41,8 @@ private struct World {
             switch nodes[place].nextAction() {
             case nil: return true
             case .save(let record, let replacesAll): disks[place] = (replacesAll ? [] : disks[place]) + [record]
-            case .send(let message, let id): network.append((message, id))
+            case .send(let message, let id):
+                if message.count > largestMessage { oversized += 1 } else { network.append((message, id)) }
             case .apply(let command, _): add(command, to: place)
             case .restore(let snapshot):
                 (states[place], restores) = ([], restores + 1)
@@ -139,11 +143,41 @@ private func forwardedProposals() throws {
     expect(world.commands.count == world.proposals + 9000, "\(world.commands.count) commands")
 }
 
+/// Proposals that wait together are saved together, and a snapshot is repeated only after an election timeout.
+private func thrift() throws {
+    var world = World(dice: Dice(state: 0))
+    world.nodes = try (0..<4).map(world.start)
+    for _ in 0..<40 {
+        for place in 0..<3 { world.nodes[place].tick() }
+        try world.settle()
+    }
+    let leader = Int(world.nodes[0].leader!) - 1
+    let before = world.disks.map(\.count)
+    for _ in 0..<100 { try world.propose(at: leader) }
+    try world.settle()
+    let syncs = zip(world.disks, before).map { $0.count - $1 }
+    expect(world.commands.count == 100 && syncs == [1, 1, 1, 0], "\(syncs) syncs")
+
+    // The network loses every message that is large enough to be the snapshot for the new node.
+    world.nodes[leader].compact(snapshot: world.states[leader])
+    try world.nodes[leader].propose(.addLearner(4))
+    world.largestMessage = world.history.count
+    for _ in 0..<30 {
+        world.nodes[leader].tick()
+        try world.settle()
+    }
+    expect(world.oversized == 3, "\(world.oversized) snapshots in three election timeouts")
+    world.largestMessage = .max
+    try world.heal()
+    expect(world.states[3] == world.history, "the lost snapshot was not sent again")
+}
+
 func randomClusters() throws {
     try forwardedProposals()
+    try thrift()
     var (commands, restores, answers) = (0, 0, 0)
     for seed: UInt64 in 1...30 {
-        var world = World(dice: Dice(state: seed))
+        var world = World(dice: Dice(state: seed), traces: seed == 1)
         world.nodes = try (0..<4).map(world.start)
         for _ in 0..<4000 { try world.disturb() }
         try world.heal()

@@ -12,6 +12,9 @@ enum Trials {
         switch CommandLine.arguments[1] {
         case "nodes": try randomClusters()
         case "calls": try await calls(arguments)
+        case "operators": try await operators(arguments[0])
+        case "shrinking": try await shrinking(arguments[0])
+        case "leases": try await manyLeases(arguments)
         case "silence": try await silence(arguments[0], nothingAt: arguments[1])
         case "secure": try await secure(arguments[0], folder: arguments[1])
         case "crowd": try await crowd(arguments)
@@ -40,6 +43,13 @@ func expect<Value>(
         let found = error as? EtcdError
         expect(found?.kind == kind && found?.mayHaveHappened == mayHaveHappened, "\(error)", line: line)
     }
+}
+
+func expectCancellation<Value>(line: Int = #line, _ call: () async throws -> Value) async {
+    do {
+        _ = try await call()
+        expect(false, "no error", line: line)
+    } catch { expect(error is CancellationError, "\(error)", line: line) }
 }
 
 func speed(_ endpoint: String, of call: String, tasks: Int, each: Int) async throws {

@@ -5,10 +5,10 @@
 import PackageDescription
 
 let package = Package(
-    name: "leader-service",
+    name: "job-service",
     dependencies: [.package(name: "etcd", path: "../../../..")],
     targets: [
         .executableTarget(
-            name: "leader-service", dependencies: [.product(name: "EtcdClient", package: "etcd")], path: "Sources")
+            name: "job-service", dependencies: [.product(name: "EtcdClient", package: "etcd")], path: "Sources")
     ]
 )

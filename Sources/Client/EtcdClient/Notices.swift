@@ -1,0 +1,73 @@
+// Notices.swift: the client tells its program about connections, repetitions and errors.
+//
+// A watch survives any outage, so it cannot report one by throwing. Without another way to say so, a client with a
+// wrong address or certificate would look like a client whose keys never change.
+//
+// READ NEXT  Keys.swift
+
+internal import EtcdCaller
+internal import EventLoop
+internal import Files
+internal import GRPC
+internal import Synchronization
+
+extension EtcdClient {
+    /// Something that the client has experienced, for a log or for metrics.
+    public enum Notice: Hashable, Sendable, CustomStringConvertible {
+        /// A connection to a member is ready.
+        case connected(endpoint: String)
+        /// An attempt to connect has failed. The client tries again, about once per second.
+        case cannotConnect(endpoint: String, reason: String)
+        /// A connection that worked has ended.
+        case disconnected(endpoint: String, reason: String)
+        /// A call, a watch or a renewal is tried again. `call` is its name in etcd's API, such as `Range`.
+        case retrying(call: String, reason: String)
+        /// A call, a watch or a renewal has ended with this error.
+        case failed(call: String, error: EtcdError)
+
+        /// False only for ``connected(endpoint:)``.
+        public var isProblem: Bool { if case .connected = self { false } else { true } }
+
+        /// One line for a log.
+        public var description: String {
+            switch self {
+            case .connected(let endpoint): "connected to \(endpoint)"
+            case .cannotConnect(let endpoint, let reason): "cannot connect to \(endpoint): \(reason)"
+            case .disconnected(let endpoint, let reason): "lost the connection to \(endpoint): \(reason)"
+            case .retrying(let call, let reason): "trying \(call) again: \(reason)"
+            case .failed(let call, let error): "\(call) has failed: \(error)"
+            }
+        }
+    }
+
+    /// Receives notices on the client's thread. It must return quickly, because all calls and renewals wait for it.
+    public typealias Observer = @Sendable (Notice) -> Void
+
+    /// The observer of a client that was given none. It repeats a warning only if the reason has changed.
+    static func standardErrorObserver() -> Observer {
+        let reasons = Mutex<[String: String]>([:])
+        return { notice in
+            if case .connected(let endpoint) = notice { reasons.withLock { $0[endpoint] = nil } }
+            guard case .cannotConnect(let endpoint, let reason) = notice,
+                reasons.withLock({ $0.updateValue(reason, forKey: endpoint) }) != reason
+            else { return }
+            StandardStream.error.write("etcd client: \(notice)\n")
+        }
+    }
+}
+
+extension EtcdCaller {
+    func report(to observer: @escaping EtcdClient.Observer) {
+        repeatObserver = { observer(.retrying(call: callName($0), reason: $1.message)) }
+        channel.observer = { endpoint, change in
+            switch change {
+            case .opened: observer(.connected(endpoint: endpoint.description))
+            case .failed(let reason): observer(.cannotConnect(endpoint: endpoint.description, reason: reason))
+            case .closed(let reason): observer(.disconnected(endpoint: endpoint.description, reason: reason))
+            }
+        }
+    }
+}
+
+/// The last part of the path of a call.
+func callName(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }

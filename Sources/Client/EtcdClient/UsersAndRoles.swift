@@ -1,0 +1,109 @@
+// UsersAndRoles.swift: the calls that decide who may read and write which keys.
+//
+// This is the last file of the module.
+
+internal import Bytes
+internal import EtcdAPI
+
+extension EtcdClient {
+    /// What a role may do with some keys.
+    public enum Permission: Hashable, Sendable {
+        /// Read and watch them.
+        case read(Keys)
+        /// Write and delete them.
+        case write(Keys)
+        /// All of that.
+        case readAndWrite(Keys)
+    }
+
+    /// Switches authentication on or off. Switching it on needs a user `root` who has the role of that name.
+    public func setAuthentication(enabled: Bool) async throws {
+        if enabled {
+            try await thread.call(AuthEnableRequest(), writes: true)
+        } else {
+            try await thread.call(AuthDisableRequest(), writes: true)
+        }
+    }
+
+    /// Whether clients have to log in.
+    public func isAuthenticationEnabled() async throws -> Bool {
+        try await thread.call(AuthStatusRequest(), writes: false).enabled
+    }
+
+    // MARK: Users
+
+    /// The names of all users.
+    public func users() async throws -> [String] { try await thread.call(AuthUserListRequest(), writes: false).users }
+
+    /// Adds a user. One without a password can log in only with a certificate.
+    public func addUser(_ name: String, password: String?) async throws {
+        let options = UserAddOptions(noPassword: password == nil)
+        try await thread.call(AuthUserAddRequest(name: name, password: password ?? "", options: options), writes: true)
+    }
+
+    /// Deletes a user.
+    public func deleteUser(_ name: String) async throws {
+        try await thread.call(AuthUserDeleteRequest(name: name), writes: true)
+    }
+
+    /// Replaces the password of a user.
+    public func changePassword(of user: String, to password: String) async throws {
+        try await thread.call(AuthUserChangePasswordRequest(name: user, password: password), writes: true)
+    }
+
+    /// The roles that a user has.
+    public func roles(of user: String) async throws -> [String] {
+        try await thread.call(AuthUserGetRequest(name: user), writes: false).roles
+    }
+
+    /// Gives a role to a user.
+    public func grantRole(_ role: String, to user: String) async throws {
+        try await thread.call(AuthUserGrantRoleRequest(user: user, role: role), writes: true)
+    }
+
+    /// Takes a role from a user.
+    public func revokeRole(_ role: String, from user: String) async throws {
+        try await thread.call(AuthUserRevokeRoleRequest(name: user, role: role), writes: true)
+    }
+
+    // MARK: Roles
+
+    /// The names of all roles.
+    public func roles() async throws -> [String] { try await thread.call(AuthRoleListRequest(), writes: false).roles }
+
+    /// Adds a role without permissions.
+    public func addRole(_ name: String) async throws {
+        try await thread.call(AuthRoleAddRequest(name: name), writes: true)
+    }
+
+    /// Deletes a role, and takes it from all users.
+    public func deleteRole(_ name: String) async throws {
+        try await thread.call(AuthRoleDeleteRequest(role: name), writes: true)
+    }
+
+    /// The permissions that a role has.
+    public func permissions(of role: String) async throws -> [Permission] {
+        try await thread.call(AuthRoleGetRequest(role: role), writes: false).perm.map {
+            let keys = Keys(start: $0.key, end: $0.rangeEnd)
+            return $0.permType == .read ? .read(keys) : $0.permType == .write ? .write(keys) : .readAndWrite(keys)
+        }
+    }
+
+    /// Gives a permission to a role, in place of an earlier one for exactly the same keys.
+    public func grantPermission(_ permission: Permission, to role: String) async throws {
+        let (kind, keys): (AuthPermission.Kind, Keys) =
+            switch permission {
+            case .read(let keys): (.read, keys)
+            case .write(let keys): (.write, keys)
+            case .readAndWrite(let keys): (.readwrite, keys)
+            }
+        let granted = AuthPermission(permType: kind, key: keys.start, rangeEnd: keys.end)
+        try await thread.call(AuthRoleGrantPermissionRequest(name: role, perm: granted), writes: true)
+    }
+
+    /// Takes the permission for exactly these keys from a role.
+    public func revokePermission(for keys: Keys, from role: String) async throws {
+        let request = AuthRoleRevokePermissionRequest(role: role, key: keys.start, rangeEnd: keys.end)
+        try await thread.call(request, writes: true)
+    }
+}
