@@ -433,6 +433,18 @@ def test_pictures_of_random_faults_claim_nothing_false(members):
         random_run(2 * number - (members == 5), members)
 
 
+def test_the_picture_of_an_earlier_success_says_that_the_leader_is_gone():
+    with Prompt("plain-late", 3) as prompt:
+        prompt.until("put color blue", "ok, revision")
+        prompt.until("get size", "no such key")
+        prompt.until("draw read", r"that\s+`size`\s+does\s+not\s+exist")
+        assert "no leader" not in flat(prompt.type("draw write"))
+        prompt.type("kill leader")
+        prompt.until("put color red", "ok, revision")
+        prompt.type("kill leader")
+        prompt.until("draw write", r"now there is no leader.*crashed")
+
+
 @pytest.mark.parametrize("members", [1, 3, 7])
 def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
     count, first = wanted_seeds(1, 100)

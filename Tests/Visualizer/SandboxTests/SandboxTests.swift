@@ -59,7 +59,8 @@ struct SandboxTests {
         let film = try ShownFilm(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
         let answers = [
-            "crashed. n", "leads term", "was down and missed 1 write", "`put x 2` succeeded", "`get x` ",
+            "crashed. n", "leads term", "The leader n1 was down, and the others elected n", "`put x 2` succeeded",
+            "`get x` ",
             "is `2` now",
         ]
         for (picture, answer) in zip(film.outputs.suffix(kinds.count), answers) {

@@ -104,18 +104,10 @@ struct ElectionTurns {
         return episodes
     }
 
-    private func isStop(_ turn: ElectionTurn, after transfer: ElectionTurn) -> Bool {
-        let (event, earlier) = (turn.lastEvent, transfer.lastEvent)
-        return history.payload(MemberStopped.self, at: event) != nil
-            && history.lane(of: event) == history.lane(of: earlier)
-            && history.moment(of: event) &- history.moment(of: earlier) < 2_000_000_000
-    }
-
     private func begins(_ turn: ElectionTurn, after episode: [ElectionTurn]) -> Bool {
         let election = episode.last(where: \.isElection)
         switch turn.kind {
-        // A leader hands over before an orderly stop.
-        case .fault where episode[0].kind == .transfer && isStop(turn, after: episode[0]): return false
+        case .fault where words.handover(before: turn.lastEvent) == episode[0].lastEvent: return false
         case .fault, .cut, .transfer:
             let last = episode[episode.count - 1]
             return election != nil

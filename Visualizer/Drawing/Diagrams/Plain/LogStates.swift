@@ -20,6 +20,7 @@ struct LogStates {
     private var sources: [Entry: Int] = [:]
     /// The terms of the entries that any member has applied.
     private(set) var applied: [LogIndex: Term] = [:]
+    private var leaders: [Term: MemberID] = [:]
 
     private static let kinds = EventKinds(
         RaftStarted.kind, RoleChanged.kind, EntriesAppended.kind, EntriesTruncated.kind, CommitAdvanced.kind,
@@ -34,6 +35,8 @@ struct LogStates {
             if let entry = history.payload(EntryApplied.self, at: event) {
                 sources[Entry(index: entry.index, term: entry.term)] = event
                 applied[entry.index] = entry.term
+            } else if let change = history.payload(RoleChanged.self, at: event), change.role == .leader {
+                leaders[change.term] = words.member(at: event)
             } else if let proposal = history.payload(RequestProposed.self, at: event), proposal.index != .zero {
                 let entry = Entry(index: proposal.index, term: proposal.term)
                 sources[entry] = sources[entry] ?? history.event(proposal.request, inLane: history.lane(of: event))
@@ -90,7 +93,11 @@ struct LogStates {
         if position < UInt64(log.entries.count) {
             let stored = log.entries[Int(position)]
             if stored.kind != .normal { return "(change of members)" }
-            if stored.sizeBytes == 0 { return "(start of a new leader)" }
+            if stored.sizeBytes == 0 {
+                let isFirst = log.term(at: LogIndex(rawValue: entry.index.rawValue &- 1)) != entry.term
+                let leader = isFirst ? leaders[entry.term] : nil
+                return (leader.map { "\(words.names[$0]) elected " } ?? "") + "(not a write)"
+            }
         }
         return isWrite(entry) == nil ? "(not recorded)" : "(changes no key)"
     }

@@ -29,13 +29,15 @@ struct PlainElection {
         } title: {
             $0.answer
         }
-        let next = episodes.map { $0.start }.first { $0 > chosen.start }
-        var picture = chosen.picture(with: chosen.writes(request, before: next ?? .max))
+        let later = episodes.filter { $0.start > chosen.start }
+        var picture = chosen.picture(
+            with: chosen.writes(request, before: later.first?.start ?? .max),
+            sequel: chosen.sequel(in: later.flatMap(\.episode)))
         picture.others = others
         return picture
     }
 
-    private var start: Int64 { history.moment(of: episode[0].events[0]) }
+    var start: Int64 { history.moment(of: episode[0].events[0]) }
 
     /// The faults that last from earlier episodes.
     private var earlierFaults: [Fault] {
@@ -102,6 +104,17 @@ struct PlainElection {
         return found
     }
 
+    /// If another disturbance came before the repair, the later turns up to that repair. Empty if an election came first.
+    private func sequel(in later: [ElectionTurn]) -> [ElectionTurn] {
+        let open = words.faults(at: episode[episode.count - 1].lastEvent).filter {
+            history.moment(of: $0.begin) >= start
+        }
+        let repair = later.prefix { !$0.isCampaign && !$0.isElection }.firstIndex { turn in
+            turn.kind == .repair && open.contains { turn.events.contains($0.end ?? -1) }
+        }
+        return repair.map { Array(later[...$0]) } ?? []
+    }
+
     // MARK: Steps
 
     /// Nil if the turn adds nothing to the others.
@@ -125,16 +138,16 @@ struct PlainElection {
         }
     }
 
-    private func picture(with writes: [ElectionTurn]) -> PlainPicture {
+    private func picture(with writes: [ElectionTurn], sequel: [ElectionTurn]) -> PlainPicture {
         var picture = PlainPicture(answer: answer, summary: summary)
-        var turns = episode
+        var turns = episode + sequel.suffix(1)
         for write in writes {
             let place = turns.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: write.lastEvent) }
             turns.insert(write, at: place ?? turns.count)
         }
         var ranked = turns.indices.compactMap { place in importance(of: turns[place]).map { ($0, place) } }
         ranked.sort(by: >)
-        let omitted = ranked.dropFirst(Self.turnLimit).count { $0.0 > 1 }
+        let omitted = ranked.dropFirst(Self.turnLimit).count { $0.0 > 1 } + sequel.dropLast().count
         if omitted > 0 { picture.notes = ["Left out: \(Lettering.counted(omitted, "smaller step"))."] }
         let members = columns
         picture.heads = members.map { .init(text: names[$0], isBold: true) }
@@ -143,7 +156,12 @@ struct PlainElection {
         picture.step(opening(after: earlier), .init(label: "before", tiles: shown, walls: walls(members, earlier)))
         for turn in ranked.prefix(Self.turnLimit).map({ $0.1 }).sorted().map({ turns[$0] }) {
             let faults = words.faults(at: turn.lastEvent)
-            let state = tiles(turn.after, members, faults)
+            var state = tiles(turn.after, members, faults)
+            // Which followers receive the request for votes first is chance. They appear with its result.
+            for (column, member) in members.enumerated()
+            where turn.isCampaign && state[column]?.look == nil && shown[column]?.look == nil {
+                if turn.after[member]?.role == .follower { state[column] = shown[column] }
+            }
             var row = PlainPicture.Row(
                 label: words.time("", from: episode[0].events[0], to: turn.events[0]), walls: walls(members, faults))
             // Leaders and faults stay in sight. A follower appears when it changes.
@@ -158,6 +176,11 @@ struct PlainElection {
     }
 
     private func claims(of turn: ElectionTurn) -> [Claim] {
+        if turn.kind == .stuckWrite, let path = history.writePath(from: turn.events[0]),
+            let applied = history.appliedTerm(at: path.index), applied != path.term
+        {
+            return [.overwritten(path.index, path.term)]
+        }
         guard case .elected(let term) = turn.kind else { return [] }
         let winner = words.member(at: turn.events[0])
         return [.elected(winner, term, true)]

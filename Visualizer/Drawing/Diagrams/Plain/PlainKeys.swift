@@ -84,7 +84,8 @@ struct PlainKeys {
             let value = PlainWords.value(old.written)
             let sentence =
                 "Old values can be read: `get \(name(subject)) --rev=\(old.written.main)` returns `\(value)`."
-            picture.step(sentence, .init(label: "the past", tiles: [column: .neutral(value)]))
+            picture.step(
+                sentence, .init(label: "reading revision \(old.written.main)", tiles: [column: .neutral(value)]))
         }
         guard space.compacted > .zero else { return }
         picture.summary.append(

@@ -80,6 +80,7 @@ struct PlainPicture {
         if let title = request.title { (whole.answer, whole.summary) = (title, [answer] + summary) }
         if rows.contains(where: { !$0.walls.isEmpty }) { whole.notes.append("No message crosses the double line.") }
         if rows.contains(where: { $0.arrow?.lost.isEmpty == false }) { whole.notes.append("×: it did not arrive.") }
+        whole.notes += meanings
         // A prompt reads only the recent part of long traces, on purpose.
         if request.history.problems.count > 0, !request.history.isExcerpt {
             whole.notes.append("The traces are incomplete; --details says how.")
@@ -90,6 +91,14 @@ struct PlainPicture {
         }
         if request.prefersLatest { whole.others = [] }
         return Picture(canvas: whole.slide, text: whole.text(width: min(width, 80)), claims: claims)
+    }
+
+    /// What the names of two faults mean, if the picture uses them.
+    private var meanings: [String] {
+        let texts = (heads + rows.flatMap { $0.tiles.values }).map(\.text) + rows.map(\.label)
+        let used = Set(texts.flatMap { $0.split { !$0.isLetter } })
+        return (used.contains("frozen") ? ["Frozen: the member does nothing, but has not crashed."] : [])
+            + (used.contains("hangs") ? ["Disk hangs: the member runs, but can store nothing."] : [])
     }
 
     /// An answer that needs two lines breaks between its sentences, if each of them fits.

@@ -29,6 +29,7 @@ struct PlainRead {
         }
         var read = PlainRead(path, words)
         read.compose()
+        if request.prefersLatest, path.known != nil { words.addLossOfLeader(after: path.received, to: &read.picture) }
         read.picture.others = others
         return read.picture
     }
@@ -79,7 +80,7 @@ struct PlainRead {
         let isLost = Self.receivers(of: .readIndex, path, history, isLost: true) == questions
         let rows = columns.arrow("how far?", from: asked, to: [leader], lost: isLost ? [leader] : [])
         picture.steps.append(
-            .init(sentence: "It asked the leader how far the log, the list of all writes, is final.", rows: rows))
+            .init(sentence: "It asked the leader how far the log, the list of all writes, is committed.", rows: rows))
     }
 
     private mutating func confirm() {
@@ -89,7 +90,7 @@ struct PlainRead {
         picture.summary = [
             path.known == nil
                 ? "\(words.names[asked]) could not make sure that its data was the newest, so it returned none."
-                : "The result is up to date: \(words.names[asked]) first made sure that it had every confirmed write."
+                : "The result is up to date: \(words.names[asked]) first made sure that it had every committed (final) write."
         ]
         guard path.roundStarted != nil else { return }
         let (all, lost) = (
@@ -107,7 +108,7 @@ struct PlainRead {
         let row = PlainPicture.Row(tiles: [
             columns.column(leader): .filled("still leader", columns.replicas[leader]?.term ?? .zero)
         ])
-        let sentence = "With itself, \(name) counted \(share), a majority. So no newer leader had confirmed any write."
+        let sentence = "With itself, \(name) counted \(share), a majority. So no newer leader had committed any write."
         picture.steps.append(.init(sentence: sentence, rows: replies + [row]))
         picture.claims.append(.confirmed(leader, by: path.confirming, at: confirmed))
     }
@@ -130,7 +131,7 @@ struct PlainRead {
             if path.known != nil { picture.summary = columns.troubleSentences }
             picture.step("The traces show no reply to the client.", .init(tiles: [0: .fault("no reply")]))
         } else {
-            picture.answer = "\(command) returned \(result)\(time)."
+            picture.answer = "\(command) \(result(time))."
             if path.request.revision != .zero {
                 picture.summary = ["The client asked for the data of an earlier time."]
             }
@@ -141,17 +142,21 @@ struct PlainRead {
     }
 
     /// The trace of a read has no value. It comes from the key's last write, if no revision since then is missing.
-    private var result: String {
+    private func result(_ time: String) -> String {
         guard let event = path.evaluated, let range = history.payload(RangeEvaluated.self, at: event) else {
-            return "its result"
+            return "returned its result" + time
         }
-        if range.returned == 0 { return "no key" }
+        if range.found == 0, range.returned == 0 {
+            let key = range.rangeEnd.isEmpty ? "`\(RequestWords.key(range.key, limit: 48))`" : "such a key"
+            return "found\(time) that \(key) \(path.request.revision == .zero ? "does" : "did") not exist"
+        }
         let space = history.state(at: history.cut(through: event)).keyspaces[asked]
-        guard range.rangeEnd.isEmpty, let space, let record = space.record(of: range.key.slice, at: range.revision),
+        guard range.returned > 0, range.rangeEnd.isEmpty, let space,
+            let record = space.record(of: range.key.slice, at: range.revision),
             case let since = Set(
                 space.records.map(\.written.main).filter { $0 > record.written.main && $0 <= range.revision }),
             Int64(since.count) == range.revision.rawValue &- record.written.main.rawValue
-        else { return Lettering.counted(range.returned, "key") }
-        return "`\(PlainWords.value(record.written))`"
+        else { return "returned " + Lettering.counted(range.returned, "key") + time }
+        return "returned `\(PlainWords.value(record.written))`" + time
     }
 }

@@ -23,6 +23,8 @@ struct PlainReplication {
         /// The first entry that it lacks, or that differs.
         var first: LogIndex
         var isOver: Bool
+        /// The event with which its obstacle began.
+        var begin: Int?
         var obstacle: Obstacle { obstacles[log.member] ?? .cutOff }
         var hasConflict: Bool { log.conflicts(at: first, with: leader) }
     }
@@ -51,7 +53,7 @@ struct PlainReplication {
             drawing.picture.others = others
         }
         drawing.picture.notes.append(
-            "Committed: the member knows that a majority has the entry on disk, so it is final.")
+            "Committed (final): the member knows that a majority has the entry on disk.")
         return drawing.picture
     }
 
@@ -106,9 +108,13 @@ struct PlainReplication {
                 $0.last == log.last && $0.term(at: log.last) == log.term(at: log.last)
                     && obstacles[$0.member] == obstacles[member]
             }
+            let own = all.filter {
+                words.obstacle(of: member, towards: leader.member, among: [$0]) == obstacles[member]
+            }
             return Lag(
                 place: place, state: state, leader: leader, log: log, members: alike.map(\.member).sorted(),
-                obstacles: obstacles, first: first, isOver: isOver)
+                obstacles: obstacles, first: first, isOver: isOver,
+                begin: own.map(\.begin).min { history.moment(of: $0) < history.moment(of: $1) })
         }
         return lags.first(where: \.hasConflict) ?? lags.min { $0.first < $1.first }
     }
@@ -137,33 +143,59 @@ struct PlainReplication {
 
     // MARK: A member that lags
 
+    /// The lagging member that led when its trouble began, and the first other member that was elected since then.
+    private func succession(_ lag: Lag) -> (old: MemberID, new: MemberID?)? {
+        guard let begin = lag.begin else { return nil }
+        let moment = history.moment(of: words.handover(before: begin) ?? begin)
+        guard let place = logs.events[...lag.place].lastIndex(where: { history.moment(of: $0) < moment }),
+            let old = logs.first(from: place, where: { _ in true })?.state.values.leader,
+            lag.members.contains(old.member)
+        else { return nil }
+        let election = logs.events[place...lag.place].first { event in
+            history.payload(RoleChanged.self, at: event).map { $0.isElection && $0.term > old.term } == true
+        }
+        return (old.member, election.map(words.member).flatMap { lag.members.contains($0) ? nil : $0 })
+    }
+
     private func trouble(_ lag: Lag) -> String {
-        let (clause, they) = (words.clause(lag.obstacle, of: lag.members), lag.members.count == 1 ? "it" : "they")
+        let (succession, they) = (succession(lag), lag.members.count == 1 ? "it" : "they")
+        let clause = words.clause(lag.obstacle, of: lag.members, leader: succession?.old)
         if lag.hasConflict {
             let stale = entry(lag.first, in: lag.log)
             let what = logs.isWrite(stale) == true ? "`\(logs.command(stale, in: lag.log))`" : "an entry"
-            return PlainWords.sentence("\(clause), and kept \(what), which the new leader lacks")
+            return PlainWords.sentence(
+                "\(clause), and kept \(what), which the new leader \(words.names[lag.leader.member]) lacks")
         }
         let entries = Int(clamping: lag.leader.last.rawValue &- lag.first.rawValue &+ 1)
         let missed =
             missedWrites(lag).flatMap { $0 == 0 ? nil : Lettering.counted($0, "write") }
             ?? Lettering.counted(entries, "log entry")
+        if let succession, let new = succession.new.map({ words.names[$0] }) {
+            let change =
+                lag.members.count == 1 && lag.begin.flatMap(words.handover) != nil
+                ? "the leader \(words.names[succession.old]) handed over to \(new) and stopped"
+                : "\(clause), and the others elected \(new)"
+            return PlainWords.sentence(change)
+                + " \(words.list(lag.members)) \(lag.obstacle.isOfDisk ? "could not store" : "missed") \(missed)."
+        }
         return PlainWords.sentence(
             lag.obstacle.isOfDisk
                 ? "\(clause), so \(they) could not store \(missed)" : "\(clause) and missed \(missed)")
     }
 
     private mutating func tell(_ lag: Lag) {
+        let last = max(lag.leader.last, lag.log.last)
+        // The last write that all members have is shown if it takes no column from a missed entry.
         let isAfterWrite =
-            lag.first.rawValue > 1
+            lag.first.rawValue > 1 && last.rawValue &- lag.first.rawValue < Self.columnLimit - 1
             && logs.isWrite(entry(LogIndex(rawValue: lag.first.rawValue - 1), in: lag.leader)) == true
         showEntries(
-            from: lag.first.rawValue - (isAfterWrite ? 1 : 0), to: max(lag.leader.last, lag.log.last), of: lag.leader)
+            from: lag.first.rawValue - (isAfterWrite ? 1 : 0), to: last, of: lag.leader)
         picture.summary = ["Each member keeps a log, a numbered list of all writes. All logs must become the same."]
-        let them = lag.members.count == 1 ? "it" : "them"
+        let them = lag.obstacle.isOfDisk ? "on the other disks" : "without \(words.list(lag.members))"
         let progress =
             lag.leader.commit >= lag.first
-            ? "A majority committed entries without \(them)." : "The new entries were not committed."
+            ? "A majority committed entries \(them)." : "The new entries were not committed."
         let before = rows(lag.state, leader: lag.leader, obstacles: lag.obstacles)
         picture.steps = [
             .init(sentence: "The logs while \(words.clause(lag.obstacle, of: lag.members)). \(progress)", rows: before)
@@ -295,8 +327,11 @@ struct PlainReplication {
                 text: "entry \(index)"
                     + (index > leader.last ? "" : "\n" + logs.command(entry(index, in: leader), in: leader)))
         }
-        let later = last.rawValue &- first >= count ? ", and those up to \(last)" : ""
-        if first > 1 { picture.notes = ["Not shown: the entries before \(first)\(later)."] }
+        let span = { (low: UInt64, high: UInt64) in low == high ? "entry \(low)" : "entries \(low) to \(high)" }
+        let hidden =
+            (first > 1 ? [span(1, first - 1)] : [])
+            + (last.rawValue &- first >= count ? [span(first &+ count, last.rawValue)] : [])
+        if !hidden.isEmpty { picture.notes = ["Not shown: \(PlainWords.list(hidden))."] }
     }
 
     /// Members whose logs look alike share a row.

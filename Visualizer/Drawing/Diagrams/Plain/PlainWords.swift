@@ -25,12 +25,24 @@ struct PlainWords {
 
     func member(at event: Int) -> MemberID { history.lanes[history.lane(of: event)].member }
 
+    /// The earlier events of the same process, newest first.
+    func events(before event: Int, limit: Int) -> some Collection<Int> {
+        (history.lanes[history.lane(of: event)].events.lowerBound..<event).suffix(limit).reversed()
+    }
+
     /// `a, b and c`.
     static func list(_ words: [String]) -> String {
         words.count < 2 ? words.joined() : words.dropLast().joined(separator: ", ") + " and " + (words.last ?? "")
     }
 
     func list(_ members: [MemberID]) -> String { Self.list(Set(members).map { names[$0] }.sorted()) }
+
+    /// `the leader n1`, or `n1 (the leader) and n2`.
+    private func list(_ members: [MemberID], leader: MemberID?) -> String {
+        guard let leader, members.contains(leader) else { return list(members) }
+        let others = members.filter { $0 != leader }.map { names[$0] }.sorted()
+        return others.isEmpty ? "the leader \(names[leader])" : Self.list(["\(names[leader]) (the leader)"] + others)
+    }
 
     static func sentence(_ clause: String) -> String {
         // A name keeps its spelling.
@@ -116,17 +128,40 @@ struct PlainWords {
         return own.contains(where: \.target.isDisk) ? .slowDisk : nil
     }
 
-    /// `n1 and n2 were down`.
-    func clause(_ obstacle: Obstacle, of members: [MemberID]) -> String {
-        let isOne = members.count == 1
+    /// `n1 and n2 were down`. The leader is called so.
+    func clause(_ obstacle: Obstacle, of members: [MemberID], leader: MemberID? = nil) -> String {
+        let (isOne, who) = (members.count == 1, list(members, leader: leader))
         return switch obstacle {
-        case .hangingDisk: "the \(isOne ? "disk" : "disks") of \(list(members)) hung"
-        case .slowDisk: "the \(isOne ? "disk" : "disks") of \(list(members)) \(isOne ? "was" : "were") slow"
-        default: "\(list(members)) \(isOne ? "was" : "were") \(obstacle.rawValue)"
+        case .hangingDisk: "the \(isOne ? "disk" : "disks") of \(who) hung"
+        case .slowDisk: "the \(isOne ? "disk" : "disks") of \(who) \(isOne ? "was" : "were") slow"
+        default: "\(who) \(isOne ? "was" : "were") \(obstacle.rawValue)"
         }
     }
 
     func isPause(_ fault: Fault) -> Bool { history.payload(FaultInjected.self, at: fault.begin)?.fault == .pause }
+
+    /// A leader hands over before an orderly stop. This is the event with which it began to, if `stop` is such a stop.
+    func handover(before stop: Int) -> Int? {
+        guard history.payload(MemberStopped.self, at: stop) != nil else { return nil }
+        return events(before: stop, limit: 20_000)
+            .prefix { history.moment(of: stop) &- history.moment(of: $0) < 2_000_000_000 }
+            .first { history.payload(TransferChanged.self, at: $0).map { $0.target != .none } == true }
+    }
+
+    /// At a prompt, what to add to the picture of a request that succeeded before the cluster lost its leader. The prompt
+    /// sends no request without a leader, so the user's last ones may be in no trace.
+    func addLossOfLeader(after arrival: Int, to picture: inout PlainPicture) {
+        let replicas = history.state(at: history.wholeCut).replicas.values
+        let open = history.faults.filter { $0.end == nil && history.moment(of: $0.begin) > history.moment(of: arrival) }
+        guard !history.isExcerpt, !open.isEmpty,
+            !replicas.contains(where: { $0.role == .leader && $0.activity == .running })
+        else { return }
+        picture.answer += " But that was earlier: now there is no leader, so new requests wait or fail."
+        let clauses = beginnings(of: open, leader: leader(knownAt: arrival))
+        picture.summary.append(
+            "Later, \(Self.list(clauses.count > 3 ? clauses.prefix(2) + ["so on"] : clauses)).")
+        picture.notes.append("Requests that reached no member are not drawn.")
+    }
 
     /// How faults began. The leader is called so.
     func beginnings(of faults: [Fault], leader: MemberID?) -> [String] {
@@ -137,6 +172,8 @@ struct PlainWords {
             case .slowDisk: "the disk of \(name) became slow"
             case .hangingDisk: "the disk of \(name) began to hang"
             case .process where isPause(fault): "\(name) froze"
+            case .process where fault.member != leader && handover(before: fault.begin) != nil:
+                "the old leader \(name) stopped"
             case .process:
                 name + (history.payload(MemberStopped.self, at: fault.begin) == nil ? " crashed" : " stopped")
             }
@@ -150,12 +187,10 @@ struct PlainWords {
         guard let most = members.map(peers).max(by: { $0.count < $1.count }), !most.isEmpty else { return [] }
         let side = members.filter { peers($0) == most }
         let rest = members.filter { !side.contains($0) }
-        let called =
-            side.filter { $0 == leader }.map { "the leader \(names[$0])" }
-            + side.filter { $0 != leader }.map { names[$0] }
         let others =
             most.count > 2 && most.count + side.count == names.members.count ? "the other \(most.count)" : list(most)
-        return ["the network cut \(Self.list(called)) off from \(others)"] + cuts(faults, among: rest, leader: leader)
+        return ["the network cut \(list(side, leader: leader)) off from \(others)"]
+            + cuts(faults, among: rest, leader: leader)
     }
 }
 

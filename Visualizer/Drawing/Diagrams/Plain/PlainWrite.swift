@@ -35,6 +35,7 @@ struct PlainWrite {
         }
         var write = PlainWrite(path, words)
         write.compose()
+        if request.prefersLatest, write.isCommitted { words.addLossOfLeader(after: path.received, to: &write.picture) }
         write.picture.others = others
         return write.picture
     }
@@ -58,7 +59,7 @@ struct PlainWrite {
             return
                 "\(command) ended with an error\(words.time(" after ", from: path.received, to: path.rejected ?? path.replied))."
         }
-        if path.replied == nil { return "\(command) was not confirmed." }
+        if path.replied == nil { return "\(command) got no reply." }
         return "\(command) succeeded\(words.time(" in ", from: path.received, to: path.replied))."
     }
 
@@ -124,19 +125,19 @@ struct PlainWrite {
         guard isCommitted, let committed = led.committed else {
             picture.summary = ["The leader knew of a copy on \(share) disks, and needed \(columns.majority)."]
             let sentence =
-                "A write counts only when a majority of the members, \(columns.majority) of \(columns.voters.count), has it on disk."
+                "A write is committed (final) only when a majority of the members, \(columns.majority) of \(columns.voters.count), has it on disk."
             let tile = PlainPicture.Tile.fault("\(share)\ncopies")
             return picture.steps.append(.init(sentence: sentence, rows: replies + [.init(tiles: [column: tile])]))
         }
         let isAlone = columns.voters.count == 1
         picture.summary = [
             isAlone
-                ? "It counted when the only member had it on disk."
-                : "It counted when \(share) members, a majority, had it on disk."
+                ? "It was committed (final) when the only member had it on disk."
+                : "It was committed (final) when \(share) members, a majority, had it on disk."
         ]
         let sentence =
             isAlone
-            ? "One member is its own majority, so the entry was committed: it is final."
+            ? "One member is its own majority, so the entry was committed."
             : "\(share) is a majority, so the entry was committed: every later leader will have it."
         picture.steps.append(
             .init(sentence: sentence, rows: replies + [.init(tiles: [column: .filled("committed", led.term)])]))
@@ -147,9 +148,12 @@ struct PlainWrite {
         let error = words.error(replied: path.replied, rejected: path.rejected)
         if error == nil, let completed = history.payload(RequestCompleted.self, at: path.replied) {
             var sentence = led.index != .zero && !isCommitted ? "A later leader committed it. " : ""
+            let nothing =
+                path.request.method == .deleteRange
+                ? "No such key existed, so nothing was deleted." : "The request changed no key."
             sentence +=
                 path.written.isEmpty
-                ? "The request changed no key, and the client got its reply."
+                ? nothing + " The client got its reply."
                 : "\(led.index == .zero ? "The data changed" : "Only then did the data change"). Changes are numbered: this is revision \(completed.revision)."
             return picture.step(
                 sentence, RequestColumns.response(path.written.isEmpty ? "OK" : "OK, revision \(completed.revision)"))
@@ -159,13 +163,13 @@ struct PlainWrite {
         let applied = led.index == .zero ? nil : history.appliedTerm(at: led.index)
         if let applied, applied != led.term {
             let sentence = "A new leader committed another entry \(led.index), so this write never takes effect."
-            picture.step(sentence, .init(tiles: [column: .fault("dropped")]))
+            picture.step(sentence, .init(tiles: [column: .fault("discarded")]))
             picture.claims.append(.overwritten(led.index, led.term))
         } else if applied != nil {
             let sentence = "The entry took effect, although the client got no confirmation."
             picture.step(sentence, .init(tiles: [column: .neutral("took effect")]))
         } else if path.proposed != nil {
-            let sentence = "So far, the write is undecided: it may still take effect, or be dropped."
+            let sentence = "So far, the write is undecided: it may still take effect, or be discarded."
             picture.step(sentence, .init(tiles: [column: .neutral("undecided")]))
         }
     }

@@ -23,8 +23,8 @@ extension PlainElection {
             if shortage != nil, episode.prefix(while: { !$0.isElection }).contains(where: { $0.kind == .repair }) {
                 return cause + "Only after the repair was \(name) elected\(again)."
             }
-            return cause
-                + "\(name) was elected\(again)\(words.time(" ", from: culprit?.events[0], to: election.events[0], " later"))."
+            let time = words.time(" ", from: culprit?.events[0], to: election.events[0], " later")
+            return cause + "\(name) was elected\(again)\(time)."
         }
         guard let leader = workingLeader else { return cause + "No leader was elected." }
         guard leader.member == oldLeader?.member else { return cause + "\(names[leader.member]) led in the end." }
@@ -46,12 +46,32 @@ extension PlainElection {
         }
         let steps = episode.filter { $0.isCampaign || $0.kind == .asking }.flatMap(\.events)
         let causes = election == nil ? [] : steps.compactMap(history.fault(behind:))
-        return turns.first { $0.events.contains(where: causes.contains) }
-            ?? turns.first { election != nil && words.member(at: $0.events[0]) == oldLeader?.member } ?? turns.last
+        if let cause = turns.first(where: { $0.events.contains(where: causes.contains) }) { return cause }
+        guard let election else { return turns.last }
+        let winner = words.member(at: election.events[0])
+        let transfer = turns.last { history.payload(TransferChanged.self, at: $0.lastEvent)?.target == winner }
+        return transfer ?? turns.first { words.member(at: $0.events[0]) == oldLeader?.member } ?? turns.last
     }
 
     private var disturbance: String? {
-        culprit.map { $0.kind == .newMembers ? "The members changed." : sentence(ofDisturbance: $0) }
+        causesOfShortage
+            ?? culprit.map { $0.kind == .newMembers ? "The members changed." : sentence(ofDisturbance: $0) }
+    }
+
+    /// The faults that together left no majority, if there are several and they fit a title.
+    private var causesOfShortage: String? {
+        guard let shortage else { return nil }
+        let faults = shortage.filter { !$0.target.isDisk || $0.target == .hangingDisk }
+        let isNew = { (fault: Fault) in history.moment(of: fault.begin) >= start }
+        // One clause names all cut links.
+        let isLink = { (fault: Fault) in fault.target != .process && !fault.target.isDisk }
+        let hasNewCut = faults.contains { isLink($0) && isNew($0) }
+        let isOld = { (fault: Fault) in isLink(fault) ? !hasNewCut : !isNew(fault) }
+        let clauses =
+            words.beginnings(of: faults.filter(isOld), leader: nil)
+            + words.beginnings(of: faults.filter { !isOld($0) }, leader: oldLeader?.member)
+        let text = clauses.dropLast().joined(separator: ", ") + ", and " + (clauses.last ?? "")
+        return clauses.count > 1 && text.count < 80 ? PlainWords.sentence(text) : nil
     }
 
     var summary: [String] {
@@ -61,25 +81,24 @@ extension PlainElection {
                 "For ", from: election.events[0], to: episode.first { $0.kind == .stepDown(rival.term) }?.events[0])
             return [
                 "\(time.isEmpty ? "Then" : time) there were two leaders,",
-                "but \(names[rival.member]) could not confirm writes: they need \(need).",
+                "but \(names[rival.member]) could not commit writes (make them final): that needs \(need).",
             ]
         }
         guard voters.count > 1 else { return [] }
         let rule = "An election, and each write, needs a majority: \(need)."
-        if let shortage { return [rule, "At most \(shortage) of them could take part."] }
+        if shortage != nil { return [rule, "But no \(voters.count / 2 + 1) of them were both working and connected."] }
         guard election == nil, let leader = workingLeader,
             let last = episode.last(where: { $0.kind == .fault || $0.kind == .cut })
         else { return [rule] }
-        return [rule, "\(reach(of: leader.member, words.faults(at: last.lastEvent))) of them could still take part."]
+        let working = reach(of: leader.member, words.faults(at: last.lastEvent))
+        return [rule, "\(working) of them could still store the leader's writes."]
     }
 
-    /// The size of the largest group that could work together, if a fault before the election made it less than a majority.
-    var shortage: Int? {
-        let sizes = episode.prefix { !$0.isElection }.filter { $0.kind == .fault || $0.kind == .cut }.map { turn in
-            let faults = words.faults(at: turn.lastEvent)
-            return voters.map { reach(of: $0, faults) }.max() ?? 0
-        }
-        return sizes.min().flatMap { 2 * $0 > voters.count ? nil : $0 }
+    /// The faults at the first moment before the election at which no majority could work together.
+    var shortage: [Fault]? {
+        episode.prefix { !$0.isElection }.filter { $0.kind == .fault || $0.kind == .cut }
+            .map { words.faults(at: $0.lastEvent) }
+            .first { faults in voters.allSatisfy { 2 * reach(of: $0, faults) <= voters.count } }
     }
 
     /// How many voters could store the entries of a member, including itself.
@@ -89,7 +108,10 @@ extension PlainElection {
     }
 
     func opening(after earlier: [Fault]) -> String {
-        let state = oldLeader.map { "\(names[$0.member]) led in term \($0.term)." } ?? "There was no leader."
+        let giver = words.handover(before: episode[0].events[0]).map(words.member)
+        let origin =
+            giver.flatMap { $0 == oldLeader?.member ? nil : ", because \(names[$0]) had just handed over" } ?? ""
+        let state = oldLeader.map { "\(names[$0.member]) led in term \($0.term)\(origin)." } ?? "There was no leader."
         let clauses = words.beginnings(of: earlier, leader: nil)
         return state + " Each election begins a new term."
             + (clauses.isEmpty ? "" : " Earlier, \(PlainWords.list(clauses)).")
@@ -138,7 +160,8 @@ extension PlainElection {
     private func sentence(ofDisturbance turn: ElectionTurn) -> String {
         if let transfer = history.payload(TransferChanged.self, at: turn.events[0]) {
             let name = names[words.member(at: turn.events[0])]
-            return "The leader \(name) began to hand over to \(names[transfer.target])."
+            return
+                "The leader \(name) began to hand over to \(names[transfer.target])\(reason(ofTransfer: turn.events[0]))."
         }
         if let new = history.payload(ConfigurationChanged.self, at: turn.events[0])?.configuration {
             if !new.outgoing.isEmpty {
@@ -152,6 +175,16 @@ extension PlainElection {
         let faults = history.faults.filter { turn.events.contains($0.begin) }
         return PlainWords.sentence(
             PlainWords.list(words.beginnings(of: faults, leader: turn.before.values.leader?.member)))
+    }
+
+    private func reason(ofTransfer event: Int) -> String {
+        let cause = history.cause(of: event)?.event
+        if history.payload(DiskOverdue.self, at: cause) != nil { return ", because its disk did not finish a write" }
+        let isAsked = words.events(before: event, limit: 50).contains {
+            history.payload(RequestReceived.self, at: $0)?.method == .moveLeader
+        }
+        if isAsked { return ", as a client had asked" }
+        return history.faults.contains { words.handover(before: $0.begin) == event } ? ", before it stopped" : ""
     }
 
     private func sentence(ofRepair turn: ElectionTurn) -> String {
@@ -181,6 +214,16 @@ extension PlainElection {
             guard let cause else { break }
             if history.content(cause.event)?.type == .timeoutNow { return "On the leader's request, \(name)" }
             if case .silence(let leader, _) = cause.link {
+                // A member forgets its leader when the connection closes, which is what the end of a process causes.
+                let known = words.events(before: campaign, limit: 2000).lazy
+                    .compactMap { history.payload(LeaderKnown.self, at: $0) }.first
+                if known?.leader == MemberID.none,
+                    history.faults.contains(where: {
+                        $0.begin == cause.event && $0.target == .process && !words.isPause($0)
+                    })
+                {
+                    return "\(name) saw its connection to \(names[leader]) close, so it did not wait long. It"
+                }
                 return "\(name) no longer heard from \(names[leader]), so it"
             }
         }
@@ -233,8 +276,22 @@ extension PlainElection {
         let share = PlainWords.share(copies.count, of: voters.count)
         var marks = Dictionary(
             uniqueKeysWithValues: Set(copies).map { ($0, PlainPicture.Tile.outlined("has a copy", path.term)) })
-        marks[leader] = .filled("\(copies.count) of \(voters.count) copies", path.term)
-        if turn.kind == .write { return ("\(names[leader]) confirmed \(command): \(share) had a copy.", marks) }
-        return ("\(names[leader]) could not confirm \(command): only \(share) reported a copy.", marks)
+        if turn.kind == .stuckWrite {
+            marks[leader] = .fault("only \(copies.count) of \(voters.count) copies")
+            let fate = history.appliedTerm(at: path.index).map {
+                $0 == path.term ? " It was committed later." : " The write was discarded later."
+            }
+            return (
+                "\(names[leader]) could not commit \(command): only \(share) reported a copy.\(fate ?? "")", marks
+            )
+        }
+        let faults = words.faults(at: turn.lastEvent)
+        let late = path.followers.filter { $0.synced != nil }.map(\.member).filter {
+            !copies.contains($0) && words.obstacle(of: $0, towards: leader, among: faults) == nil
+        }
+        for member in late { marks[member] = .outlined("has a copy", path.term) }
+        marks[leader] = .filled("committed", path.term)
+        let rest = late.isEmpty ? "" : " \(words.list(late)) got one, too."
+        return ("\(command) was committed (final) as soon as \(share) had a copy.\(rest)", marks)
     }
 }
