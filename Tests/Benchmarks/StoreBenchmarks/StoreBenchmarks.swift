@@ -78,10 +78,9 @@ private final class Workload {
         let start = cpuNanoseconds()
         for request in requests {
             buffer.removeAll()
-            var slice = Budget(WorkLimits().slice)
             let put = try PutRequest.View(decoding: request.view)
             let result = try store.put(put, in: &backend, hasLease: { _ in false })
-            _ = try store.respond(with: result, header, from: backend, &slice, into: &buffer)
+            _ = result.respond(header, into: &buffer)
             if backend.changes >= 10_000 { try commit() }
         }
         return (cpuNanoseconds() - start) / max(requests.count, 1)
@@ -180,20 +179,13 @@ struct StoreBenchmarks {
             let start = cpuNanoseconds()
             let view = try RangeRequest.View(decoding: bytes.view)
             var slice = Budget(WorkLimits().slice)
-            if let cursor = try work.store.range(view, work.header, from: work.backend, &slice, into: &work.buffer) {
-                var progress = Completion.unfinished
-                while progress != .finished {
+            if let response = try work.store.range(view, work.header, from: work.backend, &slice, into: &work.buffer) {
+                var output = SliceOutput.nothing
+                while !output.isLast {
                     let before = cpuNanoseconds()
                     slice = Budget(WorkLimits().slice)
-                    progress = try work.store.runSlice(cursor, from: work.backend, &slice)
+                    output = try response.runSlice(in: &work.store, work.backend, &slice, into: &work.buffer)
                     longest = max(longest, cpuNanoseconds() - before)
-                }
-                if cursor.isLong {
-                    slice = Budget(.max)
-                    _ = cursor.beginSending()
-                    _ = try work.store.send(cursor, from: work.backend, &slice, into: &work.buffer)
-                } else {
-                    cursor.writeResponse(into: &work.buffer)
                 }
             }
             let total = cpuNanoseconds() - start
