@@ -249,6 +249,22 @@ def test_different_histories_are_refused():
         assert salvaged.code == 1 and "different histories" in salvaged.errors and not Path(salvaged.directory).exists(), salvaged
 
 
+def test_it_writes_nothing_into_a_source(tmp_path):
+    server = filled("ours", 3)
+    saved = shutil.move(backup(server), tmp_path / "night.snap")
+    server.stop()
+    source = Path(shutil.move(server.directory, tmp_path / "log.restoring"))
+    (tmp_path / "link").symlink_to(source / "member")
+    before = sorted(tmp_path.rglob("*"))
+    for flag, path in [("data", "log.restoring/new"), ("data", "link/a/b"), ("data", "missing/../link/new"), ("wal", "link/log"), ("wal", "log")]:
+        done = etcdutl("salvage", source, f"--data-dir={tmp_path}/new", f"--{flag}-dir={tmp_path}/{path}")
+        assert done.returncode == 1 and re.search("inside the source|in the way", done.stderr), done
+        assert sorted(tmp_path.rglob("*")) == before
+    # A new directory next to a file is fine, and so is a backup whose name ends like that of a snapshot of Raft.
+    done = etcdutl("salvage", saved, f"--data-dir={tmp_path}/new")
+    assert done.returncode == 0 and "revision 4 is back: 3 keys" in done.stdout, done
+
+
 def test_it_warns_about_a_running_server():
     server = filled("ours", 3)
     done = etcdutl("salvage", server.directory, "--dry-run")

@@ -138,7 +138,7 @@ package struct Restore {
 
     private var staging: String { joinPath(directory, "restoring") }
     /// Nil if the log is in `staging`.
-    private var stagedLog: String? {
+    var stagedLog: String? {
         logDirectory.map { sibling(of: $0, ".restoring") }
     }
 

@@ -3,8 +3,8 @@
 // The module Salvage does the work. This file finds the files of the sources, maps them into memory, and passes the
 // result to `Restore`. `snapshot restore --until-revision` takes the same way with one source.
 //
-// The sources are opened only for reading. The temporary databases are on the disk of the new directory, and have no
-// names, so nothing remains of them however the command ends.
+// The sources are opened only for reading, and the new directory must be outside of them. The temporary databases are
+// on its disk, and have no names, so nothing remains of them however the command ends.
 //
 // READ NEXT  SalvageReport.swift
 
@@ -18,6 +18,7 @@ internal import MemberStorage
 internal import Membership
 internal import Salvage
 internal import TLS
+internal import WriteAheadLog
 
 extension Command {
     package static let salvage = Command(
@@ -93,14 +94,49 @@ final class SalvageFiles {
     private(set) var dataDirectory: String?
     private var mappings: [MappedFile] = []
     private let scratch: String
+    /// The existing directories in which the new ones will be created.
+    private let outputs: [String]
     private let disk = FileSystem(syncs: false)
     private let progress = Progress()
 
     init(_ paths: [String], for restore: Restore, isDryRun: Bool) throws(CommandFailure) {
-        var folder = restore.directory
-        while !FileSystem().contains(folder) { folder = parentPath(of: folder) }
-        scratch = isDryRun ? ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp" : folder
+        outputs = isDryRun ? [] : [restore.directory, restore.logDirectory].compactMap { $0.map(Self.existingPart) }
+        scratch = isDryRun ? ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp" : outputs[0]
+        // The new directories are empty, so they contain no source. But a restore also removes these.
+        for path in restore.stagedLog.map({ [$0, $0 + ".tmp"] }) ?? [] where !isDryRun && FileSystem().contains(path) {
+            throw CommandFailure("\(path) is in the way of --wal-dir", hint: "Move it away, or choose another name.")
+        }
         for path in paths { try attempt { try add(path, checksHash: !restore.skipsHashCheck) } }
+    }
+
+    /// The last directory that exists on the way to this path, or the path itself.
+    private static func existingPart(of path: String) -> String {
+        var (existing, missing) = (path.hasPrefix("/") ? "/" : ".", 0)
+        for name in path.split(separator: "/") where name != "." {
+            let next = joinPath(existing, String(name))
+            if missing == 0, FileSystem().contains(next) { existing = next } else { missing += name == ".." ? -1 : 1 }
+        }
+        return existing
+    }
+
+    /// Refuses a new directory inside a source. Links and mounts give a directory many names, so we look for a file of
+    /// the source from each directory above the new one. It is the same file if our lock on it blocks another one.
+    private func checkIsOutside(_ source: String, withFile relative: String) throws {
+        guard let own = try? disk.open(joinPath(source, relative), .reading) else { return }
+        defer { withExtendedLifetime(own) {} }
+        _ = try own.tryLock(.shared)
+        let names = relative.split(separator: "/")
+        for above in outputs.flatMap({ output in (0..<64).map { output + String(repeating: "/..", count: $0) } }) {
+            for start in names.indices {
+                let path = joinPath(above, names[start...].joined(separator: "/"))
+                guard let file = try? disk.open(path, .reading), (try? file.tryLock(.exclusive)) != true else {
+                    continue
+                }
+                throw CommandFailure(
+                    "the new directory would be inside the source \(source)",
+                    hint: "Nothing was changed. Choose --data-dir and --wal-dir outside of all sources.")
+            }
+        }
     }
 
     private func add(_ path: String, checksHash: Bool) throws {
@@ -109,9 +145,11 @@ final class SalvageFiles {
         }
         guard status.isDirectory else { return try addFile(path, checksHash: checksHash) }
         var source = SalvageSource(path)
-        let folders = [path] + ["member/wal", "member/snap", "wal", "snap"].map { joinPath(path, $0) }
-        for folder in folders where try disk.status(of: folder)?.isDirectory == true {
+        for part in ["", "member/wal/", "member/snap/", "wal/", "snap/"] {
+            let folder = joinPath(path, part)
+            guard try disk.status(of: folder)?.isDirectory == true else { continue }
             for name in try disk.list(folder) where Self.isOfMember(name) {
+                try checkIsOutside(path, withFile: part + name)
                 source.files.append((name, try bytes(of: joinPath(folder, name))))
             }
         }
@@ -132,7 +170,7 @@ final class SalvageFiles {
             // The files of one log belong together.
             source = SalvageSource(parentPath(of: path))
             if let place = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: place) }
-        } else if content.count % 512 == 32, !name.hasSuffix(".snap") {
+        } else if content.count % 512 == 32, SnapshotFiles.position(named: name) == nil {
             let stored = ByteSlice(copying: content.dropFirst(content.count - 32))
             content = content.prefix(content.count - 32)
             source.isVerified = checksHash && Digest.sha256.of(content) == stored

@@ -74,6 +74,11 @@ struct SalvageReport {
             lines.append("No log reaches as far as the database, so later writes are lost, if there were any.")
         case .intact, .chosen: break
         }
+        for backup in findings.unmatched {
+            lines.append(
+                "Not verified: that the log continues \(backup). If the cluster was restored since, or is another one, "
+                    + "this store has never existed.")
+        }
         if let entries = findings.uncommitted {
             lines.append(
                 "Not known to be committed, but applied: \(Self.entries(entries)). No client may have seen them succeed."

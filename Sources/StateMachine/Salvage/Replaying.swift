@@ -89,29 +89,38 @@ private struct Replay: ~Copyable {
             image.doubts.noteUncommitted(slot.index, at: revision)
         }
         image.position = LogPosition(term: slot.trust == .intact ? slot.term : image.position.term, index: slot.index)
-        guard kind.changesData else { return slot.trust == .intact ? readAboutCluster(entry) : () }
-        if !image.doubts.isEmpty {
-            guard let effects = EntryEffects(entry) else { return }
-            if slot.trust == .damaged {
-                for write in effects.writes where write.keys.isOneKey { image.doubts.add(.lost, write.keys.key.view) }
-                return
-            }
-            try spreadDoubts(effects, isUnchecked: slot.trust != .intact)
-            if kind == .txn { leaveOutUnknownRevisions(in: &entry) }
+        guard kind.changesData else { return slot.trust == .intact ? readAboutCluster(entry, slot.isCommitted) : () }
+        guard !image.doubts.isEmpty else { return _ = try apply(entry) }
+        guard let effects = EntryEffects(entry) else { return }
+        if slot.trust == .damaged {
+            for write in effects.writes where write.keys.isOneKey { image.doubts.add(.lost, write.keys.key.view) }
+            return
         }
-        try apply(entry)
+        let isDoubtful = try spreadDoubts(effects, isUnchecked: slot.trust != .intact)
+        if kind == .txn { leaveOutUnknownRevisions(in: &entry) }
+        if let error = try apply(entry) {
+            // A lost entry may have ended the alarm.
+            guard error == .noSpace || error == .corrupt, !image.doubts.losses.isEmpty else { return }
+            _ = try spreadDoubts(effects, isUnchecked: true)
+        } else if !isDoubtful, !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled {
+            for write in effects.writes where write.isInSuccess && write.keys.isOneKey {
+                image.doubts.noteOverwritten(write.keys.key, isDeleted: write.put == nil)
+            }
+        }
     }
 
-    /// The temporary database counts its own entries, because we skip some and add others.
-    private mutating func apply(_ entry: Entry) throws {
+    /// Returns why the entry was rejected. The temporary database counts its own entries, as we skip some and add others.
+    private mutating func apply(_ entry: Entry) throws -> APIError? {
         var entry = entry
         var response = ByteBuffer()
         entry.index = machine.backend.applied.index.next
-        _ = try machine.apply(try Command(entry), header: HeaderFields(), into: &response)
+        let outcome = try machine.apply(try Command(entry), header: HeaderFields(), into: &response)
         withExtendedLifetime(entry) {}
+        if case .rejected(let error) = outcome { return error }
+        return nil
     }
 
-    private mutating func readAboutCluster(_ entry: Entry) {
+    private mutating func readAboutCluster(_ entry: Entry, _ isCommitted: Bool) {
         if announcements.readAnnouncement(entry) != nil { image.version = announcements.version ?? image.version }
         guard entry.type != .normal else { return }
         guard entry.type == .confChange, let change = try? ConfChange(decoding: entry.data) else {
@@ -120,7 +129,7 @@ private struct Replay: ~Copyable {
         }
         let key = ByteSlice(utf8: "\(change.nodeID)")
         if change.type == .removeNode {
-            image[.members][key] = nil
+            if isCommitted { image[.members][key] = nil }
         } else if image[.members][key] == nil {
             image[.members][key] = change.context
         }
@@ -128,7 +137,8 @@ private struct Replay: ~Copyable {
 
     // MARK: Doubts
 
-    private mutating func spreadDoubts(_ effects: EntryEffects, isUnchecked: Bool) throws {
+    /// Returns whether the entry may have had another effect in the cluster.
+    private mutating func spreadDoubts(_ effects: EntryEffects, isUnchecked: Bool) throws -> Bool {
         if let lease = effects.granted?.id { revoked.remove(lease) }
         if let lease = effects.revoked { revoked.insert(lease) }
         if image.doubts.hasLostLeases { try grantMissing(effects.leases) }
@@ -143,19 +153,14 @@ private struct Replay: ~Copyable {
         let mayCountWrong = effects.revoked != nil || effects.writes.contains { $0.put == nil && isInDoubt($0.keys) }
         if (isDoubtful && effects.mayWrite) || mayCountWrong { image.doubts.renumber(after: revision) }
         if isDoubtful, let lease = effects.revoked { doubtfulLeases.insert(lease) }
-        for write in effects.writes {
-            if !isDoubtful {
-                if !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled, image[.alarm].isEmpty,
-                    write.isInSuccess, write.keys.isOneKey
-                {
-                    image.doubts.noteOverwritten(write.keys.key, isDeleted: write.put == nil)
-                }
-            } else if write.keys.isOneKey {
+        for write in effects.writes where isDoubtful {
+            if write.keys.isOneKey {
                 image.doubts.add(.guessed, write.keys.key.view)
             } else {
                 doubtfulSpans.insert(write.keys)
             }
         }
+        return isDoubtful
     }
 
     private func isInDoubt(_ span: KeySpan) -> Bool {
@@ -167,7 +172,7 @@ private struct Replay: ~Copyable {
     private mutating func grantMissing(_ leases: [LeaseID]) throws {
         for lease in leases where !machine.leases.contains(lease) && !revoked.contains(lease) {
             let grant = LeaseGrantRequest(ttl: salvage.ttl(of: lease), id: lease)
-            try apply(Entry(data: InternalRaftRequest(command: .leaseGrant(grant)).encoded()))
+            _ = try apply(Entry(data: InternalRaftRequest(command: .leaseGrant(grant)).encoded()))
             image.doubts.restoredLeases.insert(lease)
         }
     }

@@ -32,7 +32,7 @@ internal import WriteAheadLog
 /// The files of one member, or a backup. Their bytes must stay valid and unchanged as long as the result is used.
 package struct SalvageSource {
     package let name: String
-    /// By their names: those of the log end in ".wal", and those of snapshots in ".snap". All others are databases.
+    /// By their names: those of the log end in ".wal", and Raft's snapshots have a position. All others are databases.
     package var files: [(name: String, bytes: ByteView)] = []
     /// Whether this is a saved snapshot whose checksum is right.
     package var isVerified = false
@@ -75,6 +75,8 @@ package final class Salvage {
     lazy var digest = LogDigest(log)
     /// The owners of bytes that are in no source, and to which rows refer.
     var owners: [Any] = []
+    /// The highest revision that any source shows. A client may have seen it.
+    private(set) var highestRevision: Int64 = 1
 
     package init(_ sources: [SalvageSource], _ tools: Tools) throws {
         self.tools = tools
@@ -94,16 +96,18 @@ package final class Salvage {
 
     /// The store as it was last, or with the keys that it had at the revision `limit`.
     package func run(until limit: Revision? = nil) throws -> Salvaged {
-        try checkSourcesBelongTogether()
+        let unmatched = try checkSourcesBelongTogether()
         var newest = try replay(try bestImage(until: nil) ?? withoutDatabase(), crossingHoles: true)
+        addLaterRows(to: &newest)
+        highestRevision = databases.flatMap(\.images).reduce(newest.revision) { max($0, $1.revision) }
+        highestRevision = max(highestRevision, newest.rows.last?.main ?? 0)
         guard let limit = limit?.rawValue else {
-            addLaterRows(to: &newest)
-            return Salvaged(newest, end: end(of: newest), by: self)
+            return Salvaged(newest, end: end(of: newest), unmatched: unmatched, by: self)
         }
         let found = try bestImage(until: limit)
         guard var past = found, past.revision == limit else { throw unreachable(limit, found) }
         past.takeAccounts(of: newest)
-        return Salvaged(past, end: .chosen, by: self)
+        return Salvaged(past, end: .chosen, unmatched: unmatched, by: self)
     }
 
     /// Steps 1 and 2.

@@ -56,6 +56,8 @@ package struct Findings {
     package var withRestoredLease: [Key] = []
     /// Whether auth was turned off, because the user root is lost.
     package var hasDisabledAuth = false
+    /// The backups for which nothing shows that the log after them is that of their own cluster.
+    package var unmatched: [String] = []
     /// What is wrong with the files.
     package var damage: [String] = []
     /// The member to which the newest log belongs, and the size of its cluster.
@@ -65,7 +67,7 @@ package struct Findings {
     /// Whether no loss and no doubt was found.
     package var isWhole: Bool {
         (end == .intact || end == .chosen) && losses.isEmpty && doubts.isEmpty && uncommitted == nil
-            && renumberedAfter == nil && !hasLostLeases && !hasLostUsers && !hasDisabledAuth
+            && renumberedAfter == nil && !hasLostLeases && !hasLostUsers && !hasDisabledAuth && unmatched.isEmpty
     }
 }
 
@@ -82,7 +84,7 @@ package struct Salvaged {
     private let existing: [Row]
     private let salvage: Salvage
 
-    init(_ image: StoreImage, end: Findings.End, by salvage: Salvage) {
+    init(_ image: StoreImage, end: Findings.End, unmatched: [String], by salvage: Salvage) {
         let rows = image.newestRows()
         (self.image, self.salvage, existing) = (image, salvage, rows.filter(\.isPut))
         salvage.restoreLeases(of: existing, in: &self.image)
@@ -96,6 +98,7 @@ package struct Salvaged {
         findings.hasUnverifiedAccounts =
             !image.isVerified && [.lease, .authUsers, .authRoles].contains { !image[$0].isEmpty }
         findings.renumberedAfter = image.doubts.renumberedAfter.map(Revision.init(rawValue:))
+        findings.unmatched = unmatched
         findings.damage = salvage.log.members.flatMap(\.damage) + salvage.databases.flatMap(\.damage)
         let peers = image[.members].values.compactMap { try? ClusterPeer(json: $0.view) }
         let own = salvage.log.members.first?.owner?.nodeID
@@ -151,9 +154,7 @@ package struct Salvaged {
             try backend.mark(StoreImage.scheduledMark, min(image.compacted, image.revision))
             try backend.mark(StoreImage.finishedMark, min(image.finished, image.revision))
         } else {
-            // A client may have seen any revision that a source has.
-            let seen = salvage.databases.flatMap(\.images).reduce(image.revision) { max($0, $1.revision) }
-            let target = max(seen, image.rows.last?.main ?? 0) + min(max(1, raise), Row.highestNumber)
+            let target = max(salvage.highestRevision, image.revision) + min(max(1, raise), Row.highestNumber)
             revision = try Store.raiseRevision(by: target - (rows.last?.main ?? 0), in: &backend)
         }
         try database.commit(&backend)

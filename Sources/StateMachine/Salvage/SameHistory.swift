@@ -4,33 +4,89 @@
 // two clusters with the same flags have the same ones, and a backup contains no cluster ID at all. So we compare the
 // content. Damage changes a row here and there, but once two histories have parted, their revisions differ to the end.
 //
+// A backup and a log have no revisions in common, but the backup must contain what the entries before it have put.
+//
 // READ NEXT  Salvaged.swift
 
 internal import Backend
 internal import Bytes
+internal import EtcdAPI
 internal import Identifiers
 internal import MVCC
+internal import Protobuf
 internal import RaftMessages
 internal import StateMachine
 internal import WriteAheadLog
 
 extension Salvage {
-    /// The logs were compared with each other when they were merged.
-    func checkSourcesBelongTogether() throws(SalvageError) {
+    /// The logs were compared with each other when they were merged. Returns the backups that stay in doubt.
+    func checkSourcesBelongTogether() throws(SalvageError) -> [String] {
+        var unmatched: [String] = []
         let images = databases.compactMap(\.images.first)
         for (place, image) in images.enumerated() {
             for other in images[..<place] where other.source != image.source { try image.checkSameHistory(as: other) }
             guard let other = log.members.first(where: { !$0.slots.isEmpty && $0.source != image.source }),
-                !log.members.contains(where: { $0.source == image.source && !$0.slots.isEmpty }),
-                let reason = contradictionByLog(of: image)
+                !log.members.contains(where: { $0.source == image.source && !$0.slots.isEmpty })
             else { continue }
-            throw .differentHistories(image.source, other.source, because: reason)
+            let (reason, isMatched) = image.isVerified ? compareWithLastPuts(image) : (nil, true)
+            if let reason = contradictionByLog(of: image) ?? reason ?? strangerInLog(for: image) {
+                throw .differentHistories(image.source, other.source, because: reason)
+            }
+            // `checkDatabases` compares a backup with a log that is whole, and with a member's later database.
+            let index = image.position.index
+            let isCompared =
+                (log.beginsEmpty && log.isWhole(from: 1, to: index))
+                || images.contains { $0.source == other.source && $0.position.index > index }
+            if !isMatched, !isCompared, log.endOfRun(at: index.next) != nil { unmatched.append(image.source) }
         }
+        return unmatched
     }
 
     /// Compares the result of step 1 with all databases.
     func checkDatabases(against sure: StoreImage) throws(SalvageError) {
         for image in databases.compactMap(\.images.first) { try sure.checkSameHistory(as: image) }
+    }
+
+    /// Looks at the last write of each key before a backup. A put that cannot have failed must be in it, and of the
+    /// others most should be.
+    private func compareWithLastPuts(_ backup: StoreImage) -> (contradiction: String?, isMatched: Bool) {
+        let (index, newest) = (backup.position.index, backup.newest())
+        // A database of etcd 3.4 has no term, and can contain the end of an alarm from after its entry.
+        var mayReject =
+            backup.hasAuth || !backup[.alarm].isEmpty
+            || (backup.position.term == .zero && digest.ruleChanges.contains { $0 > index })
+        var (later, lead): ([KeySpan], Int) = ([], 0)
+        for slot in log.slots(from: .zero, to: index).reversed() {
+            guard later.count < 1000, log.isWhole(from: slot.index, to: index), let effects = EntryEffects(slot.entry)
+            else { break }
+            mayReject = mayReject || effects.changesRules
+            for write in effects.writes.reversed() {
+                defer { later.append(write.keys) }
+                guard let put = write.put, !put.keepsSomething, put.lease == .none || backup.hasLease(put.lease),
+                    !later.contains(where: { $0.contains(put.key.view) })
+                else { continue }
+                let row = newest[put.key.view].map { backup.rows[$0] }
+                let isThere = row.map { $0.isPut && $0.pair.value == put.value.view } ?? false
+                if !isThere, !mayReject, write.isInSuccess, !effects.isConditional, effects.leases.isEmpty {
+                    return ("the backup lacks what entry \(slot.index) of the log has put", false)
+                }
+                lead += isThere ? 1 : -1
+            }
+        }
+        return (nil, lead > 0)
+    }
+
+    /// The owner of a log is a member in the backup, or joins after it.
+    private func strangerInLog(for backup: StoreImage) -> String? {
+        let first = backup.position.index.next
+        let owners = log.members.compactMap { $0.owner?.nodeID }
+        guard backup.isVerified, !backup[.members].isEmpty, !owners.isEmpty, log.isWhole(from: first, to: log.reaches),
+            !owners.contains(where: { backup.memberIDs.contains(ByteSlice(utf8: "\($0)")) })
+        else { return nil }
+        for slot in log.slots(from: first, to: log.lastIndex) where slot.entry.type != .normal {
+            if (try? ConfChange(decoding: slot.entry.data)).map({ owners.contains($0.nodeID) }) != false { return nil }
+        }
+        return "the log belongs to a member that the cluster of the backup does not have"
     }
 
     private func contradictionByLog(of image: StoreImage) -> String? {
@@ -92,5 +148,5 @@ extension StoreImage {
             + "revision \(other.revision) in the other. Was one restored from the other?"
     }
 
-    private var memberIDs: Set<ByteSlice> { Set(self[.members].keys).union(self[.membersRemoved].keys) }
+    fileprivate var memberIDs: Set<ByteSlice> { Set(self[.members].keys).union(self[.membersRemoved].keys) }
 }

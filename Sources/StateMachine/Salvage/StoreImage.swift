@@ -72,6 +72,8 @@ struct StoreImage {
     /// In ascending order.
     var rows: [Row] = []
     var gaps: [Gap] = []
+    /// The rows of pages from before the compaction, which may have deleted them.
+    var staleRows: Set<KeyRevision> = []
     /// The revision of the last compaction, and of the last one that has deleted all its rows.
     var compacted: Int64 = -1
     var finished: Int64 = -1

@@ -122,6 +122,15 @@ struct SalvageTests {
         _ = try run(trial, of: history, named: "\(trial)")
     }
 
+    @Test(
+        "a key is in doubt if it was deleted after the last anchor, and rows may be missing after that", .needsOptimizer
+    )
+    func createdAgainAfterLastRow() throws {
+        let history = try KnownHistory(seed: 13, size: 1)
+        let trial = Trial(of: history, seed: 13_000)
+        _ = try run(trial, of: history, named: "\(trial)")
+    }
+
     @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
     func hiddenDoubts() throws {
         let history = try KnownHistory(seed: 1, size: 1)

@@ -19,6 +19,7 @@ struct Outcome {
     var keys: [ByteSlice: KeyValue] = [:]
     var leases: Set<LeaseID> = []
     var roles: Set<ByteSlice> = []
+    var raised = Revision.zero
 
     /// The views in `findings` are not valid afterwards.
     init(of members: [MemberFiles], backup: [UInt8]? = nil, until revision: Int64? = nil) throws {
@@ -42,7 +43,7 @@ struct Outcome {
             until: revision.map(Revision.init(rawValue:)))
         let database = try makeDatabase()
         let raised = try salvaged.write(to: database, raise: 1_000_000)
-        findings = salvaged.findings
+        (findings, self.raised) = (salvaged.findings, raised)
         try read(database, raisedTo: raised)
     }
 

@@ -27,9 +27,9 @@ extension StoreImage {
             if !row.isPut, row.main < finished { stale.insert(row.page) }
         }
         guard !stale.isEmpty else { return }
-        var (after, newest): ([Gap], [ByteView: Int]) = ([], newest())
+        var after: [Gap] = []
         for (place, row) in rows.enumerated() where stale.contains(row.page) {
-            if row.isPut, row.main <= finished, newest[row.key] == place { doubts.add(.outdated, row.key) }
+            if row.isPut, row.main <= finished { staleRows.insert(row.revision) }
             // The leaf may have grown since.
             let next = place + 1 < rows.count ? rows[place + 1] : nil
             if next?.page != row.page, next?.revision.follows(row.revision) != true {

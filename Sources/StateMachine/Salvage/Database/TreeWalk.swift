@@ -31,6 +31,8 @@ struct TreeWalk {
     /// A damaged reference can lead in a circle.
     private var visited = Set<Int>()
     private var pageLimit = Int.max
+    /// Damaged elements can overlap, so that a small file seems to contain gigabytes.
+    private var bytesLeft: Int
     /// The leaves whose rows were all taken.
     private(set) var intact = Set<Int>()
     private(set) var damaged: Set<BackendBucket> = []
@@ -41,7 +43,8 @@ struct TreeWalk {
 
     private static let deepest = 32
 
-    init(_ pages: PageIndex) { self.pages = pages }
+    /// The elements of an inline bucket count twice.
+    init(_ pages: PageIndex) { (self.pages, bytesLeft) = (pages, 2 * pages.file.count) }
 
     static func position(of root: UInt64, in pages: PageIndex) -> LogPosition? {
         var walk = TreeWalk(pages)
@@ -101,7 +104,10 @@ struct TreeWalk {
         var next = bounds.lowerBound
         var (isBroken, isIntact) = (false, true)
         for index in 0..<leaf.bytes.count / 16 {
-            if let row = pages.row(index, of: leaf, at: page), row.revision >= next, bounds.contains(row.revision) {
+            if let row = pages.row(index, of: leaf, at: page), row.revision >= next, bounds.contains(row.revision),
+                row.bytes.count <= bytesLeft
+            {
+                bytesLeft -= row.bytes.count
                 if isBroken { gaps.append(next..<row.revision) }
                 rows.append(row)
                 (next, isBroken) = (row.revision.successor, false)
@@ -173,6 +179,8 @@ struct TreeWalk {
         var isWhole = node.isLeaf || node.count > 0
         for index in 0..<min(node.count, node.bytes.count / 16) {
             if let element = node.element(index) {
+                guard element.key.count + element.value.count <= bytesLeft else { return false }
+                bytesLeft -= element.key.count + element.value.count
                 elements.append((element.key, element.value))
             } else if let child = node.child(index) {
                 if !collect(.page(child.page), first: child.firstKey, depth: depth + 1, into: &elements) {

@@ -58,7 +58,9 @@ struct LogPieces {
             let rest = file.dropFirst(offset)
             var head = FrameHead(rest)
             if head == nil, rest.isAllZero { break }
-            if head.map(isValid) != true, let corrected = correct(rest) {
+            if head.map(isValid) != true, let corrected = correct(rest),
+                !Self.hasZeroedSector(file, in: offset..<offset + corrected.frameBytes)
+            {
                 head = corrected
                 try visit(.correction, offset)
             }
@@ -145,6 +147,14 @@ struct LogPieces {
             flip(bit)
         }
         return nil
+    }
+
+    /// Such a sector is the likelier damage, even if one bit would explain the checksum.
+    private static func hasZeroedSector(_ file: ByteView, in frame: Range<Int>) -> Bool {
+        let size = Frame.sectorBytes
+        return stride(from: frame.lowerBound / size * size, to: frame.upperBound, by: size).contains {
+            file[$0..<min($0 + size, file.count)].isAllZero
+        }
     }
 
     /// A CRC is the remainder of a division. What one flipped bit adds to it does not depend on the data, only on the

@@ -42,11 +42,15 @@ struct MemberLog {
     private(set) var snapshots: [LogPosition] = []
     private(set) var damage: [String] = []
     private var pieces = LogPieces()
+    /// The places of the intact slots, so that no search passes the others again and again.
+    private var intact: [Int] = []
     private var isAfterHole = false
     /// `commit` when the last entry was written.
     private var commitAtLastEntry = LogIndex.zero
 
-    static func reads(_ name: String) -> Bool { [".wal", ".wal.broken", ".snap"].contains(where: name.hasSuffix) }
+    static func reads(_ name: String) -> Bool {
+        name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") || SnapshotFiles.position(named: name) != nil
+    }
 
     init(_ source: SalvageSource, _ tools: Salvage.Tools) throws {
         self.source = source.name
@@ -82,7 +86,7 @@ struct MemberLog {
     }
 
     var last: LogPosition {
-        slots.last { $0.trust == .intact }.map { LogPosition(term: $0.term, index: $0.index) } ?? LogPosition()
+        intact.last.map { LogPosition(term: slots[$0].term, index: slots[$0].index) } ?? LogPosition()
     }
 
     // MARK: Records
@@ -142,10 +146,15 @@ struct MemberLog {
         if entry.index <= commit, entry.index <= last.index { return }
         if entry.index > (slots.last?.index ?? .zero).next { isAfterHole = true }
         resume(in: entry.term)
-        slots.removeLast(slots.count - slots.countLeading { $0.index < entry.index })
+        while let last = slots.last, last.index >= entry.index { removeLastSlot() }
         let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
+        if isKnown { intact.append(slots.count) }
         slots.append(LogSlot(index: entry.index, term: entry.term, record: record, trust: isKnown ? .intact : .damaged))
         (isTorn, commitAtLastEntry) = (false, commit)
+    }
+
+    private mutating func removeLastSlot() {
+        if slots.removeLast().trust == .intact { intact.removeLast() }
     }
 
     /// A snapshot from the leader replaces a log that does not contain its last entry.
@@ -154,7 +163,7 @@ struct MemberLog {
         if snapshot.term == 1 { mayBeRestored = true }
         let place = slots.countLeading { $0.index < snapshot.index }
         if place == slots.count || slots[place].index != snapshot.index || slots[place].term != snapshot.term {
-            while let last = slots.last, last.index > snapshot.index, last.term < snapshot.term { slots.removeLast() }
+            while let last = slots.last, last.index > snapshot.index, last.term < snapshot.term { removeLastSlot() }
             distrust(after: commitAtLastEntry, before: snapshot.term)
         }
         commit = max(commit, snapshot.index)
@@ -174,9 +183,9 @@ struct MemberLog {
 
     /// A leader never replaces entries of its own term, or those before them.
     private mutating func distrust(after index: LogIndex, before term: Term) {
-        for place in slots.indices.reversed() {
-            guard slots[place].index > index, slots[place].term < term || slots[place].trust != .intact else { return }
-            slots[place].trust = min(slots[place].trust, .unchecked)
+        while let place = intact.last, slots[place].index > index, slots[place].term < term {
+            slots[place].trust = .unchecked
+            intact.removeLast()
         }
     }
 

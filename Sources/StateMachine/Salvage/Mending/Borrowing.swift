@@ -76,7 +76,8 @@ extension StoreImage {
         let isFarEnough =
             gap.upperBound == .end
             ? position.index == image.position.index : gap.upperBound <= KeyRevision(first: revision + 1)
-        return isFarEnough && doubts.isEmpty && completeAfter <= image.completeAfter && !hasGap(in: gap)
+        return isFarEnough && doubts.isEmpty && staleRows.isEmpty && completeAfter <= image.completeAfter
+            && !hasGap(in: gap)
     }
 
     /// Returns false if this image has no row with that revision.

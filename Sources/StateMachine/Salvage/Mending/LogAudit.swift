@@ -49,6 +49,7 @@ extension Salvage {
         if !isCut { auditLeases(of: &image, mayReject: audit.mayReject) }
         for row in image.newestRows() {
             if row.isSuspect { image.doubts.add(.damaged, row.key) }
+            if image.staleRows.contains(row.revision) { image.doubts.add(.outdated, row.key) }
             if row.isPut, row.pair.lease != .none, !image.hasLease(row.pair.lease), !isCut {
                 image.doubts.hasLostLeases = true
             }
@@ -177,7 +178,7 @@ private struct LogAudit {
             if mayBeInGap { inDoubt.insert(key) }
             guard put?.keepsSomething != true else { return }
             guesses[key] = Guess(put: put, revision: revision, needsWholeLog: !mayBeInGap && !isOlder)
-        } else if let unexplainedAfter, effects.index > unexplainedAfter, row == nil || isOlder {
+        } else if let unexplainedAfter, effects.index > unexplainedAfter {
             inDoubt.insert(ByteSlice(copying: key.view))
         } else if put?.lease != LeaseID.none, guesses[key]?.needsWholeLog == true {
             // The end of this lease would explain why the key is missing.
