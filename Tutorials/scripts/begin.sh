@@ -21,12 +21,12 @@ export PATH=$programs:$PATH
 # These variables would change what the programs do, and the language would change the order in which `sort` prints.
 unset program programs "${!ETCD@}"
 export LC_ALL=C.UTF-8
-cd "$(mktemp -d -t tmp.page.XXXXXX)" || return
+cd "$(mktemp -d --suffix=.page)" || return
 
 # Prints the IDs of this user's servers, clients and scripts that run in the directory of a page. Shells and editors are left out.
 processes_of_pages() {
     local process words
-    for process in $(find /proc/[0-9]*/cwd -maxdepth 0 -user $UID -lname "$(cd -P .. && pwd)/tmp.page.??????" -printf '%h\n'); do
+    for process in $(find /proc/[0-9]*/cwd -maxdepth 0 -user $UID -lname "$(cd -P .. && pwd)/tmp.*.page" -printf '%h\n'); do
         mapfile -d '' words <"$process/cmdline"
         case $(<"$process/comm") in
             etcd | etcdctl) echo "${process#/proc/}" ;;
