@@ -13,6 +13,7 @@ package import Identifiers
 package import MVCC
 package import Membership
 import Raft
+import RaftMessages
 package import StateMachine
 
 extension Member {

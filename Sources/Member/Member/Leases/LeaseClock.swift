@@ -26,6 +26,7 @@
 
 import Containers
 import Identifiers
+import Leases
 import Work
 
 /// A walk over all leases in the order of their IDs. It continues in the next turn.

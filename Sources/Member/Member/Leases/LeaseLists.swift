@@ -100,16 +100,16 @@ final class LeaseList: LongRead {
         LeaseLeasesResponse(leases: next).encode(into: &reply.bytes)
         reply.endPart()
     }
-
-    func end(_: inout SharedState) {}
 }
 
 /// Checks whether a user may renew a lease with many keys. It has no response, because the renewal follows.
 final class LeaseRenewal: LongRead {
-    let call: LeaseCall
-    let heldBytes = 0
-    private(set) var isAllowed = false
+    private let call: LeaseCall
+    private var isAllowed = false
     private var check: LeaseCheck
+
+    var heldBytes: Int { 0 }
+    var renewal: (call: LeaseCall, isAllowed: Bool)? { (call, isAllowed) }
 
     init(_ call: LeaseCall) {
         self.call = call
@@ -122,8 +122,6 @@ final class LeaseRenewal: LongRead {
         isAllowed = try check.runSlice(&shared, &budget) == .finished
         return .nothing
     }
-
-    func end(_: inout SharedState) {}
 }
 
 /// The response to a request for the keys of a lease.
@@ -188,6 +186,4 @@ final class LeaseKeys: LongRead {
         LeaseTimeToLiveResponse(keys: [ByteSlice(copying: key)]).encode(into: &reply.bytes)
         reply.endPart()
     }
-
-    func end(_: inout SharedState) {}
 }

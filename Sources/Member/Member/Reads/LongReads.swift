@@ -24,6 +24,7 @@
 import Bytes
 import Containers
 import EtcdAPI
+import Identifiers
 import MVCC
 import StateMachine
 import Trace
@@ -38,6 +39,19 @@ protocol LongRead: AnyObject {
     var heldBytes: Int { get }
     /// Releases its revisions and pages, after its last slice or earlier.
     func end(_ shared: inout SharedState)
+    /// Whether it is the response to an entry, which has been executed whatever happens to the read.
+    var isWrite: Bool { get }
+    /// The oldest revision that a compaction must leave to its client. Nil if no client decides how long that takes.
+    var history: (oldest: Revision, isStream: Bool)? { get }
+    /// The renewal that it checks, and whether the check has succeeded (LeaseLists.swift).
+    var renewal: (call: LeaseCall, isAllowed: Bool)? { get }
+}
+
+extension LongRead {
+    func end(_: inout SharedState) {}
+    var isWrite: Bool { false }
+    var history: (oldest: Revision, isStream: Bool)? { nil }
+    var renewal: (call: LeaseCall, isAllowed: Bool)? { nil }
 }
 
 struct LongReads {
@@ -53,7 +67,7 @@ struct LongReads {
         /// Since when it has waited for its client. Nil while it is in the queue.
         fileprivate var pausedSince: Int64?
 
-        var isRenewal: Bool { operation is LeaseRenewal }
+        var isRenewal: Bool { operation.renewal != nil }
 
         fileprivate init(_ operation: any LongRead, because cause: EventSequence) {
             self.operation = operation
@@ -102,7 +116,7 @@ struct LongReads {
             var slice = Budget(read.byteCount == nil ? shared.options.work.slice : Self.pieceWork(shared))
             runSlice(read, request.call, &slice, &shared, into: &output)
             rest.spend(slice.spent)
-            if let renewal = read.operation as? LeaseRenewal, renewal.isAllowed {
+            if let renewal = read.operation.renewal, renewal.isAllowed {
                 end(request.call.id, &shared)
                 renewals.append(renewal.call)
             }
@@ -173,15 +187,15 @@ struct LongReads {
         var victims = [(call: call, read: grown)]
         if call.connection.holdsLittle, grown.heldBytes <= limit / 2 {
             victims = inOrder(shared).filter { $0.read.heldBytes > 0 }
-            let bytes = Dictionary(victims.map { ($0.call.connection.number, $0.read.heldBytes) }, uniquingKeysWith: +)
+            var bytes: [UInt64: Int] = [:]
+            for (call, read) in victims { bytes[call.connection.number, default: 0] += read.heldBytes }
             victims.sort { bytes[$0.call.connection.number, default: 0] > bytes[$1.call.connection.number, default: 0] }
         }
         // It frees an eighth of the limit, so that the reads need not be sorted again for the next one.
         for (call, read) in victims where heldBytes > limit - limit / 8 {
             end(call.id, &shared)
             // `too many requests` would claim that a write was not executed.
-            let hasWritten = (read.operation as? Response)?.isWrite ?? (read.operation is ReplyParts)
-            shared.reject(call, hasWritten ? .timeout : .tooManyRequests, into: &output)
+            shared.reject(call, read.operation.isWrite ? .timeout : .tooManyRequests, into: &output)
         }
     }
 
@@ -202,10 +216,10 @@ struct LongReads {
         let (now, soon) = (shared.now, shared.options.requestMilliseconds)
         let paused = now - (read.pausedSince ?? now)
         if paused > 10 * soon { return .timeout }
-        guard let since = compactionWaitsSince, let response = read.operation as? Response,
-            response.oldestRevision < shared.state.store.compacted
+        guard let since = compactionWaitsSince, let history = read.operation.history,
+            history.oldest < shared.state.store.compacted
         else { return nil }
-        if response.isStream, read.pausedSince != nil { return max(paused, now - since) > soon ? .compacted : nil }
+        if history.isStream, read.pausedSince != nil { return max(paused, now - since) > soon ? .compacted : nil }
         return paused > soon || now - since > 10 * soon ? .timeout : nil
     }
 

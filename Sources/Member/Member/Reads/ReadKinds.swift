@@ -22,6 +22,8 @@ import StateMachine
 import Work
 
 extension Response: LongRead {
+    var history: (oldest: Revision, isStream: Bool)? { (oldestRevision, isStream) }
+
     func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
         -> SliceOutput
     {
@@ -74,10 +76,9 @@ final class FileHash: LongRead {
 
 extension ReplyParts: LongRead {
     var heldBytes: Int { byteCount }
+    var isWrite: Bool { true }
 
     func runSlice(_: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) -> SliceOutput {
         takeNext(&budget, into: &bytes)
     }
-
-    func end(_: inout SharedState) {}
 }

@@ -33,6 +33,7 @@ import Protobuf
 package import StateMachine
 import Trace
 import Watch
+import Work
 
 extension Member {
     /// The calls with one request and one response.
