@@ -105,7 +105,7 @@ extension Store {
         return try describe(branch, of: txn)
     }
 
-    /// The error that executing the transaction would have now. Nil if it has none, or if the budget is not enough to
+    /// The error that executing the transaction would have now. Nil if it is valid, or if the budget is not enough to
     /// find out. Changes no key.
     package mutating func rejection(
         of request: TxnRequest.View, in backend: borrowing Backend, _ budget: inout Budget, hasLease: (LeaseID) -> Bool

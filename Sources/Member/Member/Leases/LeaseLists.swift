@@ -52,7 +52,7 @@ private struct LeaseCheck {
 final class LeaseList: LongRead {
     /// Nil when it is finished.
     private var check: LeaseCheck?
-    /// The leases that are not in `merge` yet, and a copy of the clock. Nil when there are none.
+    /// The leases that are not in `merge` yet, and a copy of the clock. Nil after the last one.
     private var rest: (ids: AnyIterator<[LeaseID]>, clock: LeaseClock)?
     /// Deadlines and leases. Nil when all of them are in the response.
     private var merge: GradualMerge<(Int64, LeaseID)>? = GradualMerge()

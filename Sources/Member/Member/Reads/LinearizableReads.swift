@@ -185,7 +185,7 @@ struct LinearizableReads {
         return true
     }
 
-    /// Lets all reads fail that wait for the request in progress. Returns false if there is none.
+    /// Lets all reads fail that wait for the request in progress. Returns false without one.
     mutating func fail(_ error: APIError) -> Bool {
         guard let request = requested.take() else { return false }
         indexCounts.failed += 1

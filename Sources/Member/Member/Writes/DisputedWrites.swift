@@ -25,7 +25,7 @@ import Work
 enum DisputedWrites {
     /// Whether a transaction that writes may read a revision that the store does not have.
     static func include(_ txn: TxnRequest.View, _ shared: borrowing SharedState) -> Bool {
-        // A member of 3.5 that is alone has nobody to disagree with. It proposes the transaction as etcd does, so that
+        // A member of 3.5 that is alone cannot disagree with another. It proposes the transaction as etcd does, so that
         // both write the same log.
         guard shared.state.membership.peers.count > 1 || shared.versions.cluster != .v3_5 else { return false }
         return shared.state.store.readsMissingRevision(txn)
