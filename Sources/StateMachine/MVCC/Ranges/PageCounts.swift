@@ -28,14 +28,14 @@ private struct PageCount {
 }
 
 /// The number of keys in a range, which is known without visiting all of them.
-struct KnownCount {
+final class KnownCount {
     private var count: Int
     /// The keys of earlier pages that have yet to be subtracted, and the bytes of the first one.
     fileprivate var earlier: (keys: KeyWalk, first: ByteSlice)?
 
     init(_ count: Int) { self.count = count }
 
-    mutating func value(in index: borrowing KeyIndex, _ reader: inout Reader) throws(StoreError) -> Int {
+    func value(in index: borrowing KeyIndex, _ reader: inout Reader) throws(StoreError) -> Int {
         while try earlier?.keys.next(in: index, &reader) != nil { count -= 1 }
         return count
     }
@@ -59,7 +59,7 @@ struct PageCounts {
         guard let nearest = earlier.max(by: { pages[$0].key < pages[$1].key }) else { return nil }
         let page = pages.remove(at: nearest)
         let end = RangeEnd.before(min(plan.key, plan.end.key ?? plan.key))
-        var known = KnownCount(page.count)
+        let known = KnownCount(page.count)
         known.earlier = (KeyWalk(from: page.key.view, to: end, at: plan.at), page.key)
         return known
     }

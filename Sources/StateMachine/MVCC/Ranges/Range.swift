@@ -25,15 +25,16 @@ package import Work
 struct RangeProgress {
     fileprivate var keys: KeyWalk
     /// Nil if the keys are found in the wanted order.
-    fileprivate var sorter: Sorter?
+    fileprivate let sorter: Sorter?
     /// The number of all keys in the range, if it is known without visiting them.
-    fileprivate var total: KnownCount?
+    fileprivate let total: KnownCount?
     /// The keys so far, and how many of them are in the response.
     fileprivate(set) var count = 0
     fileprivate(set) var returned = 0
     /// Whether the limit has left out a pair.
     fileprivate(set) var hasMore = false
 
+    @inline(__always)
     init(_ plan: RangePlan, total: KnownCount? = nil) {
         keys = KeyWalk(from: plan.key, to: plan.end, at: plan.at, before: plan.sub)
         sorter = plan.sortTarget.map { Sorter(by: $0, isDescending: plan.isDescending, limit: plan.limit) }
@@ -49,10 +50,10 @@ extension Store {
             progress.count += 1
             guard !progress.hasMore, progress.count <= plan.fetchLimit else { continue }
             guard try plan.filters.pass(found, &reader) else { continue }
-            if progress.sorter == nil {
-                try take(found, plan, &progress, &reader)
+            if let sorter = progress.sorter {
+                try sorter.add(found, &reader)
             } else {
-                try progress.sorter?.add(found, &reader)
+                try take(found, plan, &progress, &reader)
             }
         }
         while !progress.hasMore, let found = try progress.sorter?.next(&reader) {
@@ -89,7 +90,8 @@ extension Store {
         if case .point = plan.end {
             let start = buffer.count
             buffer.append(header: header, revision: revision)
-            var (progress, tally) = (RangeProgress(plan), Tally(within: budget))
+            var progress = RangeProgress(plan)
+            var tally = Tally(within: budget)
             let completion = try Reader.runSlice(on: backend, &budget, &tally, into: &buffer) {
                 (reader) throws(StoreError) in try read(plan, &progress, &reader)
             }

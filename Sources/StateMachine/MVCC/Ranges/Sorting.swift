@@ -19,7 +19,7 @@ import Containers
 import EtcdAPI
 import Work
 
-struct Sorter {
+final class Sorter {
     private struct Item {
         let row: UInt32
         let detail: ChangeDetail
@@ -51,7 +51,7 @@ struct Sorter {
     }
 
     /// Adds the next key in key order.
-    mutating func add(_ found: FoundChange, _ reader: inout Reader) throws(StoreError) {
+    func add(_ found: FoundChange, _ reader: inout Reader) throws(StoreError) {
         added += 1
         var number = added
         switch target {
@@ -69,7 +69,7 @@ struct Sorter {
     }
 
     /// The next key in the wanted order. Call it after all keys were added.
-    mutating func next(_ reader: inout Reader) throws(StoreError) -> FoundChange? {
+    func next(_ reader: inout Reader) throws(StoreError) -> FoundChange? {
         let order = order
         while !reader.isSpent {
             guard run.isEmpty else {
@@ -86,7 +86,7 @@ struct Sorter {
         throw .paused
     }
 
-    private mutating func endRun(_ reader: inout Reader) {
+    private func endRun(_ reader: inout Reader) {
         let order = order
         run.sort { order.isBefore($0, $1, &reader) }
         // One more than the limit shows that there are more. Later keys of a run can never be in the response.
