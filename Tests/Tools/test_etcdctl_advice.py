@@ -17,7 +17,7 @@ WRITING = ["put", "del", "txn", "compaction", "lease grant", "lease revoke", "me
            "role grant-permission", "role revoke-permission", "undelete"]
 #: The files in which each command and each flag must occur.
 TESTS = ["Tools/etcdctl_output.txt", "Tools/test_etcdctl_advice.py", "Tools/test_tool_commands.py", "Tools/test_backup_and_restore.py",
-         "Tools/test_etcdutl.py", "API/client_tls.txt", "API/test_newer_releases.py", "API/newer_releases/commands.txt"]
+         "Tools/test_etcdutl.py", "Tools/test_salvage.py", "API/client_tls.txt", "API/test_newer_releases.py", "API/newer_releases/commands.txt"]
 
 
 class OurShell(Shell):

@@ -191,7 +191,7 @@ def test_the_readme_is_short_and_its_links_lead_to_files_and_headings(site):
 
 def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_have():
     chapters = [page for page in sorted(TUTORIALS.glob("source/*.md")) if page.name not in ("README.md", "modules.md")]
-    assert len(chapters) == 10, f"{len(chapters)} chapters"
+    assert len(chapters) == 11, f"{len(chapters)} chapters"
     for chapter in chapters:
         ours, _, theirs = chapter.read_text().partition("\n## In etcd\n")
         assert theirs and ours.count("](pictures/") == 1 and "\n\n[`" in ours, f"{chapter.name} lacks its picture, excerpts, or the part on etcd"
