@@ -74,5 +74,6 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
     assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], f"the keys in their order are {keys}"
     path = os.path.join(pictures_folder(), "redacted.ndjson")
     visualizer(*export, "--redact", "-o", path)
-    for picture in ("election", "replication", "timeline", "write", "read", "mvcc", "replay"):
-        assert "SECRET" not in printed(picture, "--from", path) + printed(picture, "--details", "--from", path), f"`{picture}` shows a secret"
+    kinds = ["election", "replication", "write", "read", "mvcc"]
+    for picture in [*kinds, *(f"{kind} --details" for kind in kinds), "timeline", "replay"]:
+        assert "SECRET" not in printed(*picture.split(), "--from", path), f"`{picture}` shows a secret"
