@@ -13,7 +13,7 @@
 // finished:
 //
 //     var budget = Budget(limits.slice)
-//     if try store.runSlice(cursor, from: backend, &budget) == .finished { ... }
+//     if try cursor.runSlice(&budget) == .finished { ... }
 //
 // Work is counted instead of timed, because a member has no clock, and because a count is the same in every run of a
 // simulation. ONE UNIT is what it takes to visit a key or to copy a kilobyte: between 0.1 and 1 us.
