@@ -13,7 +13,7 @@ import pytest
 
 from harness.api import pb
 from harness.members import PATIENCE
-from harness.salvage import DOUBTS, PAGE, Salvaged, ask, backup, database_of, etcdutl, flip, keys_of, logs_of, overwrite, pages_with
+from harness.salvage import DOUBTS, PAGE, WRITERS, Salvaged, ask, backup, database_of, etcdutl, flip, keys_of, logs_of, overwrite, pages_with
 from harness.servers import Server, work_directory
 
 pytestmark = pytest.mark.etcd
@@ -100,7 +100,7 @@ REPORTS = {
 }
 
 
-@pytest.fixture(scope="module", params=["real", pytest.param("old", marks=pytest.mark.releases)])
+@pytest.fixture(scope="module", params=WRITERS)
 def written(request):
     """The kind of a server, its directory, its keys, and an early copy of its database."""
     server = filled(request.param, 3, ["--snapshot-count=15"])

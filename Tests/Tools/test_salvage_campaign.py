@@ -17,7 +17,7 @@ import pytest
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE
-from harness.salvage import PAGE, Salvaged, database_of, flip, logs_of, overwrite
+from harness.salvage import PAGE, WRITERS, Salvaged, database_of, flip, logs_of, overwrite
 from harness.servers import Server, wanted_seeds, work_directory
 
 # The pages of etcd's files differ from run to run, so a seed does not repeat a failure exactly.
@@ -135,7 +135,7 @@ def judge(history, salvaged, damages):
     return min(map(verdict, revisions), default=(5, "WRONG: an unknown revision"))[1]
 
 
-@pytest.mark.parametrize("kind", ["real", pytest.param("old", marks=pytest.mark.releases)])
+@pytest.mark.parametrize("kind", WRITERS)
 def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
     count, first = wanted_seeds(4, 4)
     verdicts = collections.Counter()

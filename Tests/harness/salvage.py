@@ -5,13 +5,17 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import pytest
+
 from harness import boltfile
 from harness.api import METHODS, pb
 from harness.members import PATIENCE
-from harness.servers import program, work_directory
+from harness.servers import RELEASES, program, work_directory
 
 DOUBTS = 6
 PAGE = 4096
+#: The kinds of etcd whose directories are salvaged.
+WRITERS = ["real", pytest.param("old", marks=pytest.mark.releases), *(["3.6", "3.7"] if RELEASES else [])]
 
 
 def ask(server, name, token=None, /, **fields):

@@ -34,7 +34,7 @@ extension Salvage {
     /// Applies the entries after the image, up to the first hole or across all of them.
     func replay(_ start: StoreImage, crossingHoles: Bool = false, until limit: Int64? = nil) throws -> StoreImage {
         let first = start.position.index.next
-        let slots = log.slots(from: first, to: crossingHoles ? log.lastIndex : log.endOfRun(at: first) ?? .zero)
+        let slots = log.slots(from: first, to: crossingHoles ? log.lastIndex : log.run(at: first)?.upperBound ?? .zero)
         guard !slots.isEmpty, start.revision < limit ?? .max else { return start }
         var start = start
         let rows = start.newestRows()

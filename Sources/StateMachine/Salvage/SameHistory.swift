@@ -37,7 +37,7 @@ extension Salvage {
             let isCompared =
                 (log.beginsEmpty && log.isWhole(from: 1, to: index))
                 || images.contains { $0.source == other.source && $0.position.index > index }
-            if !isMatched, !isCompared, log.endOfRun(at: index.next) != nil { unmatched.append(image.source) }
+            if !isMatched, !isCompared, log.run(at: index.next) != nil { unmatched.append(image.source) }
         }
         return unmatched
     }

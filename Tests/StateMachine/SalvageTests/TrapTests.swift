@@ -306,6 +306,23 @@ struct TrapTests {
         withExtendedLifetime(bytes) {}
     }
 
+    @Test("a put that repeats an older one does not make the log seem to reach back", arguments: [0, 7, 14])
+    func repeatedPut(place: Int) throws {
+        // Entries 21 to 29 are purged, and the leaf with their rows is lost. Entry 32 repeats a put of the backup.
+        let keys = longKeys
+        var file = try database(at: 32, keys, compacted: 16)
+        let last = try #require(file.firstRange(of: keys[19].array)).lowerBound
+        file.zero(from: last / 4096 * 4096, count: 4096)
+        var log = WrittenLog()
+        log.entry(30, put("y", "1"))
+        log.entry(31, put("z", "1"))
+        log.entry(32, put(keys[place], "1"))
+        log.commit(32)
+        let backup = try database(at: 20, Array(keys.prefix(15)), compacted: 16)
+        let outcome = try Outcome(of: [log.files.merging(["db": file]) { $1 }], backup: backup)
+        #expect(outcome.values[keys[19]] == nil && !outcome.findings.losses.isEmpty)
+    }
+
     @Test("going back raises the revision above the last one of the log")
     func raiseAfterGoingBack() throws {
         var log = WrittenLog()

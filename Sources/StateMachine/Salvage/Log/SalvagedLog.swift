@@ -83,13 +83,13 @@ struct SalvagedLog {
 
     /// Whether all entries from `first` to `last` are intact.
     func isWhole(from first: LogIndex, to last: LogIndex) -> Bool {
-        first > last || endOfRun(at: first).map { $0 >= last } == true
+        first > last || run(at: first)?.contains(last) == true
     }
 
-    /// The last entry before the next hole. Nil if the entry at `index` is not intact.
-    func endOfRun(at index: LogIndex) -> LogIndex? {
+    /// The intact entries around this one, up to the nearest holes. Nil if it is not intact.
+    func run(at index: LogIndex) -> ClosedRange<LogIndex>? {
         let place = runs.countLeading { $0.upperBound < index }
-        return place < runs.count && runs[place].contains(index) ? runs[place].upperBound : nil
+        return place < runs.count && runs[place].contains(index) ? runs[place] : nil
     }
 
     func slots(from first: LogIndex, to last: LogIndex) -> ArraySlice<LogSlot> {

@@ -10,7 +10,8 @@
 // Row 21_0 must come from an entry between 51 and 54, so its value is y, whatever the page says (Salvage-S3).
 //
 // A pair can also match by chance, for example if the same put is older than the log. True anchors have an order: an
-// entry makes at most one revision, so the index minus the revision never decreases. We keep the longest such chain.
+// entry makes at most one revision, so the index minus the revision never decreases. We keep the longest such chain,
+// without a beginning that the rows around it contradict.
 //
 // READ NEXT  LogAudit.swift
 
@@ -84,7 +85,7 @@ struct Anchor {
 
 struct Alignment {
     /// In ascending order.
-    let anchors: [Anchor]
+    private(set) var anchors: [Anchor]
     /// For each row of the image, the entries that put its pair.
     fileprivate let matches: [ClosedRange<LogIndex>?]
 
@@ -110,6 +111,33 @@ struct Alignment {
         }
         guard let last = ends.last else { return [] }
         return sequence(first: last) { previous[$0] }.map { candidates[$0] }.reversed()
+    }
+
+    /// A match by chance makes the log seem to reach further back than it does, which would hide a loss. Its true entry
+    /// is missing, so it comes first in its run of intact entries, among other rows that the log does not explain.
+    mutating func dropChanceMatches(in image: StoreImage, _ log: SalvagedLog, _ digest: LogDigest) {
+        let unexplained = zip(image.rows, matches).filter { row, entries in
+            entries == nil && row.isPut && !row.isSuspect && !digest.partlyPut.contains(ByteSlice(copying: row.key))
+        }.map(\.0.main)
+        func count(after first: Int64, before end: Int64) -> Int {
+            max(0, unexplained.countLeading { $0 < end } - unexplained.countLeading { $0 <= first })
+        }
+        var rest = anchors[...]
+        anchors = []
+        while let first = rest.first, let run = log.run(at: first.index) {
+            let chain = Array(rest.prefix { run.contains($0.index) })
+            rest = rest.dropFirst(chain.count)
+            // Earlier puts of the run should have matched, too. A compaction may have deleted their rows, so they
+            // outweigh only a single anchor, unless other rows are in their place.
+            let earlier = log.effects(from: run.lowerBound, to: first.index.previous).count { !$0.puts.isEmpty }
+            let before = min(earlier, max(2, count(after: image.completeAfter, before: first.revision)))
+            let last = run.upperBound >= image.position.index ? Int64.max : chain[chain.count - 1].revision
+            let outweighed = (1...chain.count).last { length in
+                let end = length < chain.count ? chain[length].revision : last
+                return before + count(after: first.revision, before: end) > length
+            }
+            anchors += chain.dropFirst(log.beginsEmpty && run.lowerBound == 1 ? 0 : outweighed ?? 0)
+        }
     }
 
     func anchor(atOrBefore revision: Int64) -> Anchor? {

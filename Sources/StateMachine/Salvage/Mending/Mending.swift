@@ -28,7 +28,8 @@ extension Salvage {
         let others = [sure].compactMap { $0 } + databases.flatMap(\.images)
         image.borrowRows(from: others, strays: databases.flatMap(\.strays), until: limit)
         borrowBuckets(for: &image, from: others)
-        let alignment = Alignment(image, digest)
+        var alignment = Alignment(image, digest)
+        alignment.dropChanceMatches(in: image, log, digest)
         correctValues(of: &image, alignment)
         image.findBrokenChains()
 
