@@ -47,3 +47,4 @@ export const printed = (text, command = "") => ({ calls }) => {
   return text === "" ? output === "" : Boolean(output?.includes(text));
 };
 export const waits = (command = "") => ({ calls }) => calls.findLast((call) => call.text.startsWith(command))?.outputs.length === 0;
+export const noAnswer = (command) => printed("deadline exceeded", command);
