@@ -56,12 +56,12 @@ struct DirtyNode {
         var live = 0
         for index in 0..<node.count {
             let elementStart = Node.elementOffset(of: index)
+            // Reading an element checks that it ends inside the node.
+            if node.isLeaf { _ = try node.element(index) } else { _ = try node.key(index) }
             let position = Int(node.bytes.littleEndian(at: elementStart + (node.isLeaf ? 4 : 0), as: UInt32.self))
             let start = elementStart + position
             let length = node.size(index) - Node.elementBytes
-            guard start >= elementsEnd, start + length <= node.bytes.count else {
-                throw BoltError(.elementOutsideNode, page: node.page, at: elementStart)
-            }
+            guard start >= elementsEnd else { throw BoltError(.elementOutsideNode, page: node.page, at: elementStart) }
             dataStart = min(dataStart, start)
             live += length
         }

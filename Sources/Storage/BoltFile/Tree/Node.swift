@@ -92,10 +92,11 @@ struct Node {
         let position = Self.elementOffset(of: index)
         // `pos` and the key size are adjacent in both kinds of node, but four bytes later in a leaf.
         let word = bytes.littleEndian(at: position + (isLeaf ? 4 : 0), as: UInt64.self)
-        let start = position + Int(truncatingIfNeeded: word & 0xFFFF_FFFF)
-        let end = start + Int(truncatingIfNeeded: word >> 32)
-        guard end <= bytes.count else { throw BoltError(.elementOutsideNode, page: page, at: position) }
-        return bytes[start..<end]
+        // In a browser, a damaged number may not fit into an `Int`.
+        let start = Int64(position) + Int64(word & 0xFFFF_FFFF)
+        let end = start + Int64(word >> 32)
+        guard end <= Int64(bytes.count) else { throw BoltError(.elementOutsideNode, page: page, at: position) }
+        return bytes[Int(start)..<Int(end)]
     }
 
     /// The page of child `index`. Only for branches.
@@ -108,12 +109,13 @@ struct Node {
         let position = Self.elementOffset(of: index)
         let low = bytes.littleEndian(at: position, as: UInt64.self)
         let high = bytes.littleEndian(at: position + 8, as: UInt64.self)
-        let start = position + Int(truncatingIfNeeded: low >> 32)
-        let middle = start + Int(truncatingIfNeeded: high & 0xFFFF_FFFF)
-        let end = middle + Int(truncatingIfNeeded: high >> 32)
-        guard end <= bytes.count else { throw BoltError(.elementOutsideNode, page: page, at: position) }
+        let start = Int64(position) + Int64(low >> 32)
+        let middle = start + Int64(high & 0xFFFF_FFFF)
+        let end = middle + Int64(high >> 32)
+        guard end <= Int64(bytes.count) else { throw BoltError(.elementOutsideNode, page: page, at: position) }
         return LeafElement(
-            flags: UInt32(truncatingIfNeeded: low), key: bytes[start..<middle], value: bytes[middle..<end])
+            flags: UInt32(truncatingIfNeeded: low), key: bytes[Int(start)..<Int(middle)],
+            value: bytes[Int(middle)..<Int(end)])
     }
 
     /// The bytes taken by element `index`: the 16 bytes of the element itself, its key and, in a leaf, its value.
