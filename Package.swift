@@ -294,6 +294,12 @@ let visualizer: [Target] = [
     .target(
         name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"],
         path: "Visualizer/Drawing/Diagrams", swiftSettings: small),
+    .target(
+        name: "StorageMap",
+        dependencies: [
+            "BoltFile", "Bytes", "Diagrams", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
+            "RaftMessages", "WriteAheadLog",
+        ], path: "Visualizer/Drawing/StorageMap", swiftSettings: small),
     .target(name: "CEmbeddedFiles", path: "Visualizer/Page/CEmbeddedFiles"),
     .target(
         name: "EmbeddedFiles", dependencies: ["CEmbeddedFiles"], path: "Visualizer/Page/EmbeddedFiles",
@@ -308,8 +314,9 @@ let visualizer: [Target] = [
     .target(
         name: "Sandbox",
         dependencies: [
-            "Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft",
-            "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch",
+            "Bytes", "Diagrams", "Disasters", "Disk", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf",
+            "Raft", "RaftMessages", "RandomGenerator", "Replay", "Simulation", "StorageMap", "Trace", "TraceModel",
+            "Watch",
         ], path: "Visualizer/Page/Sandbox", swiftSettings: unoptimized),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], path: "Visualizer/Incidents/Catalogue",
@@ -335,8 +342,8 @@ let visualizer: [Target] = [
         name: "visualizer",
         dependencies: [
             "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS",
-            "Trace", "TraceModel",
+            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "StorageMap",
+            "TLAExport", "TLS", "Trace", "TraceModel",
         ], path: "Visualizer/Tools/visualizer", swiftSettings: unoptimized),
 ]
 

@@ -61,6 +61,8 @@ extension Cluster {
         guard broken == nil, !member.isUp, !member.wasRemoved, let error = tryToStart(member) else { return }
         // A crash of the disk during the start is a crash like any other.
         if member.disk.isCrashed { return crash(member, anySurvival(), torn: true) }
+        member.endProcess(.killed, random: &random)
+        member.failure = error.reason
         fail(.recoveryKeepsWhatWasSynced, "member \(id) cannot start: \(error.reason)")
     }
 

@@ -98,7 +98,7 @@ package final class SimulatedMember {
     /// Whether the last crash was a kill, after which the operating system still has the unsynced writes in memory.
     var wasKilled = false
     /// The data that must survive any crash.
-    private(set) var synced = SyncedState()
+    var synced = SyncedState()
     private(set) var lastSyncs = LastSyncs()
     /// The time of the next planned turn, if there is one.
     var turnPlannedFor: Int?
@@ -112,6 +112,10 @@ package final class SimulatedMember {
     var connected: Set<MemberID> = []
     /// Whether the member was removed from the cluster. It never starts again.
     package internal(set) var wasRemoved = false
+    /// Why the last process has refused to start, or has stopped by itself.
+    package internal(set) var failure: String?
+    /// What the last start has reported about a torn write, as in the server's log.
+    package private(set) var repair: String?
     /// The last entry after which the state was compared with that of other members (ClusterChecks.swift).
     var checkedState = LogIndex.zero
 
@@ -168,6 +172,7 @@ package final class SimulatedMember {
 
     /// Opens the files on the disk, as the server does. Then the member can be started.
     func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(StorageStop) {
+        (failure, repair) = (nil, nil)
         var options = options
         if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 28, 1 << 28) }
         let own = bootstrap.membership
@@ -185,7 +190,10 @@ package final class SimulatedMember {
                 throw StorageError(error.description)
             }
             // A member begins its trace when it is created, and a crash before that must not appear in it.
-            log = try storage.beginWriting()
+            log = try storage.beginWriting {
+                guard case .removedTornWrite(let offset, let reason, _) = $0 else { return }
+                repair = "repaired WAL, removed from byte \(offset). \(reason)"
+            }
             database = storage.database
             do throws(StopReason) {
                 member = try Member(
@@ -226,8 +234,11 @@ package final class SimulatedMember {
         disk = disk.afterCrash(survival, random: &random)
     }
 
-    private var directory: DataDirectory<SimulatedDisk> {
-        DataDirectory("/data", on: disk, reserving: 8 << 20, segmentBytes: 16 * 4096)
+    /// The path of the data directory on the member's disk.
+    package static let dataPath = "/data"
+
+    var directory: DataDirectory<SimulatedDisk> {
+        DataDirectory(Self.dataPath, on: disk, reserving: 8 << 20, segmentBytes: 16 * 4096)
     }
 
     private static var limits: Backend.Limits {
@@ -243,7 +254,9 @@ package final class SimulatedMember {
     ) throws(StorageStop) -> Result {
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
-        do { return try body() } catch { throw StorageStop(reason: "\(error)") }
+        do { return try body() } catch {
+            throw StorageStop(reason: (error.isInDatabase ? "member/snap/db: " : "") + error.description)
+        }
     }
 
     // MARK: The log

@@ -16,7 +16,7 @@
 //     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, VersionChanges, Counts
-//     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults
+//     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults, ChosenDamage
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
 //     other clients  Visitors
 //
@@ -266,7 +266,10 @@ package final class Cluster {
             for effect in output.effects { try execute(effect, of: member, output) }
             try member.writeLog()
             if member.wasRemoved { retire(member) } else { planNext(member) }
-        } catch { crash(member, anySurvival(), torn: true) }
+        } catch {
+            member.failure = error.reason
+            crash(member, anySurvival(), torn: member.disk.isCrashed || settings.checksRules)
+        }
         output.removeAll()
         swap(&output, &spare)
     }

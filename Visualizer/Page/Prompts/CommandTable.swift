@@ -34,9 +34,10 @@ struct Syntax: Sendable {
     /// The arguments that are numbers. `Int` has 32 bits in a browser.
     static let numbers: [String: ClosedRange<Int64>] = [
         "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
+        "SIZE": 1...4000, "BYTE": 0...100_000_000, "BYTES": 0...100_000_000, "SECTOR": 0...200_000,
     ]
 
-    static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Operate", operate)]
+    static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Disks", disks), ("Operate", operate)]
 
     private static let look = [
         Syntax("status", "show all members", "status"),
@@ -86,6 +87,18 @@ struct Syntax: Sendable {
         Syntax("hang-disk MEMBER", "let no disk sync end", "hang-disk follower"),
         Syntax("mend-disk MEMBER", "let a disk work again", "mend-disk n1", only: .sandbox),
         Syntax("heal", "end all these faults, except `kill`", "heal"),
+    ]
+
+    private static let disks = [
+        Syntax("disk MEMBER|close", "show the log and the database of a member", "disk n1", only: .sandbox),
+        Syntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: "", only: .sandbox),
+        Syntax("defrag", "give the free pages of a database back", "defrag", flags: "", only: .sandbox),
+        Syntax(
+            "power-cut MEMBER [BYTES]", "keep random unsynced sectors, or the first BYTES", "power-cut n1",
+            only: .sandbox),
+        Syntax("flip MEMBER log|db BYTE", "stop a member, and flip a bit", "flip n1 log 100", only: .sandbox),
+        Syntax("zero MEMBER log|db SECTOR", "stop a member, and zero a sector", "zero n1 db 0", only: .sandbox),
+        Syntax("wipe MEMBER", "end a member, and delete all its files", "wipe n3", only: .sandbox),
     ]
 
     private static let operate = [

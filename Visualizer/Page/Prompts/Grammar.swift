@@ -149,7 +149,7 @@ package struct Grammar {
             return "\(usage(of: syntax))\n    \(syntax.about)\nexample: \(syntax.example)"
         }
         let width = (commands.map(\.example.count).max() ?? 0) + 3
-        let lines = Syntax.groups.flatMap { title, group in
+        let lines = Syntax.groups.filter { $0.1.contains(where: isKnown) }.flatMap { title, group in
             [title] + group.filter(isKnown).map { "  \(TextPage.fitted($0.example, width))\($0.about)" }
         }
         return lines.joined(separator: "\n") + "\n`leader` and `follower` stand for the name of a member."

@@ -36,6 +36,12 @@ struct Call {
         case "put":
             let put = try command.put(lastLease)
             self.init(.put, put, "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
+        case "fill":
+            let value = String(repeating: "z", count: Int(command.words[1])!)
+            let put = PutRequest(key: ByteSlice(utf8: command.words[0]), value: ByteSlice(utf8: value))
+            self.init(.put, put, command.words[0]) { (reply: PutResponse) in reply.lines }
+        case "defrag":
+            self.init(.defragment, DefragmentRequest(), "") { (_: DefragmentResponse) in ["Finished defragmenting"] }
         case "get": self.init(.range, command.get, "") { (reply: RangeResponse) in reply.lines }
         case "del":
             let delete = command.delete

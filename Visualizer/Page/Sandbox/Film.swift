@@ -34,6 +34,7 @@ extension Sandbox {
         json.raw(json: Replay(PictureRequest(history, title: "The cluster in this tab")).json)
         json.field("end", cluster.now)
         json.field("latency", Self.latency)
+        diskFilm.write(to: &json)
         json.list("lines", lines) { json, line in
             json.field("text", line.text)
             json.field("time", line.time)
@@ -109,17 +110,17 @@ extension Sandbox {
 }
 
 extension JSONWriter {
-    fileprivate mutating func field(_ name: StaticString, _ value: Int) {
+    mutating func field(_ name: StaticString, _ value: Int) {
         key(name)
         number(value)
     }
 
-    fileprivate mutating func field(_ name: StaticString, _ value: String) {
+    mutating func field(_ name: StaticString, _ value: String) {
         key(name)
         string(value)
     }
 
-    fileprivate mutating func list<Item>(_ name: StaticString, _ items: [Item], _ write: (inout Self, Item) -> Void) {
+    mutating func list<Item>(_ name: StaticString, _ items: [Item], _ write: (inout Self, Item) -> Void) {
         key(name)
         beginArray()
         for item in items {

@@ -28,6 +28,9 @@ extension Sandbox {
         case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
         case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.hangs)
         case "mend-disk": mendDisk(of: ids[0])
+        case "disk": diskFilm.member = ids.first
+        case "power-cut": cluster.crash(ids[0], words.count > 1 ? .firstBytes(Int(words[1])!) : .anySectors)
+        case "flip", "zero", "wipe": try damageDisk(of: ids[0], command)
         case "cut", "mend": setLink(ids[0], ids[1], isCut: command.name == "cut")
         case "isolate": for other in present where other != ids[0] { setLink(ids[0], other, isCut: true) }
         case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
@@ -59,8 +62,11 @@ extension Sandbox {
     /// Cut links and a slow disk outlast a process, so the new one records them again.
     private func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
-        cluster.start(id)
-        guard cluster.member(id).isUp else { return print("\(cluster.name(of: id)) cannot start", isError: true) }
+        let (member, name) = (cluster.member(id), cluster.name(of: id))
+        cluster.startUnlessDataIsLost(id)
+        diskFilm.refresh()
+        guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", isError: true) }
+        if let repair = member.repair { print("\(name): \(repair)") }
         cluster.noteTimeout(of: id)
         cluster.noteLinks()
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, cluster.member(id).syncTime) }

@@ -56,6 +56,7 @@ package final class Sandbox {
     var automaticWrites = 0
     var referee = Referee()
     var watches: [(stream: WatchStreamID, member: MemberID)] = []
+    var diskFilm = DiskFilm()
     var lastLease = LeaseID.none
     /// The messages to lose: those that arrive at this time, or without a time the next one.
     var drops: [(link: Link, time: Int?)] = []
@@ -71,8 +72,9 @@ package final class Sandbox {
     /// Lets the simulated time pass until `time`, in milliseconds.
     package func run(until time: Int) {
         while cluster.now < time {
-            let next = min(time, (cluster.now / 10 + 1) * 10)
+            let next = min(time, diskFilm.member == nil ? (cluster.now / 10 + 1) * 10 : cluster.now + 1)
             cluster.run(until: next)
+            diskFilm.inspect(cluster)
             if next % 10 == 0 { referee.inspect(cluster) }
             if next % 2000 == 0 { forgetOldEvents() }
         }
@@ -90,6 +92,7 @@ package final class Sandbox {
         cluster.noteLinks()
         cluster.reportConnections()
         cluster.run(for: 0)
+        diskFilm.inspect(cluster)
     }
 
     /// Adds to the output of a line, by default of the last one.

@@ -65,6 +65,7 @@ enum Visualizer {
         case .messageList: StandardStream.output.write(Catalogue.page)
         case .explain: try explain(options)
         case .kubernetes: try tellKubernetes(options)
+        case .storage: try drawStorage(options)
         case .export: try export(try load(options.sources), options.format ?? .ndjson, options)
         }
     }

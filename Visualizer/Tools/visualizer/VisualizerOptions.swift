@@ -35,6 +35,7 @@ struct Options {
         case explain
         case messageList
         case kubernetes
+        case storage
     }
 
     var command = Command.help
@@ -199,6 +200,10 @@ struct Options {
             allowed.formUnion(["--from", "--endpoints", "--cacert", "--cert", "--key", "--user", "--traces", "--stale"])
             allowed.formUnion(["--revisions", "--last", "--name", "--namespace", "--keys", "--all"])
             allowed.formUnion(["--width", "--color", "--title"])
+        case "storage":
+            guard names.count == 2 else { throw UsageError("`storage` needs one data directory, or one snapshot") }
+            (command, sources) = (.storage, [names[1]])
+            allowed.formUnion(["--width", "--color"])
         case "help": return
         default:
             guard let kind = PictureKind(rawValue: verb) else {
@@ -210,7 +215,7 @@ struct Options {
         if let other = given.first(where: { !allowed.contains($0) }) {
             throw UsageError("`\(verb)` does not support \(other)")
         }
-        if ["demo", "explain", "kubernetes"].contains(verb) { return }
+        if ["demo", "explain", "kubernetes", "storage"].contains(verb) { return }
         if names.count > 1 { throw UsageError("unexpected argument `\(names[1])`; name traces with --from") }
         if sources.isEmpty { throw UsageError("`\(verb)` needs traces: --from FILE-OR-DIRECTORY...") }
     }
@@ -243,6 +248,8 @@ struct Options {
           visualizer explain A.db B.db              the difference of two snapshots
           visualizer kubernetes SOURCE              what Kubernetes did in any etcd, from a snapshot, a data directory
                                                     or the URL of a member; --format html is a replay
+          visualizer storage SOURCE                 the log and the B+tree in a data directory or a snapshot of any
+                                                    etcd, and what takes the space
           visualizer demo SCENARIO [--seed N]       run a scenario in the simulator and draw it
           visualizer demo --list                    list the scenarios
           visualizer demo SCENARIO --list-events    list its messages and crashes

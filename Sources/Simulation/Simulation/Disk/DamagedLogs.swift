@@ -9,7 +9,7 @@
 //
 // The last sync is spared, because damage there looks like a torn write (WriteAheadLog/Recovery.swift).
 //
-// READ NEXT  SyncedState.swift
+// READ NEXT  ChosenDamage.swift
 
 package import Bytes
 package import Disk

@@ -1,0 +1,94 @@
+// LogMap.swift: the files of a log, its last records, and why they end.
+//
+// READ NEXT  TreeMap.swift
+
+package import Bytes
+import Diagrams
+package import Disk
+import EtcdAPI
+import Identifiers
+import Protobuf
+import RaftMessages
+import WriteAheadLog
+
+package struct LogMap {
+    package struct Record {
+        /// Its frame in the file.
+        package let range: Range<Int>
+        fileprivate let type: RecordType
+        fileprivate let data: ByteSlice
+    }
+
+    /// The files that were read, oldest first. Only the last one can be damaged, because reading ends there.
+    package private(set) var files: [(name: String, records: Int, bytes: Int)] = []
+    /// The valid records in the last `shownBytes` of the last of them.
+    package private(set) var records: [Record] = []
+    /// Why no record follows, in the words of the server.
+    package private(set) var ending = ""
+    /// Whether a start would remove a torn write there, and whether it would refuse.
+    package private(set) var isTorn = false
+    package private(set) var isDamaged = false
+
+    package static let sectorBytes = Frame.sectorBytes
+    private static let shownBytes = 4096
+
+    package init(_ directory: String, on disk: some Disk) {
+        var current: SegmentName?
+        var read: [Record] = []
+        do throws(LogError) {
+            let names = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
+            let end = try LogReader.walk(names, in: directory, on: disk) { file, record in
+                if file != current {
+                    files.append((file.description, 0, 0))
+                    (current, read) = (file, [])
+                }
+                files[files.count - 1].records += 1
+                files[files.count - 1].bytes = record.end
+                if read.count == 1024 { read.removeFirst(512) }
+                let data = ByteSlice(copying: record.data)
+                read.append(Record(range: record.offset..<record.end, type: record.type, data: data))
+            }
+            (ending, isTorn) = (end.row.meaning, end.row.verdict == .repair)
+        } catch {
+            (ending, isDamaged) = (error.description, true)
+            if case .damaged(_, let damage) = error, damage.file != files.last?.name {
+                files.append((damage.file, 0, 0))
+                read = []
+            }
+        }
+        let end = files.last?.bytes ?? 0
+        records = read.filter { $0.range.upperBound > end - Self.shownBytes }
+    }
+
+    /// The length that the frame at the beginning of these bytes claims, even if its checksum is wrong.
+    package static func frameBytes(of bytes: ByteView) -> Int? { FrameHead(bytes)?.frameBytes }
+}
+
+extension LogMap.Record {
+    package var isEntry: Bool { type == .entry }
+
+    /// What the record says, and what it is: `put x` and `entry 5`.
+    package var words: (title: String, kind: String) {
+        switch type {
+        case .crc: return ("", range.lowerBound == 0 ? "first checksum" : "sync mark")
+        case .metadata: return ("", "owner")
+        case .snapshot: return ((try? SnapshotRecord(decoding: data)).map { "at \($0.index)" } ?? "?", "snapshot")
+        case .state: return ((try? HardState(decoding: data)).map { "commit \($0.commit)" } ?? "?", "state")
+        default: return (try? Entry(decoding: data)).map { (Self.title(of: $0), "entry \($0.index)") } ?? ("?", "entry")
+        }
+    }
+
+    /// Values and passwords are left out.
+    private static func title(of entry: Entry) -> String {
+        if entry.type != .normal { return "members" }
+        if entry.data.isEmpty { return "empty" }
+        switch (try? InternalRaftRequest(decoding: entry.data))?.command {
+        case .put(let put): return "put \(Lettering.printable(put.key))"
+        case .deleteRange(let range): return "del \(Lettering.printable(range.key))"
+        case .compaction(let compaction): return "compact \(compaction.revision)"
+        case .txn: return "txn"
+        case .leaseGrant, .leaseRevoke: return "lease"
+        default: return "request"
+        }
+    }
+}

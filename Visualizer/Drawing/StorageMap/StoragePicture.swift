@@ -1,0 +1,239 @@
+// StoragePicture.swift: the map of a member's files, as text and as a picture.
+//
+// Both forms have the same parts: the end of the log, the two meta pages with the tree, what takes the space, and the keys.
+// A few keys are listed with their revisions, and more than that by prefix. Values never appear.
+//
+// This is the last file of the module.
+
+import Bytes
+package import Diagrams
+import GoText
+
+extension StorageMap {
+    private static let mostRows = 8
+
+    private func size(_ bytes: Int) -> String { GoText.size(Int64(bytes)) }
+    private func share(_ bytes: Int, of tree: TreeMap) -> Double {
+        min(1, Double(bytes) / Double(max(1, tree.fileBytes)))
+    }
+    private func percent(_ bytes: Int, of tree: TreeMap) -> String {
+        let number = Int(100 * share(bytes, of: tree) + 0.5)
+        return number == 0 && bytes > 0 ? "<1%" : "\(number)%"
+    }
+
+    private func headline(_ space: SpaceUse?) -> String {
+        if log?.isDamaged == true { return "The log is damaged" }
+        guard let tree, let space else { return "There is a log, but no database" }
+        guard tree.problems.isEmpty else { return "The database is damaged" }
+        return
+            "The database has \(size(tree.fileBytes)), and its current revisions take \(percent(space.parts[0].bytes, of: tree)) of that"
+    }
+
+    private func lines(of log: LogMap) -> [String] {
+        log.files.map { "\($0.name): \(Lettering.counted($0.records, "record")), \(size($0.bytes))" }
+    }
+
+    private func shape(ofMeta page: Int, in tree: TreeMap) -> TreeShape {
+        guard let meta = tree.metas[page] else {
+            return TreeShape(title: "meta page \(page)", detail: "damaged", isDamaged: true)
+        }
+        let isCurrent = page == tree.current
+        return TreeShape(
+            title: "meta page \(page)", detail: "transaction \(meta.transaction), \(isCurrent ? "current" : "older")",
+            children: isCurrent ? [TreeShape(meta.root, in: tree)] : [])
+    }
+
+    private func problems(of tree: TreeMap) -> [String] {
+        tree.problems.prefix(3) + (tree.problems.count > 3 ? ["`etcdutl db check` lists more problems."] : [])
+    }
+
+    /// A title, and rows of two columns.
+    private func keys(of tree: TreeMap, _ space: SpaceUse) -> (title: String, rows: [(String, String)]) {
+        var index: [ByteView: [StoredRow]] = [:]
+        for row in tree.rows where index.count <= Self.mostRows { index[row.key, default: []].append(row) }
+        guard index.count > Self.mostRows else {
+            let rows = index.sorted { $0.key < $1.key }.map { key, rows in
+                let last = rows.suffix(Self.mostRows).map { "\($0.revision)" + ($0.isTombstone ? " (tombstone)" : "") }
+                let earlier = rows.count > last.count ? ["\(rows.count - last.count) earlier ones"] : []
+                return (Lettering.printable(key, limit: 34), (earlier + last).joined(separator: ", "))
+            }
+            return ("The index, from keys to revisions", rows)
+        }
+        let rows = space.prefixes.prefix(Self.mostRows).map {
+            (
+                Lettering.printable($0.name, limit: 34),
+                "\(Lettering.counted($0.keys, "key")), \(size($0.currentBytes)) current, \(size($0.oldBytes)) old"
+            )
+        }
+        return (
+            rows.count < space.prefixes.count ? "The largest of \(space.prefixes.count) prefixes" : "The prefixes", rows
+        )
+    }
+
+    // MARK: Text
+
+    package func text(width: Int) -> TextPage {
+        let space = tree.map { SpaceUse($0) }
+        var page = TextPage(headline(space), Lettering.printable(name), width: width)
+        if let log { write(log, to: &page) }
+        guard let tree, let space else { return page }
+        page.paragraph("The database, in pages of \(tree.pageSize) bytes", .bold)
+        for meta in 0...1 { write(shape(ofMeta: meta, in: tree), depth: 1, to: &page) }
+        for problem in problems(of: tree) { page.paragraph(problem, .failure, indent: 2, start: "  ") }
+        page.line()
+        page.paragraph("What takes the space", .bold)
+        for (name, bytes) in space.parts where bytes > 0 {
+            let bar = String(
+                repeating: "█", count: Int(share(bytes, of: tree) * Double(max(0, min(40, width - 54))) + 0.5))
+            let numbers = TextPage.fitted(size(bytes), 8) + TextPage.fitted(percent(bytes, of: tree), 5)
+            page.line([TextSpan("  " + TextPage.fitted(name, min(37, width - 15)) + numbers), TextSpan(bar, .entry)])
+        }
+        let (title, rows) = keys(of: tree, space)
+        if !rows.isEmpty { page.line() }
+        if !rows.isEmpty { page.paragraph(title, .bold) }
+        let column = min(width / 2, 4 + (rows.map { TextPage.columns($0.0) }.max() ?? 0))
+        for (key, text) in rows {
+            page.paragraph(text, indent: column, start: TextPage.fitted("  " + key, column - 1) + " ")
+        }
+        return page
+    }
+
+    private func write(_ log: LogMap, to page: inout TextPage) {
+        page.paragraph("The log, and its last records", .bold)
+        for line in lines(of: log) { page.paragraph(line, indent: 2, start: "  ") }
+        for record in log.records.suffix(Self.mostRows) {
+            let start = record.range.lowerBound
+            let place = TextPage.fitted("    sector \(start / LogMap.sectorBytes), byte \(start)", 34)
+            page.line([
+                TextSpan(place, .quiet),
+                TextSpan(TextPage.fitted("\(record.words.kind)  \(record.words.title)", page.width - 34)),
+            ])
+        }
+        page.paragraph(log.ending, log.isDamaged || log.isTorn ? .failure : .quiet, indent: 2, start: "  ")
+        page.line()
+    }
+
+    private func write(_ shape: TreeShape, depth: Int, to page: inout TextPage) {
+        let start = String(repeating: "  ", count: min(depth, 8)) + (depth > 1 ? "└ " : "")
+        page.paragraph(
+            "\(shape.title) (\(shape.detail))", shape.isDamaged ? .failure : .plain, indent: start.count, start: start)
+        for child in shape.children { write(child, depth: depth + 1, to: &page) }
+    }
+
+    // MARK: The picture
+
+    package var picture: Canvas {
+        let space = tree.map { SpaceUse($0) }
+        let title = headline(space)
+        var sheet = StorageSheet(
+            canvas: Canvas(title: title, subtitle: Lettering.printable(name), about: text(width: 200).plain))
+        if let log {
+            sheet.heading("The log, and its last sectors")
+            for line in lines(of: log) { sheet.write(line) }
+            sheet.draw(log.records)
+            sheet.write(log.ending, isFailure: log.isDamaged || log.isTorn)
+        }
+        guard let tree, let space else { return sheet.canvas }
+        sheet.heading("The database, in pages of \(tree.pageSize) bytes")
+        sheet.draw(metas: (0...1).map { shape(ofMeta: $0, in: tree) })
+        for problem in problems(of: tree) { sheet.write(problem, isFailure: true) }
+        sheet.heading("What takes the space")
+        for (number, (name, bytes)) in space.parts.enumerated() where bytes > 0 {
+            sheet.row(
+                name, "\(size(bytes)), \(percent(bytes, of: tree))", share: share(bytes, of: tree),
+                isCurrent: number == 0)
+        }
+        let (heading, rows) = keys(of: tree, space)
+        if !rows.isEmpty { sheet.heading(heading) }
+        for (key, text) in rows { sheet.row(key, text) }
+        return sheet.canvas
+    }
+}
+
+/// A canvas that is filled from the top.
+private struct StorageSheet {
+    var canvas: Canvas
+    var y = Canvas.top - 10
+
+    static let (width, column) = (760.0, 210.0)
+    static let used = BoxLook.rounded(fill: Palette.ground(ofTerm: 2), line: Palette.line(ofTerm: 2))
+
+    mutating func heading(_ text: String) {
+        canvas.text(Words(text, size: 12, isBold: true), at: Point(0, y + 24))
+        y += 46
+    }
+
+    mutating func write(_ text: String, isFailure: Bool = false) {
+        for line in Lettering.wrapped(text, width: Self.width, size: 10) {
+            canvas.text(Words(line, size: 10, color: isFailure ? Palette.failureInk : Palette.quiet), at: Point(0, y))
+            y += 15
+        }
+    }
+
+    mutating func row(_ name: String, _ text: String, share: Double = 0, isCurrent: Bool = false) {
+        let length = share * (Self.width - Self.column - 90)
+        let look = BoxLook.square(fill: isCurrent ? Palette.line(ofTerm: 2) : Palette.rule, line: nil)
+        canvas.text(Words(Lettering.fitted(name, width: Self.column - 10, size: 10), size: 10), at: Point(0, y))
+        if share > 0 { canvas.box(at: Point(Self.column + length / 2, y), width: length, height: 12, look) }
+        canvas.text(
+            Words(text, size: 10, color: Palette.quiet), at: Point(Self.column + length + (share > 0 ? 6 : 0), y))
+        y += 18
+    }
+
+    /// Each row is a sector, and each record is as wide as its bytes.
+    mutating func draw(_ records: [LogMap.Record]) {
+        guard let end = records.last?.range.upperBound else { return }
+        let (bytes, last) = (LogMap.sectorBytes, (end - 1) / LogMap.sectorBytes)
+        let scale = (Self.width - 80) / Double(bytes)
+        for sector in max(0, last - 2)...last {
+            let (whole, middle) = (sector * bytes..<(sector + 1) * bytes, y + 14)
+            canvas.text(Words("sector \(sector)", size: 10, color: Palette.quiet), at: Point(0, middle))
+            for record in records where record.range.overlaps(whole) {
+                let (part, (title, kind)) = (record.range.clamped(to: whole), record.words)
+                let width = Double(part.count) * scale
+                let label = [kind, title].map { Lettering.fitted($0, width: width - 6, size: 9) }.joined(
+                    separator: "\n")
+                canvas.box(
+                    at: Point(80 + Double(part.lowerBound - whole.lowerBound) * scale + width / 2, middle),
+                    width: width - 2,
+                    height: 30, record.isEntry ? Self.used : Palette.head,
+                    words: record.isEntry && width > 40 ? Words(label) : nil, tooltip: "\(kind) \(title)")
+            }
+            y += 35
+        }
+        y += 8
+    }
+
+    mutating func draw(metas: [TreeShape]) {
+        let step = min(160, Self.width / Double(metas.map(\.leaves).max() ?? 1))
+        var bottom = y
+        for (page, meta) in metas.enumerated() {
+            let middle = Point(Self.width / 2 + (page == 0 ? -85 : 85), y + 12)
+            bottom = max(bottom, draw(meta, at: middle, childrenAround: Self.width / 2, step: step, width: 160))
+        }
+        y = bottom + 36
+    }
+
+    /// Returns the y of the lowest box.
+    private mutating func draw(
+        _ shape: TreeShape, at middle: Point, childrenAround x: Double, step: Double, width: Double
+    ) -> Double {
+        let look = shape.isDamaged ? Palette.harm : shape.detail.hasSuffix("older") ? Palette.head : Self.used
+        let lines =
+            [shape.title]
+            + (width < 150 ? shape.detail.split(separator: ",").map { String($0.drop { $0 == " " }) } : [shape.detail])
+        canvas.box(at: middle, width: width - 6, height: 40, look, words: Words(lines.joined(separator: "\n")))
+        var (left, bottom) = (x - step * Double(shape.leaves) / 2, middle.y)
+        for child in shape.children {
+            let room = step * Double(child.leaves)
+            let below = Point(left + room / 2, middle.y + 66)
+            let (from, to) = (
+                canvas.pin(at: Point(middle.x, middle.y + 20)), canvas.pin(at: Point(below.x, below.y - 20))
+            )
+            canvas.arrow(from: from, to: to, ArrowLook(color: Palette.line(ofTerm: 2), width: 1, head: .none))
+            bottom = max(bottom, draw(child, at: below, childrenAround: below.x, step: step, width: min(160, room)))
+            left += room
+        }
+        return bottom
+    }
+}

@@ -1,0 +1,62 @@
+// TreeShape.swift: the boxes of a picture of the tree.
+//
+// A node with few children gets a box for each. With more, each level below it becomes one box, so the number of boxes
+// stays small for a file of any size.
+//
+// READ NEXT  StoragePicture.swift
+
+import Diagrams
+
+struct TreeShape {
+    var title: String
+    var detail: String
+    var isDamaged = false
+    var children: [TreeShape] = []
+
+    /// The width of the picture, in boxes.
+    var leaves: Int { max(1, children.reduce(0) { $0 + $1.leaves }) }
+
+    private static let mostLeaves = 8
+}
+
+extension TreeShape {
+    /// The tree below a page. It has boxes for at most `room` leaves.
+    init(_ page: Int, bucket: String? = nil, in tree: TreeMap, room: Int = mostLeaves, above: [Int] = []) {
+        let name = "page \(page)" + (bucket.map { ": \($0)" } ?? "")
+        guard let node = tree.nodes[page], !above.contains(page), above.count < 32 else {
+            self.init(title: name, detail: "cannot be read", isDamaged: true)
+            return
+        }
+        self.init(title: name, detail: Self.detail(of: [node], in: tree))
+        // The bucket `key` gets the room that the other buckets leave.
+        let (count, isRoot) = (node.children.count, node.kind == .buckets && above.isEmpty)
+        guard count > (isRoot ? 16 : room) else {
+            children = node.children.map { child in
+                let share = !isRoot ? room / count : child.bucket == "key" ? max(1, room - count + 1) : 1
+                return TreeShape(child.page, bucket: child.bucket, in: tree, room: share, above: above + [page])
+            }
+            return
+        }
+        var (levels, pages, seen) = ([TreeShape](), node.children.map(\.page), Set(above + [page]))
+        while !pages.isEmpty, levels.count < 32 {
+            let nodes = pages.compactMap { seen.insert($0).inserted ? tree.nodes[$0] : nil }
+            let title = Lettering.counted(nodes.reduce(0) { $0 + $1.pages }, "page")
+            let lost = nodes.count < pages.count ? ", and \(pages.count - nodes.count) unreadable" : ""
+            levels.append(
+                TreeShape(title: title + lost, detail: Self.detail(of: nodes, in: tree), isDamaged: !lost.isEmpty))
+            pages = nodes.flatMap { $0.children.map(\.page) }
+        }
+        for var level in levels.reversed() {
+            level.children = children
+            children = [level]
+        }
+    }
+
+    private static func detail(of nodes: [PageContent], in tree: TreeMap) -> String {
+        guard let kind = nodes.first?.kind else { return "" }
+        let count = nodes.reduce(0) { $0 + $1.elements }
+        let full = 100 * nodes.reduce(0) { $0 + $1.usedBytes } / nodes.reduce(0) { $0 + $1.pages * tree.pageSize }
+        let noun = kind == .buckets ? "bucket" : kind == .leaf ? "value" : "reference"
+        return "\(Lettering.counted(count, noun)), \(full)% full"
+    }
+}

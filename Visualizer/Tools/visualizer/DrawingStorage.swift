@@ -1,0 +1,45 @@
+// DrawingStorage.swift: the command `storage`.
+//
+//     a data directory or a snapshot --> StorageMap --> text or picture
+//
+// It changes no file. Like `etcdutl`, it refuses the database of a running server, whose pages change during the walk.
+
+import Bytes
+import Disk
+import Files
+import StorageMap
+
+extension Visualizer {
+    static func drawStorage(_ options: Options) throws(Failure) {
+        let (disk, source) = (FileSystem(), options.sources[0])
+        func exists(_ path: String) -> FileStatus? { (try? disk.status(of: path)) ?? nil }
+        guard let status = exists(source) else { throw Failure(reason: "\(source): no such file or directory") }
+        let logPath = joinPath(source, "member/wal")
+        let databasePath = status.isDirectory ? joinPath(source, "member/snap/db") : source
+        let mapping =
+            try exists(databasePath).map { status throws(Failure) in try map(databasePath, size: status.size) } ?? nil
+        let log = exists(logPath).map { _ in LogMap(logPath, on: disk) }
+        guard log != nil || mapping != nil else {
+            throw Failure(
+                reason: "\(source) is neither a snapshot nor a data directory with member/wal or member/snap/db")
+        }
+        defer { withExtendedLifetime(mapping) {} }
+        let map = StorageMap(source, log: log, database: mapping.map { $0[0..<$0.count] })
+        var output = ByteBuffer()
+        switch options.format ?? .txt {
+        case .txt: output.append(printed(map.text(width: textWidth(options)), options))
+        case let format: output = try encoded(map.picture, as: format)
+        }
+        try write(output.view, options)
+    }
+
+    /// Nil for an empty file.
+    private static func map(_ path: String, size: Int) throws(Failure) -> MappedFile? {
+        do throws(DiskError) {
+            let file = try FileSystem().open(path, .reading)
+            if try file.tryLock(.shared) { return size == 0 ? nil : try file.map(reserving: size) }
+        } catch { throw Failure(reason: error.description) }
+        throw Failure(
+            reason: "\(path) is in use by a running server. Stop it, or draw the file of `etcdctl snapshot save FILE`")
+    }
+}
