@@ -34,6 +34,7 @@ export class Menu {
       disk ? ["Repair its disk", `mend-disk ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
       runs && disk !== "disk hangs" && ["Let its disk hang", `hang-disk ${name}`],
       runs && ["Write here", `${nextWrite} --endpoints=${name}`], runs && ["Read here", `get x --endpoints=${name}`],
+      ["Open its disk", `disk ${name}`],
       run.setup.style !== "manual" && others.length > 0 && ["Remove from the cluster", `remove ${name}`],
     ].filter(Boolean);
   }

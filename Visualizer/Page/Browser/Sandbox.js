@@ -91,8 +91,9 @@ export class Sandbox {
     this.load(true);
   }
 
-  choose({ member, link: ends, flight }, node) {
+  choose({ member, link: ends, flight, command, time }, node) {
     if (!this.film) return;
+    if (command || time) return command ? this.act(command) : this.seek(time);
     if (member) this.menu.open(member, node);
     else if (ends) this.act(`${this.player.ring.isCut(...ends) ? "mend" : "cut"} ${ends.join(" ")}`);
     else if (!flight.isLost) this.act(`drop ${flight.from} ${flight.to} ${flight.end}`);

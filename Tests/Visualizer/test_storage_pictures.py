@@ -1,0 +1,96 @@
+"""test_storage_pictures.py: `visualizer storage` on the files that etcd has written: small, large and damaged ones."""
+import pathlib
+import random
+import re
+import shutil
+import subprocess
+import tempfile
+import xml.dom.minidom
+
+import pytest
+
+from harness.api import METHODS, pb
+from harness.servers import ETCDCTL, Server, program, work_directory
+
+pytestmark = pytest.mark.etcd
+
+
+def storage(source, *options, code=0):
+    done = subprocess.run([program("visualizer"), "storage", str(source), "--width=200", *options], capture_output=True, text=True, timeout=120)
+    assert done.returncode == code, done.stderr
+    return done.stdout + done.stderr
+
+
+def picture(source):
+    svg = xml.dom.minidom.parseString(storage(source, "--format=svg"))
+    return "\n".join(node.firstChild.data for node in svg.getElementsByTagName("text"))
+
+
+def etcdctl(server, *words):
+    subprocess.run([ETCDCTL, f"--endpoints={server.address}", "--command-timeout=60s", *words], check=True, capture_output=True)
+
+
+def fill(server, prefix, count, size):
+    with server.direct_channel() as channel:
+        for start in range(0, count, 100):
+            puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"%s%d" % (prefix, number), value=b"s" * size)) for number in range(start, start + 100)]
+            channel.unary_unary(METHODS["Txn"].path)(pb.TxnRequest(success=puts).SerializeToString(), timeout=60)
+
+
+@pytest.fixture(scope="module")
+def small():
+    server = Server("real").start()
+    for words in ["put a secret", "put b " + 3000 * "s", "put a 2", "del b", *(f"put c {3000 * 's'}" for _ in range(5))]:
+        etcdctl(server, *words.split())
+    assert "in use by a running server" in storage(server.directory, code=1)
+    server.stop()
+    return server.directory
+
+
+def test_a_small_directory_shows_records_pages_and_the_index_but_no_value(small):
+    text = storage(small)
+    dump = subprocess.check_output([program("etcdutl"), "wal", "dump", small], text=True)
+    assert re.search(r"(\d+) records", text)[1] == re.search(r"(\d+) records", dump)[1]
+    last_entry = re.findall(r"entry (\d+)@", dump)[-1]
+    assert f"entry {last_entry}  put c" in text, text
+    assert re.search(r"a +2, 4\n +b +3, 5 \(tombstone\)\n", text), text
+    older, current = (int(re.search(rf"transaction (\d+), {word}", text)[1]) for word in ("older", "current"))
+    assert current == older + 1 and "secret" not in text + storage(small, "--format=dot")
+    assert all(f"page {page}" in picture(small) for page in re.findall(r"└ page (\d+)", text)[-2:]), text
+
+
+def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space():
+    server, snapshot = Server("real").start(), f"{work_directory()}/large.db"
+    fill(server, b"/gone/key/", 2000, 1000)
+    etcdctl(server, "del", "--prefix", "/gone/")
+    for prefix, count in [(b"/registry/pods/default/", 500), (b"/registry/pods/default/", 500), (b"/registry/events/", 100)]:
+        fill(server, prefix, count, 1000)
+    etcdctl(server, "compact", "--physical", "23")
+    etcdctl(server, "snapshot", "save", snapshot)
+    text, table = storage(snapshot), subprocess.check_output([program("etcdutl"), "db", "pages", snapshot], text=True)
+    assert len(text.splitlines()) < 30 and "The log" not in text and re.search(r"└ \d+ pages \(1100 values", text), text
+    assert re.search(r"/registry/pods/ +500 keys, 5\d\d kB current, 5\d\d kB old\n +/registry/events/ +100 keys, 1\d\d kB current, 0 B old", text), text
+    assert re.search(r"free pages +(\S+ .B)", text)[1] == re.search(r"free\W+\d+\W+(\S+ .B)", table)[1], text + table
+    assert abs(sum(map(int, re.findall(r"B +(\d+)%", text))) - 100) <= 3, text
+    assert "/registry/pods/" in picture(snapshot)
+
+
+def test_damage_is_named_and_never_stops_the_picture(small):
+    directory = pathlib.Path(shutil.copytree(small, tempfile.mkdtemp(dir=work_directory()), dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.tmp")))
+    [log], database = directory.glob("member/wal/*.wal"), directory / "member/snap/db"
+    log.write_bytes(log.read_bytes()[:65536].replace(b"secret", b"secres"))
+    text, intact = storage(directory), database.read_bytes()
+    assert text.startswith("The log is damaged") and "(changed-bytes)" in text and "current revisions" in text, text
+    pages = [int(page) for page in re.findall(r"└ page (\d+)", text)]
+    for page, words in [(0, "meta page 0 (damaged)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:
+        database.write_bytes(intact[:4096 * page] + bytes(512) + intact[4096 * page + 512:])
+        assert words in storage(database), storage(database)
+    assert "cannot be read" in picture(directory)
+    generator = random.Random(1)
+    for _ in range(30):
+        damaged = bytearray(intact[:generator.choice([len(intact)] * 4 + [generator.randrange(1, len(intact))])])
+        for _ in range(4):
+            damaged[(4096 * generator.choice([0, 1, *pages]) + generator.randrange(64)) % len(damaged)] = generator.choice([0, 1, 255, *pages])
+        database.write_bytes(damaged)
+        storage(database, "--format=dot")
+    assert "neither a snapshot nor a data directory" in storage(directory / "member", code=1)

@@ -1,0 +1,42 @@
+// DiskFilm.js: a film whose scenes also have the open disk, from the stills of DiskFilm.swift.
+//
+// READ NEXT  DiskView.js
+
+import { countBefore } from "Chapter.js";
+import { Film } from "Film.js";
+
+/** The steps of a commit are 60 ms apart. Shortly before a change, one second shows this many milliseconds. */
+const writingRate = 75;
+
+export class FilmWithDisk extends Film {
+  pieces = new Map(this.sandbox.pieces.map((piece) => [piece.id, piece]));
+
+  stillAt(time) { return countBefore(this.sandbox.stills, (still) => still.time > time) - 1; }
+
+  scene(time) {
+    const [scene, number] = [super.scene(time), this.stillAt(time)];
+    const [before, still, next] = [-1, 0, 1].map((offset) => this.sandbox.stills[number + offset]);
+    if (!still?.disk.member) return scene;
+    still.shown ??= { ...this.resolve(still.disk), before: before?.disk.member && before.time, next: next?.time };
+    return { ...scene, disk: still.shown };
+  }
+
+  advance(time, seconds, hurry = 1) {
+    const [usual, next] = [super.advance(time, seconds, hurry), this.sandbox.stills[this.stillAt(time) + 1]];
+    return next?.disk.member && next.time - time < writingRate ? Math.min(usual, time + writingRate * hurry * seconds) : usual;
+  }
+
+  /** Replaces the numbers of pieces by the pieces, each with its role, and collects the revisions of each key. */
+  resolve(disk) {
+    const piece = (id) => ({ ...this.pieces.get(id), isSynced: !disk.unsynced.includes(id) });
+    const roleOf = ({ id, type, page, transaction }) => {
+      if (type === "meta") return transaction === undefined ? "damaged" : page === disk.meta ? "current" : "older";
+      return ["current", "new", "replaced"].find((role) => disk[role]?.includes(id)) ?? "free";
+    };
+    const pages = (disk.pages ?? []).map(piece).map((page) => ({ ...page, role: roleOf(page) }));
+    const rows = pages.filter(({ role }) => role === "current").flatMap((page) => page.rows).sort((one, other) => one.revision - other.revision);
+    const keys = [...new Set(rows.map(({ key }) => key))].sort();
+    const index = new Map(keys.map((key) => [key, rows.filter((row) => row.key === key)]));
+    return { ...disk, records: (disk.records ?? []).map(piece), pages, index };
+  }
+}

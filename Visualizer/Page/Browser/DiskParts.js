@@ -1,0 +1,124 @@
+// DiskParts.js: the parts of the open disk: the log, the database, the index, and the bytes of a piece.
+//
+// Blue is on the disk for certain. Amber with a dashed edge is written but not synced, and amber with a solid edge is a
+// synced page to which no meta page leads yet. Grey is no longer needed, and red is damaged.
+//
+// `marks` gives each picture of a piece its classes and its click (DiskView.js).
+//
+// READ NEXT  DiskClaims.js
+
+import { counted, element, shape } from "Elements.js";
+
+export const sectorBytes = 512;
+
+export function nameOf(piece) {
+  if ("page" in piece) return `page ${piece.page}`;
+  return piece.type === "entry" ? piece.title : piece.kind ? `${piece.kind} ${piece.title}`.trim() : piece.type;
+}
+
+function part(name, title, about, ...content) {
+  return element("section", { class: `disk-${name}` }, element("h2", {}, title, " ", element("span", {}, about)), content);
+}
+
+const percent = (number) => `${(100 * number).toFixed(2)}%`;
+const range = (start, end) => Array.from({ length: Math.max(0, end - start) }, (_, number) => start + number);
+
+/** Each row is a sector, and each record is as wide as its bytes. The rows before the last `count` can be reached by scrolling. */
+export function logPart({ log, records }, marks, count, opened) {
+  if (records.length === 0) return part("log", "The log", log ? "cannot be read" : "does not exist");
+  const end = Math.ceil(records.at(-1).end / sectorBytes);
+  const rows = range(Math.min(Math.ceil(records[0].start / sectorBytes), end - 1), end).map((sector) => {
+    const [first, last] = [sector * sectorBytes, (sector + 1) * sectorBytes];
+    const boxes = records.filter(({ start, end }) => start < last && end > first).map((record) => {
+      const [from, to] = [Math.max(first, record.start), Math.min(last, record.end)];
+      const isZero = to - from > 8 && !/[^0]/.test(record.hex.slice(2 * (from - record.start), 2 * (to - record.start)));
+      const words = isZero ? ["only zeros", ""] : record.kind ? [record.title, record.kind] : [record.type === "unread" ? "not read" : record.type, ""];
+      return element("button", {
+        ...marks(record, `record${isZero ? " is-zero" : ""}${from > record.start ? " goes-on" : ""}${to < record.end ? " is-cut-off" : ""}`),
+        style: `left: ${percent((from - first) / sectorBytes)}; width: ${percent((to - from) / sectorBytes)}`,
+      }, element("b", {}, words[0]), element("small", {}, words[1]));
+    });
+    return element("div", { class: "sector" }, element("small", {}, element("span", {}, "sector "), sector), element("div", {}, boxes));
+  });
+  const legend = element("span", { class: "legend" }, element("i", { class: "piece is-entry" }), "synced", element("i", { class: "piece is-unsynced" }), "not synced");
+  const sectors = element("div", { class: "sectors", style: `--rows: ${count}` }, rows.reverse());
+  const shown = opened && !("page" in opened) ? opened : records.find(({ type }) => type === "damaged");
+  if (shown) requestAnimationFrame(() => sectors.querySelector(`[data-name$=" ${shown.start}"]`)?.scrollIntoView({ block: "nearest" }));
+  return part("log", "The log", [element("span", { class: "file" }, "member/wal"), legend], sectors);
+}
+
+/** The tree, and below it the same pages in the order of the file. */
+export function databasePart(disk, marks) {
+  const { pages, problem } = disk;
+  if (pages.length === 0) return part("database", "The database", "does not exist");
+  const pageBytes = pages[0].end;
+  const strip = pages.map((page) => element("button", { ...marks(page, "slot"), style: `flex-grow: ${(page.end - page.start) / pageBytes}` }, pages.length <= 32 && page.page));
+  const size = element("b", { class: "size" }, `${pages.at(-1).end / 1024} KiB`);
+  return part("database", "The database", element("span", { class: "file" }, "member/snap/db"), tree(disk, marks),
+    problem && !disk.failure && element("p", { class: "disk-said is-error" }, problem), element("div", { class: "strip" }, element("small", {}, "the file"), element("div", {}, strip), size));
+}
+
+function tree(disk, marks) {
+  const shown = new Map(disk.pages.filter(({ role }) => role !== "free").map((page) => [page.page, page]));
+  // The older meta page may name a page that has been used again.
+  const below = (page) => page.children.map((number) => shown.get(number))
+    .filter((child) => child && child.type !== "meta" && (page.role !== "older" || child.role === "replaced") && child !== page);
+  const levels = [disk.pages.slice(0, 2)];
+  const newRoots = [...shown.values()].filter((page) => page.role === "new" && ![...shown.values()].some((other) => other.role === "new" && below(other).includes(page)));
+  const placed = new Set();
+  for (let level = [...levels[0].flatMap(below), ...newRoots]; ; level = level.flatMap(below)) {
+    level = [...new Set(level)].filter((page) => !placed.has(page));
+    if (level.length === 0) break;
+    level.forEach((page) => placed.add(page));
+    levels.push(level.sort((one, other) => order(one, disk) - order(other, disk)));
+  }
+  const places = new Map(levels.flatMap((level, depth) => level.map((page, number) => {
+    const width = Math.min(0.24, 1 / level.length);
+    return [page, { x: 0.5 + (number + 0.5 - level.length / 2) * width, y: depth / Math.max(2, levels.length - 1), width }];
+  })));
+  const lines = [...places].flatMap(([page, from]) => below(page).filter((child) => places.has(child)).map((child) => {
+    const [x1, y1, x2, y2] = [from.x, from.y, places.get(child).x, places.get(child).y].map((number) => (100 * number).toFixed(1));
+    const middle = (Number(y1) + Number(y2)) / 2;
+    return shape("path", { class: `is-${page.role} ${page.isSynced ? "" : "is-unsynced"}`, d: `M${x1} ${y1}C${x1} ${middle} ${x2} ${middle} ${x2} ${y2}` });
+  }));
+  const nodes = [...places].map(([page, { x, y, width }]) =>
+    element("button", { ...marks(page, "node"), style: `left: ${percent(x)}; top: ${percent(y)}; width: calc(${percent(width)} - .5em)` }, nodeWords(page, disk)));
+  return element("div", { class: "tree" }, element("div", {}, shape("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines), nodes));
+}
+
+/** Leaves are in the order of their revisions. Of two copies, each is on the side of the meta page that it belongs to. */
+function order({ role, rows, type }, { meta }) {
+  return (type === "leaf" ? 2 * (rows[0]?.revision ?? 1e9) + (role === "replaced" ? -0.5 : role === "new" ? 0.5 : 0) : role === "current" ? meta : 1 - meta);
+}
+
+function nodeWords({ type, page, role, transaction, rows }, { index }) {
+  if (type === "meta") return [element("small", {}, `meta page ${page}`), element("b", {}, role === "damaged" ? "damaged" : `commit ${transaction}`)];
+  const words = [element("small", {}, element("span", {}, `${type === "buckets" ? "root" : type} · `), `page ${page}`)];
+  if (rows.length === 0) return words;
+  const chips = rows.slice(-5).map((row) => chip(row, index, row.key));
+  return [words, element("span", { class: "rows" }, rows.length > 5 && element("i", { class: "more" }, `+${rows.length - 5}`), chips)];
+}
+
+function chip({ key, revision, isTombstone }, index, words) {
+  const isOld = index.get(key)?.at(-1).revision > revision;
+  return element("i", { class: `chip ${isTombstone ? "is-tombstone" : isOld ? "is-old" : ""}`, title: `${key}, revision ${revision}` }, words, isTombstone && "†");
+}
+
+export function indexPart({ index }) {
+  const rows = [...index].map(([key, versions]) => element("div", {}, element("code", {}, key), element("span", { class: "rows" }, versions.map((row) => chip(row, index, row.revision)))));
+  return part("index", "The index", "keys and their revisions in the file", element("div", { class: "keys", tabindex: 0 }, rows.length > 0 ? rows : element("small", {}, "no keys")));
+}
+
+/** Each field with its first bytes. `pick` returns the listener that chooses a byte of the file. */
+export function bytesPart(piece, chosen, pick, buttons) {
+  const fields = piece.fields.length > 0 ? piece.fields : [{ range: [0, piece.end - piece.start], name: piece.hex ? "bytes" : "only zeros", value: "" }];
+  const tiles = fields.map(({ range: [from, to], name, value }, number) => {
+    const bytes = range(from, to - from > 18 ? from + 8 : to).map((place) => element("i", {
+      class: piece.start + place === chosen ? "is-chosen" : "", onclick: (event) => (event.stopPropagation(), pick(piece.start + place)()),
+    }, piece.hex.slice(2 * place, 2 * place + 2) || "00"));
+    return element("button", { class: "field", "data-name": `field ${number}`, "data-field": name, onclick: pick(piece.start + from + bytes.length - 1) },
+      element("code", {}, bytes, to - from > 18 && "…"), element("span", {}, element("small", {}, name), " ", element("b", {}, value)));
+  });
+  const about = `${counted(piece.end - piece.start, "byte")} from byte ${piece.start}`;
+  return part("bytes", nameOf(piece), about, element("div", { class: "fields" }, tiles), buttons);
+}

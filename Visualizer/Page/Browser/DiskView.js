@@ -1,0 +1,124 @@
+// DiskView.js: the open disk of a member, which covers the ring.
+//
+//     the member, the client's last request, and in the sandbox the buttons
+//     the log            DiskParts.js
+//     the database       DiskParts.js         the index, or the bytes of one record or page
+//     what the member has said about its files
+//
+// A story chooses the `parts` in its `look`, and `opens` a piece by its name, such as "put x" or "page 0".
+//
+// READ NEXT  DiskParts.js
+
+import { bytesPart, databasePart, indexPart, logPart, nameOf, sectorBytes } from "DiskParts.js";
+import { element, fill } from "Elements.js";
+import { Ring } from "Ring.js";
+import { shortened } from "RingMember.js";
+
+export class RingWithDisk extends Ring {
+  constructor(root) {
+    super(root);
+    this.disk = new DiskView(this, root);
+    this.svg.addEventListener("click", ({ target }) => {
+      if (target.closest(".disk")) this.choose?.({ command: `disk ${target.closest(".member").dataset.name}` });
+    });
+  }
+
+  draw(scene) {
+    super.draw(scene);
+    this.svg.style.display = scene.disk ? "none" : "";
+    this.disk.draw(scene);
+  }
+}
+
+class DiskView {
+  /** The piece that the reader has opened, by its file and its first byte; null if the reader has closed it. */
+  opened = undefined;
+  /** The byte that the reader has chosen in it. */
+  byte = null;
+  /** The pieces that were drawn last. Any other one lights up. */
+  known = null;
+
+  constructor(ring, root) {
+    [this.head, this.body] = [element("div", { class: "disk-head" }), element("div", { class: "disk-body" })];
+    this.node = element("section", { id: "disk", hidden: "" }, this.head, this.body);
+    this.ring = ring;
+    root.append(this.node);
+  }
+
+  draw(scene) {
+    const { disk } = (this.scene = scene);
+    const { look, choose } = this.ring;
+    this.node.hidden = !disk;
+    if (!disk || look !== this.look) [this.opened, this.byte, this.look] = [undefined, null, look];
+    if (!disk) return void ([this.known, this.state] = [null, null]);
+    // The piece that a story opens may be written only during its step.
+    if (this.opened === undefined) this.open([...disk.records, ...disk.pages].findLast((piece) => nameOf(piece) === look.opens));
+    this.drawHead(scene, Boolean(choose));
+    const state = JSON.stringify([disk.member, disk.records.map(({ id }) => id), disk.pages.map(({ id, role }) => id + role), disk.unsynced,
+      disk.failure, disk.repair, this.opened, this.byte, look]);
+    if (state !== this.state) this.drawBody(disk, look.parts ?? ["log", "database", "index"]);
+    this.state = state;
+  }
+
+  open(piece) { [this.opened, this.byte] = [piece && placeOf(piece), null]; }
+
+  button(words, name, wish) {
+    return element("button", { "data-name": name, ...(wish ? { onclick: () => this.ring.choose(wish) } : { disabled: "" }) }, words);
+  }
+
+  drawHead({ disk, members, calls }, canAct) {
+    const name = disk.member;
+    const role = members.find((member) => member.name === name)?.role ?? "down";
+    const call = calls.at(-1);
+    const output = call?.outputs.at(-1);
+    const state = JSON.stringify([name, role, call, canAct, disk.before, disk.next]);
+    if (this.head.state === state) return;
+    this.head.state = state;
+    const result = !output ? "waiting…" : output.text.includes("deadline exceeded") ? "no answer" : output.text.replace(/^Error: (\w+: )*/, "").replace("\n", "=");
+    this.node.ariaLabel = `The disk of ${name}`;
+    fill(this.head,
+      element("b", { class: `is-${role}` }, `${name} `, element("span", {}, role === "down" ? "is down" : role === "paused" ? "is paused" : "runs")),
+      element("span", { class: "disk-call" }, call && [`› ${shortened(call.text, 24)} `,
+        element("b", { class: !output ? "is-open" : output.isError ? "is-error" : "" }, shortened(result || "no such key", output?.isError ? 40 : 22))]),
+      canAct && element("span", { class: "chips" },
+        this.button("‹ Earlier", "earlier", disk.before && { time: disk.before }), this.button("Next change ›", "later", disk.next && { time: disk.next }),
+        role === "down" ? this.button("Start", "power", { command: `start ${name}` }) : this.button("Cut the power", "power", { command: `power-cut ${name}` }),
+        this.button("Wipe", "wipe", { command: `wipe ${name}` }), this.button("Close", "close", { command: "disk close" })));
+  }
+
+  drawBody(disk, parts) {
+    const all = [...disk.records, ...disk.pages];
+    const opened = all.find((piece) => placeOf(piece) === this.opened);
+    const known = this.known ?? new Set(all.map(({ id }) => id));
+    this.known = new Set(all.map(({ id }) => id));
+    const change = (action) => () => {
+      action();
+      this.draw(this.scene);
+    };
+    /** The attributes that all pictures of a piece share. */
+    const marks = (piece, classes) => ({
+      class: `piece is-${piece.type} is-${piece.role ?? "written"} ${piece.isSynced ? "" : "is-unsynced"} ${known.has(piece.id) ? "" : "is-lit"} ${classes}`,
+      "data-name": `${classes} ${nameOf(piece)} ${piece.start}`, "aria-pressed": piece === opened,
+      "aria-label": [nameOf(piece), piece.role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "), title: nameOf(piece),
+      onclick: change(() => (piece === opened ? (this.opened = null) : this.open(piece))),
+    });
+    const said = disk.failure || disk.repair;
+    const pick = (byte) => change(() => { this.byte = byte; });
+    this.body.className = `disk-body ${parts.map((part) => `has-${part}`).join(" ")} ${opened ? "has-bytes" : ""}`;
+    fill(this.body,
+      parts.includes("log") && logPart(disk, marks, parts.includes("database") ? 2 : 5, opened),
+      parts.includes("database") && databasePart(disk, marks),
+      opened ? bytesPart(opened, this.byte, pick, this.ring.choose && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
+      said && element("p", { class: `disk-said ${disk.failure ? "is-error" : ""}`, role: "status", tabindex: 0 }, element("b", {}, `${disk.member} says: `), said));
+  }
+
+  damageButtons({ member }, piece) {
+    const [file, byte] = [placeOf(piece).split(" ")[0], this.byte ?? piece.start + Math.max(0, piece.hex.length / 2 - 1)];
+    const sector = Math.floor(byte / sectorBytes);
+    return element("span", { class: "chips" },
+      this.button(`Flip a bit of byte ${byte}`, "flip", { command: `flip ${member} ${file} ${byte}` }),
+      this.button(`Zero sector ${sector}`, "zero", { command: `zero ${member} ${file} ${sector}` }));
+  }
+}
+
+function placeOf(piece) { return `${"page" in piece ? "db" : "log"} ${piece.start}`; }
