@@ -18,7 +18,7 @@ import threading
 import pytest
 
 from harness.browser import PATIENCE
-from harness.cluster_page import SIZES, ClusterPage, built_page
+from harness.cluster_page import SETTLED, SIZES, ClusterPage, built_page
 from harness.servers import CHECKOUT, ETCDCTL, IS_LONG, JUDGES_TIMES, Server, work_directory
 
 pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
@@ -48,10 +48,12 @@ def outputs(film):
 
 def test_the_claim_of_each_caption_is_true(browser):
     lengths = browser.evaluate("site.stories.map(({ name, steps }) => [name, steps.length])")
-    assert len(browser.texts("#contents li a")) == len(lengths) + 1, "the list of stories, and the sandbox"
+    assert len(browser.texts("#contents li a")) == len(lengths) + 1, "the list of stories, and the challenges"
     assert browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), "a caption has no claim"
-    for name, count in lengths:
+    for (name, count), sequel in zip(lengths, [f"story={name}&step=1" for name, _ in lengths[1:]] + ["challenges"]):
         browser.tell(name, count)
+        browser.click("#next")
+        browser.wait_for(f"location.hash === '#{sequel}'")
 
 
 def test_a_story_that_contradicts_its_caption_shows_a_problem(browser):
@@ -60,6 +62,79 @@ def test_a_story_that_contradicts_its_caption_shows_a_problem(browser):
     browser.click("#next")
     browser.wait_for("document.body.dataset.state === 'failed'")
     assert "step 3 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem")
+
+
+def test_figure_8_needs_the_rule_that_it_explains(browser):
+    browser.evaluate("site.stories.find(({ name }) => name === 'who-may-lead').steps[8].setup.without = 'commit-own-term'")
+    browser.visit("story=who-may-lead&step=12")
+    assert "step 12 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem")
+
+
+def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(browser):
+    instructions = open(f"{CHECKOUT}/Tutorials/labs/your-own-story.md").read()
+    example = re.search(r"(?s)```text\n(.*?)```", instructions)[1]
+
+    def play(text):
+        browser.visit("editor")
+        assert browser.evaluate("document.getElementById('script').value") == example, "the editor has another example"
+        browser.evaluate(f"document.getElementById('script').value = {json.dumps(text)}")
+        browser.click("#play-own")
+        browser.wait_for(f"location.hash.startsWith('#story') && document.getElementById('editor').hidden && {SETTLED}")
+        return browser.text("#problem:not([hidden])")
+
+    assert play(example) == ""
+    browser.click("#progress :last-child")
+    browser.settle()
+    browser.load_at(browser.evaluate("location.hash")[1:])
+    assert browser.text("#caption") == example.split("say: ")[-1].strip(), "the step that the link opens"
+    claims = re.findall(r"(?m)^\| `.*?` \| `(.*?)` \|", instructions)
+    assert len(claims) == 10 and play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
+    for right, wrong, words in [("unsaved", "committed", "Step 1 of"), ("printed", "alert", "no claim “alert”"), ("do:", "da:", "must begin with")]:
+        assert words in play(example.replace(right, wrong)) and "Edit the story" in browser.text("#problem a"), browser.text("#problem")
+
+
+def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser):
+    def step():
+        browser.settle()
+        return browser.evaluate("[document.body.dataset.step, document.activeElement.id]")
+
+    browser.visit("story=write")
+    browser.press(" ")
+    assert step() == ["2", ""], "Space"
+    browser.click("#progress :nth-child(5)")
+    browser.press(" ")
+    assert step() == ["6", "next"], "a dot, and then Space"
+    browser.click(".is-leader .body")
+    assert browser.texts("#menu td") == ["5", "4", "6", "6"], "matchIndex and nextIndex, while the disk of n3 is slow"
+    browser.visit("story=write&step=2")
+    browser.evaluate("document.getElementById('back').focus()")
+    browser.press("Enter")
+    browser.wait_for("document.activeElement.id === 'next'")
+    browser.visit("challenge=majority")
+    browser.click("#hint")
+    browser.wait_for("document.activeElement.id === 'follow-hint'")
+
+
+#: Plays the sandbox frame by frame. Returns each sentence with the seconds for which it stays, and whether it fits.
+WATCHER = """(() => {
+  const [{ sandbox }, told, sentences] = [site, document.getElementById("told"), []];
+  for (sandbox.play(true); sandbox.time < 3400; sandbox.frame(0.1)) {
+    if (sentences.at(-1)?.text !== told.textContent) sentences.push({ text: told.textContent, seconds: 0, fits: told.scrollHeight <= told.clientHeight });
+    sentences.at(-1).seconds += 0.1;
+  }
+  sandbox.play(false);
+  return sentences;
+})()"""
+
+
+def test_the_sandbox_opens_with_a_leader_and_each_sentence_can_be_read(browser):
+    browser.resize(1366, 768)
+    browser.visit("sandbox")
+    assert browser.role("n1") == "leader" and browser.text("#told").startswith("n1 leads"), browser.text("#told")
+    browser.use_menu("n1", "kill")
+    *sentences, last = browser.evaluate(WATCHER)
+    assert sum("candidate" in sentence["text"] for sentence in sentences) == 1 and "commits" in last["text"], f"{sentences} {last}"
+    assert all(each["fits"] and len(each["text"].split()) / each["seconds"] < 4.5 for each in sentences), f"words per second: {sentences}"
 
 
 def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
@@ -89,7 +164,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
         browser.click(f"#{button}")
         browser.settle()
         browser.wait(600)
-    assert browser.texts("#output div")[1:] == ["› put x 1", "OK", "› get x", "x\n1"], "the output"
+    assert browser.texts("#output div") == ["› put x 1", "OK", "› get x", "x\n1"], "the output"
     for name, command, expected in [("n2", "pause", "paused"), ("n2", "resume", "follower"), ("n3", "kill", "down"), ("n3", "start", "follower")]:
         browser.use_menu(name, command)
         assert browser.role(name) == expected, f"{name} after {command}"
@@ -121,12 +196,15 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
         "the actions after going back"
     browser.click("#again")
     browser.settle()
-    assert browser.evaluate("site.sandbox.run.actions") == [], "the actions after starting again"
+    assert browser.evaluate("site.sandbox.run.actions") == [[0, "timeout n1"]], "the actions after starting again"
 
 
-def test_a_click_drops_a_message_and_the_prompt_speed_and_theme_work(browser):
+def test_a_click_shows_and_drops_a_message_and_the_prompt_speed_and_theme_work(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1120")
     browser.click(".flight.is-entry rect")
+    assert browser.text("#menu h3") == "AppendEntries n1 → n2" and dict(zip(browser.texts("#menu dt"), browser.texts("#menu dt + dd"))) == {
+        "term": "2", "leaderId": "n1", "prevLogIndex": "4", "prevLogTerm": "2", "entries": "5", "leaderCommit": "4"}, browser.text("#menu")
+    browser.click('#menu [data-command="drop"]')
     browser.settle()
     browser.wait(60)
     assert browser.texts(".cell text").count("x=1") == 2, "the logs that have the entry"
@@ -141,9 +219,9 @@ def test_a_click_drops_a_message_and_the_prompt_speed_and_theme_work(browser):
 
 
 def test_the_keyboard_reaches_a_member_and_a_screen_reader_learns_what_changed(browser):
-    browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=2000")
+    browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&do=1900:cut+n2+n3&at=2000")
     focused = "document.activeElement.ariaLabel"
-    for _ in range(10):
+    for _ in range(15):
         if not (browser.evaluate(focused) or "").startswith("n2"):
             browser.press("Tab")
     assert browser.evaluate(focused) == "n2: follower in term 2, 2 of 2 entries committed, x is 1", "the name of the member"
@@ -155,6 +233,8 @@ def test_the_keyboard_reaches_a_member_and_a_screen_reader_learns_what_changed(b
     nodes = browser.call("Accessibility.getFullAXTree")["nodes"]
     controls = [node for node in nodes if not node["ignored"] and node["role"]["value"] in ("button", "link", "slider", "combobox", "textbox")]
     assert len(controls) > 15 and all(node["name"]["value"] for node in controls), f"one of {len(controls)} controls has no name"
+    names = {node["name"]["value"] for node in nodes if not node["ignored"] and "name" in node}
+    assert {"Link between n2 and n3: cut", "Link between n1 and n2: works", "Log of n3", "Entry 5 of term 2: x=1, committed"} <= names, names
 
 
 @pytest.mark.etcd
@@ -324,6 +404,16 @@ def test_one_to_seven_members_fit_a_phone_a_laptop_and_a_projector(browser):
     assert not wrong, "; ".join(wrong)
 
 
+def test_a_phone_on_its_side_has_legible_labels(browser):
+    browser.resize(844, 390)
+    for address in ("story=write&step=6", "story=who-may-lead&step=9", "sandbox&do=0:timeout+n1&do=1000:put+x+1&at=2000"):
+        browser.visit(address)
+        browser.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+        smallest = browser.evaluate("""Math.min(...[...document.querySelectorAll(".ring text")].filter((text) => text.textContent)
+            .map((text) => parseFloat(getComputedStyle(text).fontSize) * text.getScreenCTM().a))""")
+        assert smallest >= 10 and set(browser.evaluate(COLLISIONS)) <= {"terminal leaves the window"}, f"{address}: letters of {smallest} pixels"
+
+
 #: How people who lack one kind of cone see linear red, green and blue (Machado, Oliveira and Fernandes, 2009).
 VISIONS = {
     "normal": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
@@ -347,12 +437,12 @@ def seen(colour, vision):
 def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
     for theme in ("light", "dark"):
         browser.visit(f"stories&theme={theme}")
-        ground, *inks = browser.evaluate("""["ground", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"].map((name) => {
+        ground, cable, *inks = browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"].map((name) => {
             document.body.style.color = `var(--${name})`;
             return getComputedStyle(document.body).color; })""")
-        for ink in inks:
+        for ink, least in [(cable, 3), *((ink, 4.5) for ink in inks)]:
             darker, lighter = sorted(((seen(colour, "normal")[0] + 16) / 116) ** 3 + 0.05 for colour in (ink, ground))
-            assert lighter / darker >= 4.5, f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
+            assert lighter / darker >= least, f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
         for vision in VISIONS:
             terms = [seen(colour, vision) for colour in inks[3:]]
             nearest = min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms)))
@@ -407,7 +497,7 @@ def test_firefox_plays_all_stories(page):
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
         server.shutdown()
-    assert reports and re.fullmatch(r"\d\d steps", reports[0]), f"Firefox reports {reports}"
+    assert reports and re.fullmatch(r"\d{2,} steps", reports[0]), f"Firefox reports {reports}"
 
 
 @pytest.mark.benchmark

@@ -3,7 +3,9 @@
 // A member is a name, a role such as "leader" (the one with the highest term), "all" or "any". Members that are down do not count
 // for the last two.
 //
-// READ NEXT  Sandbox.js
+// READ NEXT  OwnStory.js
+
+import { progressOf } from "Inside.js";
 
 export const both = (...claims) => (scene) => claims.every((claim) => claim(scene));
 export const not = (claim) => (scene) => !claim(scene);
@@ -28,6 +30,10 @@ export const revision = (who, number) => about(who, (member) => member.revision 
 /** The log has an entry with this label. Its state is "fresh", "stored", "committed" or "unsaved" (Film.js). */
 export const logs = (who, label, state) => about(who, ({ entries }) => entries.some((entry) => entry.label === label && (!state || entry.state === state)));
 export const holds = (who, term, index) => about(who, ({ entries }) => entries.some((entry) => entry.term === term && entry.index === index));
+export const snapshot = (who, index) => about(who, (member) => member.snapshot === index);
+/** The `matchIndex` and `nextIndex` of a leader for a follower. */
+export const knows = (leader, follower, match, next) => (scene) =>
+  progressOf(scene, leader).some((row) => row.follower === follower && row.match === match && row.next === next);
 export const logLength = (who, length) => about(who, ({ entries }) => entries.length === length);
 /** The store has exactly these revisions, as in "2 3". */
 export const remembers = (who, text) => about(who, ({ history }) => history.map((version) => version.revision).join(" ") === text);
@@ -38,6 +44,8 @@ export const stores = (who, text) => about(who, ({ keys }) => keys.map(({ key, v
 /** A message with this word is about halfway. */
 export const flies = (word, from) => ({ flights, time }) => flights.some((flight) =>
   flight.word === word && (!from || flight.from === from) && time - flight.start >= (flight.isLost ? 0.4 : 0.5) * (flight.end - flight.start));
+/** A message with this word has this value in a field of Recording.swift. */
+export const carries = (word, field, value) => ({ flights }) => flights.some((flight) => flight.word === word && flight.message?.[field] === value);
 export const isLost = (word) => ({ flights }) => flights.some((flight) => flight.word === word) && flights.every((flight) => flight.word !== word || flight.isLost);
 export const quiet = ({ flights }) => flights.every((flight) => flight.isRoutine);
 

@@ -25,10 +25,10 @@ export function linkOfRun(head, { setup, actions }, time) {
   return link(...head, ...settings, ...actions.map((action) => ["do", action.join(":")]), ["at", Math.floor(time)]);
 }
 
-export function readSetup(fields) {
+export function readSetup(fields, defaults) {
   const names = [...Object.keys(usual), ...(fields.has("without") ? ["without"] : [])];
   return Object.fromEntries(names.map((name) => {
-    const value = fields.get(name) ?? usual[name];
+    const value = fields.get(name) ?? defaults[name] ?? usual[name];
     if (!/^[\w-]{1,30}$/.test(value)) throw new Error(`this address has a wrong value for “${name}”`);
     return [name, value];
   }));

@@ -1,23 +1,22 @@
-// Menu.js: what can be done to a member. Each item enters a command, and the time stops while the menu is open.
+// Menu.js: what a click on a member or a message opens. Each item enters a command, and the time stops while the menu is open.
 //
-// READ NEXT  Challenge.js
+// READ NEXT  Inside.js
 
 import { element, fill } from "Elements.js";
+import { insideLeader, insideMessage } from "Inside.js";
 import { control } from "Player.js";
 
 export class Menu {
   constructor(sandbox) {
     this.sandbox = sandbox;
     control("menu").addEventListener("keydown", (event) => {
-      const items = [...control("menu").children];
+      const items = [...control("menu").querySelectorAll("button")];
       const direction = { ArrowUp: -1, ArrowDown: 1 }[event.key];
       if (!direction) return;
       event.preventDefault();
-      items.at((items.indexOf(document.activeElement) + direction) % items.length).focus();
+      items.at((items.indexOf(document.activeElement) + direction) % items.length)?.focus();
     });
   }
-
-  get isOpen() { return control("menu").matches(":popover-open"); }
 
   /** Pairs of words and a command. */
   items(name) {
@@ -38,18 +37,29 @@ export class Menu {
     ].filter(Boolean);
   }
 
-  open(name, node) {
-    const menu = control("menu");
+  open(what, node) {
+    const { member, flight } = what;
+    const items = member ? this.items(member) : flight.isLost ? [] : [["Lose this message", `drop ${flight.from} ${flight.to} ${flight.end}`]];
     const choose = (command) => () => {
-      menu.hidePopover();
+      control("menu").hidePopover();
       this.sandbox.act(command);
     };
-    fill(menu, this.items(name).map(([words, command]) => element("button", { role: "menuitem", "data-command": command.split(" ")[0], onclick: choose(command) }, words)));
-    menu.ariaLabel = name;
-    menu.showPopover();
-    const { left, right, top } = node.getBoundingClientRect();
-    const x = right + 8 + menu.offsetWidth < innerWidth ? right + 8 : Math.max(4, left - 8 - menu.offsetWidth);
-    Object.assign(menu.style, { left: `${x}px`, top: `${Math.max(4, Math.min(top, innerHeight - menu.offsetHeight - 8))}px` });
-    menu.firstChild.focus();
+    showMenu(what, node, this.sandbox.scene,
+      items.map(([words, command]) => element("button", { role: "menuitem", "data-command": command.split(" ")[0], onclick: choose(command) }, words)));
   }
+}
+
+/** Shows the inside of a message or a leader beside its node, with these buttons. */
+export function showMenu({ member, flight }, node, scene, buttons = []) {
+  const menu = control("menu");
+  const leads = scene.members.some(({ name, role }) => name === member && role === "leader");
+  const inside = flight ? insideMessage(flight) : leads && insideLeader(scene, member);
+  if (!inside && buttons.length === 0) return;
+  fill(menu, inside, buttons.length > 0 && element("div", { role: "menu" }, buttons));
+  menu.ariaLabel = member ?? "Message";
+  menu.showPopover();
+  const { left, right, top } = node.getBoundingClientRect();
+  const x = right + 8 + menu.offsetWidth < innerWidth ? right + 8 : Math.max(4, left - 8 - menu.offsetWidth);
+  Object.assign(menu.style, { left: `${x}px`, top: `${Math.max(4, Math.min(top, innerHeight - menu.offsetHeight - 8))}px` });
+  (buttons[0] ?? menu).focus();
 }

@@ -16,7 +16,7 @@ export function marked(text) {
 export class Player {
   simulator = new Simulator(control("program").textContent);
   ring = new Ring(control("ring"));
-  /** Receives the seconds since the last frame. */
+  /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
   onFrame = null;
   /** A page with several embedded stories plays only those that can be seen. */
   isVisible = true;
@@ -26,11 +26,25 @@ export class Player {
     let before = 0;
     const frame = (now) => {
       requestAnimationFrame(frame);
-      if (this.isVisible && !control("replay").open) this.onFrame?.(Math.min(0.1, (now - before) / 1000));
+      const isHeld = this.ring.isHeld || control("menu").matches(":popover-open");
+      if (this.isVisible && !control("replay").open) this.onFrame?.(isHeld ? 0 : Math.min(0.1, (now - before) / 1000));
+      this.keepFocus();
       before = now;
     };
     requestAnimationFrame(frame);
+    addEventListener("click", ({ target }) => { this.pressed = target.closest("main :is(button, a)"); }, true);
+    addEventListener("pointerdown", () => { this.pressed = null; });
     control("replay").addEventListener("close", () => control("replay").querySelector("iframe").remove());
+  }
+
+  /** A button that disappears after a click hands the focus to the nearest one. One that is only disabled gets it back later. */
+  keepFocus() {
+    const { pressed } = this;
+    const isUsable = (node) => !node.disabled && node.checkVisibility();
+    if (!pressed || !document.hasFocus() || (document.activeElement !== document.body && isUsable(document.activeElement))) return;
+    const others = pressed.checkVisibility() ? pressed.parentElement.querySelectorAll(".strong")
+      : [...(pressed.parentElement?.querySelectorAll("button") ?? []), ...document.querySelectorAll("main :is(.strong, a)")];
+    [pressed, ...others].find(isUsable)?.focus({ preventScroll: true });
   }
 
   get isCalm() { return matchMedia("(prefers-reduced-motion: reduce)").matches; }
@@ -38,13 +52,13 @@ export class Player {
   set state(state) { document.body.dataset.state = state; }
 
   /** Shows what has gone wrong. `link` repeats it. */
-  fail(error, link) {
+  fail(error, link, [href, words] = ["#stories", "See what this page has."]) {
     [this.onFrame, this.state, control("problem").hidden] = [null, "failed", false];
     if (error instanceof Trap) {
       fill(control("problem"), `The WebAssembly program has stopped: ${error.message}. Unless a rule is switched off, this is a bug. `,
         element("a", { href: link, id: "repeat" }, "This link repeats it"), ", so please include it in a report.");
     } else {
-      fill(control("problem"), `${error.message[0].toUpperCase()}${error.message.slice(1)}. `, element("a", { href: "#stories" }, "See what this page has."));
+      fill(control("problem"), `${error.message[0].toUpperCase()}${error.message.slice(1)}. `, element("a", { href }, words));
     }
   }
 

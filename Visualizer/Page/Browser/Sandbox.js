@@ -3,20 +3,24 @@
 // An action happens at the moment that is shown. If the reader has dragged the time back, it replaces all later ones. The
 // picture waits until the film with that action has arrived, so it never shows a future that will not happen.
 //
-// READ NEXT  Prompt.js
+// READ NEXT  Narration.js
 
 import { Challenge } from "Challenge.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
 import { Menu } from "Menu.js";
+import { Narration } from "Narration.js";
 import { control } from "Player.js";
 import { Prompt } from "Prompt.js";
-import { tell } from "Ring.js";
+import { led } from "Setups.js";
 
 /** A film is replaced when less than this is left of it, in milliseconds. Of its past, it has all events for `memory`. */
 const [reserve, memory] = [1500, 7000];
+/** With this seed, the timers of n2 and n3 differ so much that the first crash leads to an election with one candidate. */
+const calmSeed = 13;
 
 export class Sandbox {
   run = null;
+  narration = new Narration();
 
   constructor(player) {
     [this.player, this.prompt, this.menu, this.challenge] = [player, new Prompt(this), new Menu(this), new Challenge(this)];
@@ -36,15 +40,20 @@ export class Sandbox {
   }
 
   open(fields, challenge) {
-    const setup = challenge ? this.challenge.setup(challenge, fields) : readSetup(fields);
-    [this.opening, this.begin] = challenge ? [[[0, "timeout n1"]], 700] : [[], 0];
+    const isNew = !fields.has("do") && !fields.has("at");
+    const setup = challenge ? this.challenge.setup(challenge, fields) : readSetup(fields, isNew ? { seed: `${calmSeed}` } : {});
+    // The election of n1 has happened before the reader comes. Only a link can lead to a run without it.
+    const [[first, second], { actions: opening, start }] = [readActions(fields), led(setup)];
+    const isLed = challenge || isNew || (`${first}` === `${opening[0]}` && !(second?.[0] < start));
+    [this.opening, this.begin] = isLed ? [opening, start] : [[], 0];
     const actions = fields.has("do") ? readActions(fields) : this.opening;
     this.time = Math.max(this.begin, readTime(fields.get("at") ?? "0"));
     this.head = challenge ? [["challenge", challenge.name], ...(setup.without ? [] : [["rule", "on"]])] : [["sandbox", ""]];
     [this.run, this.furthest] = [{ setup, actions }, Math.max(this.time, actions.at(-1)?.[0] ?? 0)];
     this.challenge.open(challenge);
     Object.assign(this.player.ring, {
-      look: { hides: setup.style === "manual" ? ["timers"] : [], showsRevisions: false }, choose: (what, node) => this.choose(what, node),
+      look: { hides: ["manual", "stepwise"].includes(setup.style) ? ["timers"] : [], showsRevisions: false },
+      choose: (what, node) => this.choose(what, node), isReadOnly: false,
     });
     this.play(!this.player.isCalm || Boolean(challenge), false);
     this.load(true);
@@ -87,15 +96,15 @@ export class Sandbox {
     const past = this.run.actions.filter(([time]) => time <= this.time);
     if (past.length >= limits.actions) return this.prompt.warn(`A run has at most ${limits.actions} actions. Drag the time back, or start again.`);
     [this.run, this.furthest] = [{ ...this.run, actions: [...past, [this.time, line]] }, this.time];
+    this.narration.interrupt();
     this.remember();
     this.load(true);
   }
 
-  choose({ member, link: ends, flight }, node) {
+  choose(what, node) {
     if (!this.film) return;
-    if (member) this.menu.open(member, node);
-    else if (ends) this.act(`${this.player.ring.isCut(...ends) ? "mend" : "cut"} ${ends.join(" ")}`);
-    else if (!flight.isLost) this.act(`drop ${flight.from} ${flight.to} ${flight.end}`);
+    if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
+    else this.menu.open(what, node);
   }
 
   seek(time) {
@@ -117,6 +126,7 @@ export class Sandbox {
       if (this.isWanted) return this.load(true);
       [this.film, this.isStale, this.shown, this.player.state] = [Object.assign(film, { present }), false, null, "ready"];
       [this.player.onFrame, control("problem").hidden] = [(seconds) => this.frame(seconds), true];
+      this.narration.use(film, this.begin);
       this.frame(0);
     } catch (error) {
       if (this.loading !== loading) return;
@@ -128,8 +138,9 @@ export class Sandbox {
   frame(seconds) {
     const { film } = this;
     if (!film || this.isStale) return;
-    if (this.isPlaying && !this.menu.isOpen) {
-      this.time = Math.min(film.advance(this.time, seconds * control("speed").value), film.end - 2 * film.latency, limits.time);
+    if (this.isPlaying) {
+      const watched = seconds * control("speed").value;
+      this.time = Math.min(film.advance(this.time, watched), this.narration.limit(this.time, watched), film.end - 2 * film.latency, limits.time);
       this.furthest = Math.max(this.furthest, this.time);
       if (this.time > film.end - reserve) this.load(false);
     }
@@ -137,9 +148,8 @@ export class Sandbox {
     this.shown = this.time;
     this.scene = film.scene(this.time);
     this.player.ring.draw(this.player.isCalm && this.isPlaying ? { ...this.scene, flights: [] } : this.scene);
-    const headline = film.headlineAt(film.stepAt(this.time));
     const opening = this.begin > 0 ? "n1 leads. Click a member, a link or a message." : "The members have started, and wait for a leader.";
-    tell(control("told"), headline?.time / 1000 >= this.begin && headline, opening);
+    this.narration.draw(this.time, opening);
     Object.assign(control("time"), { min: this.begin, max: Math.max(10_000, Math.ceil(this.furthest)), value: this.time });
     const clock = `${(this.time / 1000).toFixed(1)} s`;
     if (control("clock").textContent !== clock) control("clock").textContent = control("time").ariaValueText = clock;

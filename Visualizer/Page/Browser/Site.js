@@ -1,7 +1,7 @@
 // Site.js: reads the address, and shows the part of the page that it names. START HERE.
 //
-//     Site.js --> Storyteller.js   plays Stories.js
-//             --> Sandbox.js, with Prompt.js, Menu.js and Challenge.js (plays Challenges.js)
+//     Site.js --> Storyteller.js   plays Stories.js, or a teacher's OwnStory.js
+//             --> Sandbox.js, with Narration.js, Prompt.js, Menu.js and Challenge.js (plays Challenges.js)
 //                     |
 //                     v
 //                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
@@ -12,27 +12,41 @@
 import { challenges } from "Challenges.js";
 import { element, fill } from "Elements.js";
 import { currentFields, link } from "Links.js";
+import { example, ownStory } from "OwnStory.js";
 import { control, Player } from "Player.js";
 import { Sandbox } from "Sandbox.js";
-import { stories } from "Stories.js";
+import { course, stories } from "Stories.js";
 import { Storyteller } from "Storyteller.js";
 
 const player = new Player();
 const [storyteller, sandbox] = [new Storyteller(player), new Sandbox(player)];
 const root = document.documentElement;
 
+/** The cards of a list, in groups. The last card leads on. */
 const lists = {
-  stories: ["How three servers agree", "Seven short stories about Raft and etcd. Nothing in them is a drawing: the code of a real server runs in this tab, and you can take over at any step.", "story", stories],
-  challenges: ["Lose a confirmed write", "Each challenge switches off one rule of Raft. Crash members and cut links until a write is gone although the client got OK. With all rules on, it cannot be done.", "challenge", challenges],
+  stories: {
+    title: "From one server to a cluster in production", field: "story", groups: course.map((part) => ({ ...part, items: part.stories })),
+    about: `${stories.length} short stories about Raft and etcd. Nothing in them is a drawing: the code of a real server runs in this tab, and you can take over at any step.`,
+    last: { title: "The challenges", about: "Use what you have learned. The page judges the result.", part: "challenges" },
+  },
+  challenges: {
+    title: "Lose a confirmed write", field: "challenge", groups: [{ items: challenges }],
+    about: "Each challenge switches off one rule of Raft. Crash members and cut links until a write is gone although the client got OK. With all rules on, it cannot be done.",
+    last: { title: "The sandbox", about: "A cluster of your own, to break and to repair.", part: "sandbox" },
+  },
 };
 
 function showList(name) {
-  const [title, about, field, items] = lists[name];
-  const card = (item, sign, colour, href) => element("li", { class: colour }, element("a", { href },
+  const { title, about, field, groups, last } = lists[name];
+  const all = groups.flatMap(({ items }) => items);
+  const card = (item, sign, href) => element("li", {}, element("a", { href },
     element("i", { "aria-hidden": true }, sign), element("b", {}, item.title), element("span", {}, item.about)));
-  const cards = items.map((item, number) => card(item, number + 1, `hue${number % 4}`, link([field, item.name])));
-  const last = card({ title: "The sandbox", about: "A cluster of your own, to break and to repair." }, "→", "hue-none", link(["sandbox", ""]));
-  fill(control("contents"), element("h2", {}, title), element("p", {}, about), element("ol", {}, cards, last));
+  const row = (group, colour, cards) => element("section", { class: colour },
+    group.title && element("h3", {}, group.title, " ", element("small", {}, group.about)), element("ol", {}, cards));
+  fill(control("contents"), element("h2", {}, title), element("p", {}, about),
+    groups.map((group, number) => row(group, `hue${number % 4}`, group.items.map((item) => card(item, all.indexOf(item) + 1, link([field, item.name]))))),
+    row({ title: "And then" }, "hue-none", card(last, "→", link([last.part, ""]))),
+    name === "stories" && element("footer", {}, "Teachers can ", element("a", { href: link(["editor", ""]) }, "write a story of their own"), "."));
   player.state = "ready";
   return ["", "A cluster in a tab"];
 }
@@ -46,10 +60,15 @@ function find(items, name, what) {
 /** Returns the two parts of the heading. */
 function open(part, fields) {
   if (lists[part]) return showList(part);
+  if (part === "editor") {
+    [control("script").value, player.state] = [fields.get("text") ?? example, "ready"];
+    return ["For teachers", "A story of your own"];
+  }
   if (part === "story") {
-    const story = find(stories, fields.get("story") ?? stories[0].name, "story");
+    const story = fields.has("text") ? ownStory(fields.get("text")) : find(stories, fields.get("story") ?? stories[0].name, "story");
     storyteller.open(story, fields.get("step") ?? "1");
-    return [`Story ${stories.indexOf(story) + 1} of ${stories.length}`, story.title];
+    const group = course.find((each) => each.stories.includes(story));
+    return [group ? `${group.title} · ${stories.indexOf(story) + 1} of ${stories.length}` : "", story.title];
   }
   const challenge = part === "challenge" && find(challenges, fields.get("challenge"), "challenge");
   sandbox.open(fields, challenge);
@@ -59,14 +78,14 @@ function open(part, fields) {
 function route() {
   const fields = currentFields();
   const names = [...fields.keys()].filter((name) => name !== "embed" && name !== "theme");
-  const part = names.length === 0 ? "story" : ["story", "stories", "sandbox", "challenge", "challenges"].find((name) => fields.has(name));
+  const part = names.length === 0 ? "story" : ["story", "stories", "sandbox", "challenge", "challenges", "editor"].find((name) => fields.has(name));
   storyteller.close();
   sandbox.close();
   [player.onFrame, player.state] = [null, "loading"];
   if (["light", "dark"].includes(fields.get("theme"))) root.dataset.theme = fields.get("theme");
   document.body.classList.toggle("is-embedded", fields.has("embed"));
-  const show = (...ids) => ["problem", "contents", "ring", "story", "sandbox", "task"].forEach((id) => { control(id).hidden = !ids.includes(id); });
-  show(...(lists[part] ? ["contents"] : ["ring", part === "story" ? "story" : "sandbox"]));
+  const show = (...ids) => ["problem", "contents", "ring", "story", "sandbox", "task", "editor"].forEach((id) => { control(id).hidden = !ids.includes(id); });
+  show(...(lists[part] ? ["contents"] : part === "editor" ? ["editor"] : ["ring", part === "story" ? "story" : "sandbox"]));
   for (const item of document.querySelectorAll("nav a")) item.ariaCurrent = item.hash.slice(1, 5) === part?.slice(0, 4);
   try {
     if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
@@ -75,13 +94,19 @@ function route() {
     document.title = part === "sandbox" ? "Sandbox: a cluster in a tab" : title;
   } catch (error) {
     show();
-    player.fail(error);
+    player.fail(error, null, fields.has("text") ? [link(["editor", ""], ["text", fields.get("text")]), "Edit the story."] : undefined);
   }
 }
 
 control("theme").addEventListener("click", () => {
   const isDark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   root.dataset.theme = isDark ? "light" : "dark";
+});
+control("play-own").addEventListener("click", () => {
+  const text = ["text", control("script").value.toWellFormed()];
+  // The browser's Back button then returns to this text.
+  history.replaceState(null, "", link(["editor", ""], text));
+  location.hash = link(["story", "own"], text);
 });
 addEventListener("hashchange", route);
 route();

@@ -1,9 +1,12 @@
-// Stories.js: the course of all stories. Only their captions and commands are written by hand.
+// Stories.js: the course of all stories. Only their captions and commands are written by hand. A step has these fields:
 //
 //     setup    begins with a new cluster; `actions` have happened before `start`
-//     enter    lines for the prompt
+//     back     or continues after the step that is this many before it; by default 1
+//     look     what the ring leaves out from here on (Ring.js)
+//     enter    lines for the prompt; a number between them lets that many milliseconds pass
 //     until    the step ends when this is true, but not before `after` milliseconds, and `linger` milliseconds later
 //     claim    must be true at the end; by default the same as `until`
+//     inside   shows the fields of the message with this word, or what the member with this name knows as a leader
 //     say      the caption, in which {leader} and {candidate} stand for names
 //
 // READ NEXT  Claims.js
@@ -14,4 +17,12 @@ import { operatingStories } from "OperatingStories.js";
 import { raftStories } from "RaftStories.js";
 import { storageStories } from "StorageStories.js";
 
-export const stories = [...basicStories, ...raftStories, ...keyStories, ...storageStories, ...operatingStories];
+export const course = [
+  { title: "The idea", about: "How three servers agree.", stories: basicStories },
+  { title: "Raft", about: "The rules that are easy to miss.", stories: raftStories },
+  { title: "Keys", about: "What etcd builds on the log.", stories: keyStories },
+  { title: "Storage", about: "What is on a disk, byte by byte.", stories: storageStories },
+  { title: "Operating", about: "What to do on a bad day.", stories: operatingStories },
+];
+
+export const stories = course.flatMap((part) => part.stories);

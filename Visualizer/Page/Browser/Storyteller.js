@@ -7,7 +7,9 @@
 // READ NEXT  Stories.js
 
 import { element, fill } from "Elements.js";
+import { insideLeader, insideMessage } from "Inside.js";
 import { link, linkOfRun } from "Links.js";
+import { showMenu } from "Menu.js";
 import { control, marked } from "Player.js";
 import { stories } from "Stories.js";
 
@@ -25,9 +27,14 @@ export class Storyteller {
       "story-details": () => player.showDetails(this.take.film, this.time),
     };
     for (const [id, action] of Object.entries(actions)) control(id).addEventListener("click", () => this.take && action());
-    addEventListener("keydown", ({ key, altKey, metaKey }) => {
-      const direction = { ArrowRight: 1, PageDown: 1, ArrowLeft: -1, PageUp: -1 }[key];
-      if (direction && this.take && !altKey && !metaKey && !control("replay").open) this.move(direction);
+    // After a click with the mouse, Space should advance, and not repeat that click.
+    control("story").addEventListener("click", ({ detail, target }) => detail > 0 && target.closest("#back, #progress") && control("next").focus());
+    addEventListener("keydown", (event) => {
+      const space = event.target.closest("button, a, [role=button]") ? 0 : event.shiftKey ? -1 : 1;
+      const direction = { ArrowRight: 1, PageDown: 1, ArrowLeft: -1, PageUp: -1, " ": space }[event.key];
+      if (!direction || !this.take || event.altKey || event.metaKey || control("replay").open) return;
+      event.preventDefault();
+      this.move(direction);
     });
   }
 
@@ -35,27 +42,37 @@ export class Storyteller {
     const count = story.steps.length;
     if (!/^[1-9]\d*$/.test(step) || Number(step) > count) throw new Error(`this story has the steps 1 to ${count}, and no step “${step.slice(0, 20)}”`);
     [this.story, this.takes] = [story, []];
-    this.player.ring.choose = null;
+    const { ring } = this.player;
+    [ring.choose, ring.isReadOnly] = [(what, node) => showMenu(what, node, ring.scene), true];
+    fill(control("progress"), story.steps.map((_, number) =>
+      element("button", { "aria-label": `Step ${number + 1} of ${count}`, onclick: () => this.show(number, number === this.number + 1) })));
     document.body.dataset.story = story.name;
     this.show(Number(step) - 1, step === "1");
   }
 
   close() {
     [this.story, this.take, this.wanted] = [null, null, null];
+    fill(this.player.ring.inset);
     delete document.body.dataset.story;
   }
 
   move(direction) {
     const number = this.number + direction;
     if (number >= 0 && number < this.story.steps.length) return this.show(number, direction > 0);
-    if (direction > 0 && !control("next").disabled) location.hash = this.sequel ? link(["story", this.sequel.name]) : link(["sandbox", ""]);
+    if (direction > 0 && !control("next").disabled) location.hash = this.sequel ? link(["story", this.sequel.name]) : link(["challenges", ""]);
   }
 
   get sequel() { return stories[stories.indexOf(this.story) + 1]; }
 
+  /** A teacher's story is part of its address (OwnStory.js). */
+  get text() { return this.story.text ? [["text", this.story.text]] : []; }
+
+  address(number) { return link(["story", this.story.name], ["step", number + 1], ...this.text); }
+
   async show(number, isPlayed) {
     const wanted = (this.wanted = this.takeOf(number));
     [this.number, this.player.state] = [number, "moving"];
+    control("menu").hidePopover();
     try {
       const take = await wanted;
       if (this.wanted !== wanted) return;
@@ -66,22 +83,23 @@ export class Storyteller {
       // The next take is ready before the reader is.
       if (number + 1 < this.story.steps.length) this.takeOf(number + 1).catch(() => {});
     } catch (error) {
-      if (this.wanted === wanted) this.player.fail(error, link(["story", this.story.name], ["step", number + 1]));
+      if (this.wanted === wanted) this.player.fail(error, this.address(number), this.story.text && [link(["editor", ""], ...this.text), "Edit the story."]);
     }
   }
 
-  describe(number, { caption, look }) {
-    const { steps, name } = this.story;
-    const isLast = number === steps.length - 1;
-    this.player.ring.look = look;
+  describe(number, { caption, look, inside }) {
+    const isLast = number === this.story.steps.length - 1;
+    this.player.ring.look = inside ? { ...look, hides: [...look.hides, "client"] } : look;
+    fill(this.player.ring.inset);
     fill(control("caption"), element("span", {}, marked(caption)));
-    fill(control("progress"), steps.map((_, place) => element("i", { class: place <= number ? "is-done" : "" })));
-    control("progress").ariaLabel = `Step ${number + 1} of ${steps.length}`;
+    [...control("progress").children].forEach((dot, place) =>
+      Object.assign(dot, { className: place <= number ? "is-done" : "", ariaCurrent: place === number && "step", tabIndex: place === number ? 0 : -1 }));
     control("back").disabled = number === 0;
-    const isEmbedded = document.body.matches(".is-embedded");
-    Object.assign(control("next"), { textContent: !isLast || isEmbedded ? "Next" : this.sequel ? "Next story" : "Sandbox", disabled: isLast && isEmbedded });
+    const endsHere = document.body.matches(".is-embedded") || Boolean(this.story.text);
+    const words = !isLast || endsHere ? "Next" : `Next: ${this.sequel?.title ?? "Challenges"}`;
+    Object.assign(control("next"), { textContent: words, disabled: isLast && endsHere });
     document.body.dataset.step = number + 1;
-    history.replaceState(null, "", link(["story", name], ["step", number + 1]));
+    history.replaceState(null, "", this.address(number));
   }
 
   /** A long wait is played faster, so that no step needs much more than six seconds. */
@@ -89,12 +107,15 @@ export class Storyteller {
     const { film, start, end } = this.take;
     this.time = Math.min(end, film.advance(this.time, seconds, Math.max(1, (end - start) / 1200)));
     this.player.ring.draw(film.scene(this.time));
-    if (this.time >= end) [this.player.onFrame, this.player.state] = [null, "ready"];
+    if (this.time < end) return;
+    [this.player.onFrame, this.player.state] = [null, "ready"];
+    fill(this.player.ring.inset, this.take.inside);
   }
 
   takeOf(number) {
     const { story } = this;
-    const before = number > 0 && !story.steps[number].setup ? this.takeOf(number - 1) : Promise.resolve(null);
+    const { setup, back = 1 } = story.steps[number];
+    const before = number > 0 && !setup ? this.takeOf(number - back) : Promise.resolve(null);
     return (this.takes[number] ??= before.then((take) => this.shoot(story, number, take)));
   }
 
@@ -102,19 +123,28 @@ export class Storyteller {
     const step = story.steps[number];
     const { actions: opening = [], start: begin = 0, ...setup } = step.setup ?? {};
     const start = before?.end ?? begin;
-    const actions = [...(before?.run.actions ?? opening), ...(step.enter ?? []).map((line) => [start, line])];
+    const actions = [...(before?.run.actions ?? opening)];
+    let entered = start;
+    for (const line of step.enter ?? []) {
+      if (typeof line === "number") entered += line;
+      else actions.push([entered, line]);
+    }
     const run = { setup: before?.run.setup ?? setup, actions };
     const look = { hides: [], showsRevisions: false, ...before?.look, ...step.look };
     for (const horizon of horizons) {
       const isKnown = before && !step.enter && before.film.end >= start + horizon - 1000;
-      const film = isKnown ? before.film : await this.player.simulator.film(run, start, horizon);
-      const end = firstMoment(film, start + (step.after ?? 0), step);
+      const film = isKnown ? before.film : await this.player.simulator.film(run, start, entered - start + horizon);
+      const end = firstMoment(film, entered + (step.after ?? 0), step);
       if (end === null) continue;
-      const { members } = film.scene(end);
+      const scene = film.scene(end);
+      const { members, flights } = scene;
+      const flight = flights.findLast(({ word, message, isRoutine }) => message && !isRoutine && word === step.inside);
+      const inside = flight ? insideMessage(flight, step.say) : step.inside && insideLeader(scene, step.inside, step.say);
+      if (step.inside !== undefined && !inside) continue;
       const named = (role) => members.filter((member) => member.role === role).sort((one, other) => other.term - one.term)[0]?.name;
-      return { run, film, start, end, look, caption: step.say.replace(/\{(\w+)\}/g, (_, role) => named(role)) };
+      return { run, film, start, end, look, inside, caption: step.say.replace(/\{(\w+)\}/g, (_, role) => named(role)) };
     }
-    throw new Error(`step ${number + 1} of this story does not happen as its caption says. This is a bug`);
+    throw new Error(`step ${number + 1} of this story does not happen as its caption says${story.text ? "" : ". This is a bug"}`);
   }
 }
 

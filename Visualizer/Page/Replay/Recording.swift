@@ -156,7 +156,8 @@ struct Recording: Sendable {
                 "label": .text(script.narrator.label(content, from: members.replicas[content.from])),
                 "type": .text("\(content.type)"), "term": Cell(content.term), "index": Cell(content.index),
                 "entries": Cell(content.entries), "isForRead": Cell(content.round != 0), "hasLeft": Cell(leaves != nil),
-                "commit": Cell(content.commit),
+                "commit": Cell(content.commit), "logTerm": Cell(content.logTerm), "hint": Cell(content.rejectHint),
+                "snapshotIndex": Cell(content.snapshotIndex),
             ])
     }
 

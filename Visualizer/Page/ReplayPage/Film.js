@@ -59,7 +59,7 @@ export class Film {
     }));
     const calls = this.calls.slice(0, countBefore(this.calls, (call) => call.time > time)).slice(-40)
       .map((call) => ({ ...call, outputs: call.outputs.filter((output) => output.time <= time) }));
-    return { time, members, flights, calls, cuts: this.state.cuts };
+    return { time, members, flights, calls, cuts: this.state.cuts, progress: this.sandbox?.progress.filter((row) => row.time <= time) };
   }
 
   /** What does not change between two steps. */
@@ -68,6 +68,7 @@ export class Film {
     const facts = Object.fromEntries(tables.map((table) => [table, this.chapter.at(step, table)]));
     const members = this.names.flatMap((name, column) => {
       const own = Object.fromEntries(tables.map((table) => [table, facts[table].filter((fact) => fact.member === column)]));
+      own.revisions = [...received(own, facts.revisions), ...own.revisions].sort((one, other) => one.revision - other.revision);
       return own.roles.length === 0 || this.wasRemoved(own.roles[0]) ? [] : [this.member(name, own, step)];
     });
     const cuts = this.chapter.at(step, "cuts").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
@@ -84,7 +85,7 @@ export class Film {
       .map((entry) => ({ index: entry.index, term: entry.term, label: this.label(entry), state: stateOf(entry, log) }));
     const newest = new Map(own.revisions.map((revision) => [revision.key, revision]));
     return {
-      name, role, term, entries, vote: this.names[own.votes[0]?.candidate], revision: own.stores[0]?.revision,
+      name, role, term, entries, snapshot: log.isWhole ? log.first - 1 : 0, vote: this.names[own.votes[0]?.candidate], revision: own.stores[0]?.revision,
       keys: [...newest.values()].filter((revision) => !revision.isDeletion).sort((one, other) => (one.key < other.key ? -1 : 1)),
       history: own.revisions, disk: own.faults.find(({ fault }) => fault !== "links cut")?.fault, isUnrecorded: !this.sandbox && own.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
@@ -126,6 +127,13 @@ export class Film {
       .map((timer) => (this.timeOf(timer.until) - this.timeOf(timer.from)) / timer.ticks).sort((one, other) => one - other);
     return this.sandbox ? 100 : Math.max(100, ticks[ticks.length >> 1] ?? 0);
   }
+}
+
+/** No event says which revisions a snapshot has brought. They are those that another member has written under the same numbers. */
+function received({ stores, logs }, revisions) {
+  const ranges = logs[0]?.first > 1 ? [...(stores[0]?.untraced ?? "").matchAll(/(\d+) to (\d+)/g)] : [];
+  const missed = revisions.filter(({ revision }) => ranges.some(([, first, last]) => first <= revision && revision <= last));
+  return [...new Map(missed.map((version) => [`${version.revision} ${version.key}`, version])).values()];
 }
 
 /** An entry can be committed by the disks of others before this member's has it. */

@@ -38,7 +38,7 @@ function betweenMembers(film, message, reported) {
   const start = film.timeOf(message.leaves);
   const flight = {
     from: film.names[message.member], to: film.names[message.receiver], ready: film.timeOf(message.from), start,
-    end: message.arrives >= 0 ? film.timeOf(message.arrives) : start + film.latency, type: message.type, title: message.label,
+    end: message.arrives >= 0 ? film.timeOf(message.arrives) : start + film.latency, type: message.type, title: message.label, message,
     isLost: message.arrives < 0 && (Boolean(film.sandbox) || message.fate === "lost"), term: message.term, ...look(film, message),
   };
   if ((message.type === "appResp" && !message.isRejection) || message.type === "app") {

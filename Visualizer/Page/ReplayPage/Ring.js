@@ -1,7 +1,7 @@
 // Ring.js: draws a scene of a film: members in a ring, their links, the messages between them, and the client.
 //
 // It is called for every frame. Elements stay as long as what they show, so CSS can animate their changes, and the keyboard's
-// focus is not lost. With `choose`, members, links and messages can be clicked.
+// focus is not lost. With `choose`, members, links and messages are buttons.
 //
 // READ NEXT  RingLayout.js
 
@@ -12,13 +12,19 @@ import { createMember, emblems, hue, shortened, updateMember } from "RingMember.
 export class Ring {
   /** Called with `{ member }`, `{ link }` or `{ flight }`, and the element. */
   choose = null;
+  /** Whether only the leader and the messages can be chosen. */
+  isReadOnly = false;
+  /** Whether a pointer is down on a message, which then should not fly away. */
+  isHeld = false;
   /** A story can hide "roles", "terms", "timers", "logs" and "client", and turn messages with certain words into dots. */
   look = { hides: [], mutes: [], showsRevisions: false };
 
   constructor(root) {
     this.layers = Object.fromEntries(["wires", "client", "dots", "members", "flights"].map((name) => [name, shape("g", { class: `ring-${name}` })]));
-    this.svg = shape("svg", { role: "group", "aria-label": "The cluster" }, Object.values(this.layers));
-    for (const layer of [this.layers.dots, this.layers.flights]) layer.setAttribute("aria-hidden", true);
+    this.inset = shape("foreignObject", {});
+    this.svg = shape("svg", { role: "group", "aria-label": "The cluster" }, this.inset, Object.values(this.layers));
+    this.layers.dots.setAttribute("aria-hidden", true);
+    for (const event of ["pointerup", "pointercancel"]) addEventListener(event, () => { this.isHeld = false; });
     root.append(this.svg);
     const measure = () => {
       this.space = { width: root.clientWidth, height: root.clientHeight };
@@ -32,11 +38,12 @@ export class Ring {
     this.scene = scene;
     const layout = (this.layout = ringLayout(scene.members.length, this.space));
     this.places = new Map([["", layout.client], ...scene.members.map(({ name }, number) => [name, layout.places[number]])]);
-    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: `${this.choose ? "is-open" : ""} ${scene.members.length > 5 ? "is-crowded" : ""}` });
+    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: scene.members.length > 5 ? "is-crowded" : "" });
+    set(this.inset, { width: 0, ...layout.inset, class: layout.inset?.height < 150 ? "inset is-low" : "inset" });
     this.drawWires(scene);
     this.drawClient(scene);
     keyed(this.layers.members, scene.members, ({ name }) => name, ({ name }) => this.createMember(name), (node, member) => {
-      set(node.firstChild, this.choose ? { role: "button", tabindex: 0 } : { role: "img", tabindex: -1 });
+      set(node.firstChild, this.roleOf(!this.isReadOnly || member.role === "leader"));
       updateMember(node, member, this.places.get(member.name), layout, this.look);
     });
     // Of the messages that wait for a disk, only votes are shown. Acknowledgements would pile up.
@@ -45,19 +52,27 @@ export class Ring {
       .map((flight) => (this.look.mutes?.includes(flight.word) ? { ...flight, kind: "dot" } : flight));
     for (const [layer, isDot] of [[this.layers.dots, true], [this.layers.flights, false]]) {
       keyed(layer, flights.filter(({ kind }) => (kind === "dot") === isDot), ({ key }) => key,
-        (flight) => this.createFlight(flight), (node, flight) => this.move(node, flight, scene));
+        (flight) => this.createFlight(flight), (node, flight) => this.move(Object.assign(node, { flight }), flight, scene));
     }
   }
 
   createMember(name) {
     const node = createMember();
-    const badge = node.firstChild;
-    badge.addEventListener("click", () => this.choose?.({ member: name }, badge));
-    badge.addEventListener("keydown", (event) => {
-      if (event.key !== "Enter" && event.key !== " ") return;
+    this.listen(node.firstChild, () => ({ member: name }));
+    return node;
+  }
+
+  roleOf(canBeChosen) { return this.choose && canBeChosen ? { role: "button", tabindex: 0 } : { role: "img", tabindex: -1 }; }
+
+  /** `what` is a function, because a new film can know another fate of the same message. */
+  listen(node, what) {
+    const choose = (event) => {
+      if (node.getAttribute("role") !== "button") return;
       event.preventDefault();
-      this.choose?.({ member: name }, badge);
-    });
+      this.choose(what(), node);
+    };
+    node.addEventListener("click", choose);
+    node.addEventListener("keydown", (event) => (event.key === "Enter" || event.key === " ") && choose(event));
     return node;
   }
 
@@ -76,12 +91,13 @@ export class Ring {
 
   drawWires({ members }) {
     const links = members.flatMap(({ name }, number) => members.slice(number + 1).map((other) => [name, other.name]));
-    const create = (link) => shape("g", { "data-link": link.join(" "), onclick: (event) => this.choose?.({ link }, event.currentTarget) },
-      shape("path", { class: "reach" }), shape("path", { class: "cable" }), shape("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" }));
+    const create = (link) => this.listen(shape("g", { "data-link": link.join(" ") },
+      shape("path", { class: "reach" }), shape("path", { class: "cable" }), shape("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" })), () => ({ link }));
     keyed(this.layers.wires, links, (link) => link.join(" "), create, (node, link) => {
       const [at, isCut] = [(fraction) => this.between(...link, fraction), this.isCut(...link)];
       const [reach, cable, cross] = node.children;
-      set(node, { class: isCut ? "wire is-cut" : "wire" });
+      set(node, { class: isCut ? "wire is-cut" : "wire", "aria-label": `Link between ${link.join(" and ")}: ${isCut ? "cut" : "works"}` });
+      set(node, this.roleOf(!this.isReadOnly));
       set(reach, { d: `M${at(0)}L${at(1)}` });
       set(cable, { d: isCut ? `M${at(0)}L${at(0.42)}M${at(0.58)}L${at(1)}` : `M${at(0)}L${at(1)}` });
       set(cross, { transform: `translate(${at(0.5)})` });
@@ -126,8 +142,10 @@ export class Ring {
         word ? shape("text", { y: 5.5 }, word) : shape("path", { d: emblems.leader, transform: "translate(0 2) scale(.8)" })];
     const node = shape("g", { class: `flight is-${flight.kind} ${hue(flight.term)}` }, shape("title", {}, flight.title), body);
     node.span = flight.kind === "dot" ? 0 : width;
-    if (flight.from && flight.to) node.addEventListener("pointerdown", () => this.choose?.({ flight }, node));
-    return node;
+    // Tab does not stop at heartbeats.
+    set(node, { ...this.roleOf(flight.message), ...(flight.kind === "dot" && { tabindex: -1 }) });
+    node.addEventListener("pointerdown", () => { this.isHeld = true; });
+    return this.listen(node, () => ({ flight: node.flight }));
   }
 
   /** A message that is lost fades at the cut, or on its way. One for a member that is down fades there. */

@@ -1,6 +1,7 @@
 // RingLayout.js: where the members, their cards and the client stand.
 //
 // A CARD has a member's role, log and keys. The cards are outside the ring, so that messages have its inside for themselves.
+// The INSET is where a story can show the fields of a message, in place of the client.
 //
 // READ NEXT  RingMember.js
 
@@ -8,6 +9,7 @@ const cardHeight = 104;
 
 /** For a space of this many pixels. Each place has the centre of a member, and the top left corner of its card. */
 export function ringLayout(count, { width, height }) {
+  if (count > 1 && height < 300 && width > 2 * height) return flat(count, width / height);
   if (width < 600 || width < height) return count > 3 ? tall(count) : narrow(count);
   // In a small frame, shorter cards leave the letters larger.
   return count === 1 ? alone() : wide(count, width < 2 * height ? 195 : 300, width / height);
@@ -32,14 +34,27 @@ function wide(count, cardWidth, aspect) {
   if (count > 5) places[0].cardY -= 55;
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
-  return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client };
+  const inset = count > 3 ? { x: centre - 470, y: 20, width: 330, height: 175 } : { x: Math.max(10, centre - 540), y: 40, width: 330, height: 290 };
+  return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
+}
+
+/** For a phone on its side. The rows are as close as their cards allow, so that the letters stay large. */
+function flat(count, aspect) {
+  const [rows, gap] = [Math.floor(count / 2), count > 3 ? 108 : 150];
+  const height = cardHeight + 8 + rows * gap;
+  const cardWidth = aspect * height < 880 ? 195 : 250;
+  const [rx, centre] = [count > 3 ? 170 : 140, cardWidth + (count > 3 ? 230 : 180)];
+  const places = angles(count).map((angle, number) =>
+    beside(centre + rx * Math.sin(angle), 54 + gap * Math.min(number, count - number), Math.sin(angle) < -0.01, 54, cardWidth));
+  const client = { x: centre - 170, y: 40, textX: centre - 215, textY: 46, anchor: "end", letters: Math.floor((centre - 215) / 10.3) };
+  return { width: 2 * centre, height, radius: 32, cardWidth, cellWidth: 50, places, client, inset: { x: 0, y: 0, width: centre - 85, height: gap - 4 } };
 }
 
 function narrow(count) {
   const below = (x, y) => ({ x, y, cardX: Math.min(244, x - 95), cardY: y + 60 });
   const places = [count === 1 ? { x: 180, y: 270, cardX: 240, cardY: 218 } : { x: 190, y: 180, cardX: 248, cardY: 124 }, below(345, 372), below(100, 372)];
   const client = { x: 46, y: 48, textX: 116, textY: 52, anchor: "start", letters: 30 };
-  return { width: 440, height: 540, radius: 38, cardWidth: 192, cellWidth: 50, places: places.slice(0, count), client };
+  return { width: 440, height: 540, radius: 38, cardWidth: 192, cellWidth: 50, places: places.slice(0, count), client, inset: { x: 0, y: 0, width: 440, height: 116 } };
 }
 
 /** The ring is stretched, so that the cards fit on both sides. */
@@ -49,7 +64,8 @@ function tall(count) {
     return beside(290 + Math.sign(side) * 36 + 52 * side, 185 + 135 * Math.min(number, count - number), side < 0, 44, 156);
   });
   const client = { x: 190, y: 48, textX: 240, textY: 52, anchor: "start", letters: 32 };
-  return { width: 580, height: 250 + 135 * Math.floor(count / 2), radius: 27, cardWidth: 156, cellWidth: 40, places, client };
+  const inset = { x: 90, y: 0, width: 400, height: 116 };
+  return { width: 580, height: 250 + 135 * Math.floor(count / 2), radius: 27, cardWidth: 156, cellWidth: 40, places, client, inset };
 }
 
 /** The point at a fraction of the way between two places. Its middle lies `bend` pixels to the right of the straight line. */

@@ -19,11 +19,11 @@ export function createMember() {
     shape("g", { class: "badge" },
       shape("circle", { class: "track" }), shape("circle", { class: "timer", pathLength: 1, transform: "rotate(-90)" }),
       shape("circle", { class: "body" }), shape("path", { class: "emblem" }), shape("text", { class: "called" })),
-    shape("g", { class: "card", "aria-hidden": true },
-      shape("text", { class: "status", y: 14 }),
+    shape("g", { class: "card" },
+      shape("text", { class: "status", y: 14, "aria-hidden": true }),
       shape("g", { class: "disk" },
         shape("path", { d: "M0 4c0-5.3 18-5.3 18 0v16c0 5.3-18 5.3-18 0z" }), shape("path", { d: "M0 4c0 5.3 18 5.3 18 0M0 12c0 5.3 18 5.3 18 0" })),
-      shape("g", { class: "cells" }), shape("text", { class: "data", y: 102 })));
+      shape("g", { class: "cells", role: "group" }), shape("text", { class: "data", y: 102, "aria-hidden": true })));
 }
 
 export const emblems = {
@@ -65,6 +65,7 @@ function updateCard(card, member, place, layout, { hides, showsRevisions }) {
   set(status, edge);
   fill(status, !hides.includes("roles") && shape("tspan", { class: "part" }, member.role), remarks(member, hides, cardWidth < 300));
   set(disk, { transform: `translate(${place.isLeft ? cardWidth - 18 : 0} 35)`, visibility: hasLog || hasVote ? "visible" : "hidden" });
+  set(cells, { "aria-label": `${showsRevisions ? "Revisions" : "Log"} of ${member.name}`, "aria-hidden": !hasLog });
   updateCells(cells, hasLog ? boxes(member, showsRevisions) : [], place, layout);
   if (hasVote) {
     set(data, { ...edge, x: edge.x + (place.isLeft ? -28 : 28), y: 53, class: "data" });
@@ -77,10 +78,15 @@ function updateCard(card, member, place, layout, { hides, showsRevisions }) {
 }
 
 /** The entries of the log, or else the revisions of the store. Those that a later one has replaced are pale. */
-function boxes({ entries, history, keys }, showsRevisions) {
-  if (!showsRevisions) return entries.map((entry) => ({ ...entry, below: `${entry.term}/${entry.index}`, colour: hue(entry.term) }));
+function boxes({ entries, snapshot, history, keys }, showsRevisions) {
+  const states = { fresh: "only in memory", stored: "on disk", committed: "committed", unsaved: "committed, but not on this disk" };
+  const box = ({ index, term, label, state }) =>
+    ({ label, state, below: `${term}/${index}`, colour: hue(term), words: `Entry ${index} of term ${term}: ${label || "empty"}, ${states[state]}` });
+  const base = { label: "snap shot", state: "snapshot", below: `1–${snapshot}`, colour: "hue-none", words: `A snapshot of the entries up to ${snapshot}` };
+  if (!showsRevisions) return [...(snapshot > 0 ? [base] : []), ...entries.map(box)];
   return history.map((version) => ({
     label: `${version.key}=${version.value}`, below: `rev ${version.revision}`, colour: "hue2", state: keys.includes(version) ? "committed" : "stored",
+    words: `Revision ${version.revision}: ${version.key}=${version.value}`,
   }));
 }
 
@@ -89,13 +95,13 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
   const shown = all.slice(-Math.floor((cardWidth - 24) / (width + 4)));
   const left = isLeft ? cardWidth - 24 - shown.length * (width + 4) : 28;
   const create = ({ below }) => shape("g", {}, shape("rect", { height: 36, rx: 7 }), shape("path", {}), shape("text", {}), shape("text", { class: "index", y: 52 }, below));
-  keyed(cells, shown, ({ below }) => below, create, (node, { label, state, colour }, number) => {
+  keyed(cells, shown, ({ below }) => below, create, (node, { label, state, colour, words }, number) => {
     const [box, crown, text, below] = node.children;
     // A long label has the key above the value.
     const lines = (label.length > 5 ? label.split(/(?<=^[^= ]+)(?:(?==)| )/) : [label]).map((line) => shortened(line, 7));
     const size = Math.min(lines.length > 1 ? 14 : 17, (1.62 * width) / Math.max(1, ...lines.map((line) => line.length)));
     node.style.translate = `${left + number * (width + 4)}px 28px`;
-    set(node, { class: `cell is-${state} ${colour}` });
+    set(node, { class: `cell is-${state} ${colour}`, role: "img", "aria-label": words });
     set(box, { width });
     set(crown, { d: label === "" ? emblems.leader : "", transform: `translate(${width / 2} 20) scale(.8)` });
     set(text, { "font-size": size });

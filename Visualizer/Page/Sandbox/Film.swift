@@ -49,6 +49,13 @@ extension Sandbox {
             json.field("entry", "\(label.position.term)/\(label.position.index)")
             json.field("text", label.text)
         }
+        json.list("progress", progress) { json, row in
+            json.field("time", Int(clamping: (row.record.time?.wall ?? 0) / 1_000_000))
+            json.field("leader", cluster.name(of: row.record.member))
+            json.field("follower", cluster.name(of: row.change.peer))
+            json.field("match", Int(clamping: row.change.match.rawValue))
+            json.field("next", Int(clamping: row.change.next.rawValue))
+        }
         json.list("losses", referee.loss.map { [$0] } ?? []) { json, loss in
             json.field("time", loss.time)
             json.field("text", loss.words)
@@ -56,6 +63,11 @@ extension Sandbox {
         json.endObject()
         let buffer = json.finish()
         return buffer.view.lossyText
+    }
+
+    /// Each change of what a leader knows about the log of a follower.
+    private var progress: [(record: TraceRecord, change: ProgressChanged)] {
+        trace.records.compactMap { record in ProgressChanged.payload(of: record.event).map { (record, $0) } }
     }
 
     /// An entry about a lease that no client has asked for is the leader's revocation of an expired one.
@@ -91,12 +103,15 @@ extension Sandbox {
     func forgetOldEvents() {
         let limit = Int64(cluster.now - Self.memory) * 1_000_000
         var newest: [MemberID: Set<UInt8>] = [:]
+        var followed: Set<Link> = []
         let isKept = trace.records.reversed().map { record in
             guard let time = record.time, time.wall < limit else { return true }
             switch record.event {
-            case .raftMessageSent, .raftMessageReceived, .timeoutFired, .voteCounted, .voteIgnored, .progressChanged,
-                .writeIssued, .applyIssued, .readIndexRequested, .readRoundStarted, .proposalRejected, .quorumLost:
+            case .raftMessageSent, .raftMessageReceived, .timeoutFired, .voteCounted, .voteIgnored, .writeIssued,
+                .applyIssued, .readIndexRequested, .readRoundStarted, .proposalRejected, .quorumLost:
                 return false
+            case .progressChanged(let change):
+                return followed.insert(Link(from: record.member, to: change.peer)).inserted
             // Each of these replaces the earlier ones of its kind.
             case .roleChanged, .leaderKnown, .timeoutDrawn, .voteDecided, .commitAdvanced, .writeDurable,
                 .logSynced, .entriesApplied, .pagesIssued, .pagesDurable, .diskOverdue:

@@ -16,6 +16,10 @@ package struct Setup {
         case paper
         /// The same, but a timer runs out only when the command `timeout` says so, and the client waits forever.
         case manual
+        /// As `manual`, with one entry in each message. Figure 8 of the paper needs that.
+        case stepwise
+        /// As `paper`, but a snapshot replaces the log after every seven entries.
+        case forgetful
     }
 
     static let sizes = 1...7
@@ -32,7 +36,9 @@ package struct Setup {
             throw Mistake("a cluster has 1 to 7 members here")
         }
         guard let seed = UInt64(words[1]) else { throw Mistake("the seed `\(words[1])` is not a number below 2^64") }
-        guard let style = Style(rawValue: words[2]) else { throw Mistake("the style is etcd, paper or manual") }
+        guard let style = Style(rawValue: words[2]) else {
+            throw Mistake("the style is etcd, paper, manual, stepwise or forgetful")
+        }
         rule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
         if rule == nil, words.count > 3 { throw Mistake("Raft has no rule `\(words[3])`") }
         self.size = size
@@ -54,7 +60,9 @@ package struct Setup {
         settings.member.raft.preVote = style == .etcd
         settings.member.raft.checkQuorum = style == .etcd
         settings.member.raft.flaws = rule?.raftFlaws ?? []
-        if style == .manual { settings.member.raft.electionTicks = 1_000_000 }
+        if style == .manual || style == .stepwise { settings.member.raft.electionTicks = 1_000_000 }
+        if style == .stepwise { settings.member.raft.maxMessageBytes = 1 }
+        if style == .forgetful { (settings.member.snapshotCount, settings.member.keptEntries) = (6, 0) }
         return settings
     }
 }
