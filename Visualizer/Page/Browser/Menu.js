@@ -59,7 +59,8 @@ export function showMenu({ member, flight }, node, scene, buttons = []) {
   menu.ariaLabel = member ?? "Message";
   menu.showPopover();
   const { left, right, top } = node.getBoundingClientRect();
-  const x = right + 8 + menu.offsetWidth < innerWidth ? right + 8 : Math.max(4, left - 8 - menu.offsetWidth);
+  // The menu opens towards the middle, where it covers no log.
+  const x = Math.max(4, Math.min(right < innerWidth / 2 ? right + 8 : left - 8 - menu.offsetWidth, innerWidth - menu.offsetWidth - 4));
   Object.assign(menu.style, { left: `${x}px`, top: `${Math.max(4, Math.min(top, innerHeight - menu.offsetHeight - 8))}px` });
   (buttons[0] ?? menu).focus();
 }

@@ -10,7 +10,7 @@ export const control = (id) => document.getElementById(id);
 
 /** Text in which `this` is a command, and *this* is a new word. */
 export function marked(text) {
-  return text.replace(/(term|revision|entry) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
+  return text.replace(/(term|revision|entry|`) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
 }
 
 export class Player {

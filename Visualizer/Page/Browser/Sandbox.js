@@ -140,7 +140,9 @@ export class Sandbox {
     if (!film || this.isStale) return;
     if (this.isPlaying) {
       const watched = seconds * control("speed").value;
-      this.time = Math.min(film.advance(this.time, watched), this.narration.limit(this.time, watched), film.end - 2 * film.latency, limits.time);
+      // In a challenge, the reader follows the task instead.
+      const read = this.challenge.task ? Infinity : this.narration.limit(this.time, watched);
+      this.time = Math.min(film.advance(this.time, watched), read, film.end - 2 * film.latency, limits.time);
       this.furthest = Math.max(this.furthest, this.time);
       if (this.time > film.end - reserve) this.load(false);
     }

@@ -67,8 +67,7 @@ function open(part, fields) {
   if (part === "story") {
     const story = fields.has("text") ? ownStory(fields.get("text")) : find(stories, fields.get("story") ?? stories[0].name, "story");
     storyteller.open(story, fields.get("step") ?? "1");
-    const group = course.find((each) => each.stories.includes(story));
-    return [group ? `${group.title} · ${stories.indexOf(story) + 1} of ${stories.length}` : "", story.title];
+    return [stories.includes(story) ? `Story ${stories.indexOf(story) + 1} of ${stories.length}` : "", story.title];
   }
   const challenge = part === "challenge" && find(challenges, fields.get("challenge"), "challenge");
   sandbox.open(fields, challenge);

@@ -77,6 +77,7 @@ export class Storyteller {
       const take = await wanted;
       if (this.wanted !== wanted) return;
       [this.take, this.time] = [take, isPlayed && !this.player.isCalm ? take.start : take.end];
+      control("problem").hidden = true;
       this.describe(number, take);
       this.player.onFrame = (seconds) => this.play(seconds);
       this.play(0);
@@ -142,7 +143,7 @@ export class Storyteller {
       const inside = flight ? insideMessage(flight, step.say) : step.inside && insideLeader(scene, step.inside, step.say);
       if (step.inside !== undefined && !inside) continue;
       const named = (role) => members.filter((member) => member.role === role).sort((one, other) => other.term - one.term)[0]?.name;
-      return { run, film, start, end, look, inside, caption: step.say.replace(/\{(\w+)\}/g, (_, role) => named(role)) };
+      return { run, film, start, end, look, inside, caption: step.say.replace(/\{(\w+)\}/g, (word, role) => named(role) ?? word) };
     }
     throw new Error(`step ${number + 1} of this story does not happen as its caption says${story.text ? "" : ". This is a bug"}`);
   }

@@ -38,8 +38,8 @@ export class Ring {
     this.scene = scene;
     const layout = (this.layout = ringLayout(scene.members.length, this.space));
     this.places = new Map([["", layout.client], ...scene.members.map(({ name }, number) => [name, layout.places[number]])]);
-    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: scene.members.length > 5 ? "is-crowded" : "" });
-    set(this.inset, { width: 0, ...layout.inset, class: layout.inset?.height < 150 ? "inset is-low" : "inset" });
+    set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: scene.members.length > 4 ? "is-crowded" : "" });
+    set(this.inset, { width: 0, ...layout.inset, class: layout.inset?.height < 160 ? "inset is-low" : "inset" });
     this.drawWires(scene);
     this.drawClient(scene);
     keyed(this.layers.members, scene.members, ({ name }) => name, ({ name }) => this.createMember(name), (node, member) => {
@@ -72,6 +72,8 @@ export class Ring {
       this.choose(what(), node);
     };
     node.addEventListener("click", choose);
+    // A click takes no focus, so Space keeps its meaning.
+    node.addEventListener("mousedown", (event) => event.preventDefault());
     node.addEventListener("keydown", (event) => (event.key === "Enter" || event.key === " ") && choose(event));
     return node;
   }
@@ -144,7 +146,7 @@ export class Ring {
     node.span = flight.kind === "dot" ? 0 : width;
     // Tab does not stop at heartbeats.
     set(node, { ...this.roleOf(flight.message), ...(flight.kind === "dot" && { tabindex: -1 }) });
-    node.addEventListener("pointerdown", () => { this.isHeld = true; });
+    node.addEventListener("pointerdown", ({ button }) => { this.isHeld = button === 0; });
     return this.listen(node, () => ({ flight: node.flight }));
   }
 

@@ -31,10 +31,10 @@ function wide(count, cardWidth, aspect) {
   const [radius, centre] = [count > 5 ? 38 : 46, cardWidth + rx + 80];
   const points = count === 2 ? [[190, 330], [-190, 330]] : angles(count).map((angle) => [rx * Math.sin(angle), middle - ry * Math.cos(angle)]);
   const places = points.map(([x, y]) => beside(centre + x, y, x < -1, radius + 30, cardWidth));
-  if (count > 5) places[0].cardY -= 55;
+  if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
-  const inset = count > 3 ? { x: centre - 470, y: 20, width: 330, height: 175 } : { x: Math.max(10, centre - 540), y: 40, width: 330, height: 290 };
+  const inset = count > 3 ? { x: centre - 520, y: 10, width: 400, height: 175 } : { x: centre - 495, y: 40, width: 360, height: 290 };
   return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
 }
 
@@ -42,12 +42,12 @@ function wide(count, cardWidth, aspect) {
 function flat(count, aspect) {
   const [rows, gap] = [Math.floor(count / 2), count > 3 ? 108 : 150];
   const height = cardHeight + 8 + rows * gap;
-  const cardWidth = aspect * height < 880 ? 195 : 250;
-  const [rx, centre] = [count > 3 ? 170 : 140, cardWidth + (count > 3 ? 230 : 180)];
+  const [cardWidth, rx] = aspect * height < 880 ? [195, 160] : [250, count > 3 ? 215 : 160];
+  const centre = cardWidth + rx + (count > 3 ? 56 : 34);
   const places = angles(count).map((angle, number) =>
     beside(centre + rx * Math.sin(angle), 54 + gap * Math.min(number, count - number), Math.sin(angle) < -0.01, 54, cardWidth));
   const client = { x: centre - 170, y: 40, textX: centre - 215, textY: 46, anchor: "end", letters: Math.floor((centre - 215) / 10.3) };
-  return { width: 2 * centre, height, radius: 32, cardWidth, cellWidth: 50, places, client, inset: { x: 0, y: 0, width: centre - 85, height: gap - 4 } };
+  return { width: 2 * centre, height, radius: 32, cardWidth, cellWidth: 50, places, client, inset: { x: Math.max(0, centre - 490), y: 0, width: Math.min(400, centre - 60), height: gap + 4 } };
 }
 
 function narrow(count) {

@@ -28,6 +28,7 @@ export function createMember() {
 
 export const emblems = {
   leader: "M-10 5l-2-11 7 5 5-8 5 8 7-5-2 11z", down: "M-5-6l10 10m0-10l-10 10", paused: "M-4-7v11m8-11v11",
+  snapshot: "M-14-10h7l3-4h8l3 4h7v19h-28zM0-7a6 6 0 0 0 0 12a6 6 0 0 0 0-12",
 };
 
 export function updateMember(node, member, place, layout, look) {
@@ -82,7 +83,7 @@ function boxes({ entries, snapshot, history, keys }, showsRevisions) {
   const states = { fresh: "only in memory", stored: "on disk", committed: "committed", unsaved: "committed, but not on this disk" };
   const box = ({ index, term, label, state }) =>
     ({ label, state, below: `${term}/${index}`, colour: hue(term), words: `Entry ${index} of term ${term}: ${label || "empty"}, ${states[state]}` });
-  const base = { label: "snap shot", state: "snapshot", below: `1–${snapshot}`, colour: "hue-none", words: `A snapshot of the entries up to ${snapshot}` };
+  const base = { label: "", state: "snapshot", below: `1–${snapshot}`, colour: "hue-none", words: `A snapshot of the entries up to ${snapshot}` };
   if (!showsRevisions) return [...(snapshot > 0 ? [base] : []), ...entries.map(box)];
   return history.map((version) => ({
     label: `${version.key}=${version.value}`, below: `rev ${version.revision}`, colour: "hue2", state: keys.includes(version) ? "committed" : "stored",
@@ -90,7 +91,7 @@ function boxes({ entries, snapshot, history, keys }, showsRevisions) {
   }));
 }
 
-/** As many of the newest boxes as fit. The empty entry with which a leader begins its term has a crown. */
+/** As many of the newest boxes as fit. The empty entry with which a leader begins its term has a crown, and a snapshot a camera. */
 function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
   const shown = all.slice(-Math.floor((cardWidth - 24) / (width + 4)));
   const left = isLeft ? cardWidth - 24 - shown.length * (width + 4) : 28;
@@ -103,7 +104,7 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
     node.style.translate = `${left + number * (width + 4)}px 28px`;
     set(node, { class: `cell is-${state} ${colour}`, role: "img", "aria-label": words });
     set(box, { width });
-    set(crown, { d: label === "" ? emblems.leader : "", transform: `translate(${width / 2} 20) scale(.8)` });
+    set(crown, { d: label === "" ? emblems[state] ?? emblems.leader : "", transform: `translate(${width / 2} 20) scale(.8)` });
     set(text, { "font-size": size });
     fill(text, lines.map((line, row) => shape("tspan", { x: width / 2, y: 18 + 0.34 * size + 14 * (row - (lines.length - 1) / 2) }, line)));
     set(below, { x: width / 2 });
@@ -111,7 +112,7 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
 }
 
 function remarks(member, hides, isTight) {
-  const isElecting = member.role === "follower" && member.vote && member.entries.at(-1)?.term !== member.term;
+  const isElecting = member.role === "follower" && member.vote && (member.entries.length > 0 ? member.entries.at(-1).term !== member.term : !member.snapshot);
   const extra = member.isUnrecorded ? "not recorded" : member.disk ?? (isElecting && !hides.includes("logs") && `voted ${member.vote}`);
   const term = !hides.includes("terms") && member.term >= 0 && !(isTight && extra) && shape("tspan", { class: "term", dx: 8 }, `term ${member.term}`);
   return [term, extra && shape("tspan", { class: member.disk ? "alarm" : "aside", dx: 8 }, extra)];
