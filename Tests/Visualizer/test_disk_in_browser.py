@@ -107,7 +107,7 @@ def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
     times = [time for time in shown(browser, put)["times"] if time > 700]
     assert len(times) >= 6, "a record, its sync, the pages, their sync, the meta page and its sync"
     for time in times:
-        for kept in ("", " 1024"):
+        for kept in ("", " log 1024"):
             disk = shown(browser, [*put, [time, f"power-cut n1{kept}"], *timed(["start n1", "timeout n1", "get a"], time + 100)], rest=300)
             assert not disk["failure"] and disk["outputs"]["get a"] is not None, f"at {time}: {disk['failure']}"
             assert disk["outputs"]["fill a 2000"] != "OK" or disk["outputs"]["get a"] == "a\n" + 2000 * "z", f"lost at {time}"

@@ -28,7 +28,7 @@ struct SandboxTests {
             slow-disk n1 0, put 'a, lease, lease grant, lease grant 99999999999, lease revoke last, lease revoke zz, \
             txn, txn a then, txn x() = 1 then, txn then kill n1, txn then put a, drop n1 n2 99999999999, draw x, \
             draw key, draw election x.svg, data x, load 0, load stop, logs n9, logs n1 n2, heal n1, '', put '' 1, \
-            kubectl get pods
+            kubectl get pods, disk n9, fill a 0, power-cut n1 db, flip n1 x 1, flip n1 db 99999999, zero n1 log 999
             """.split(separator: ", ").map(String.init)
         let film = try ShownFilm(lines, gap: 10)
         #expect(zip(lines, film.failures.dropFirst()).filter { !$1 }.map(\.0) == [])

@@ -70,7 +70,7 @@ extension LogMap.Record {
     /// What the record says, and what it is: `put x` and `entry 5`.
     package var words: (title: String, kind: String) {
         switch type {
-        case .crc: return ("", range.lowerBound == 0 ? "first checksum" : "sync mark")
+        case .crc: return ("", range.lowerBound == 0 ? "start" : "sync mark")
         case .metadata: return ("", "owner")
         case .snapshot: return ((try? SnapshotRecord(decoding: data)).map { "at \($0.index)" } ?? "?", "snapshot")
         case .state: return ((try? HardState(decoding: data)).map { "commit \($0.commit)" } ?? "?", "state")

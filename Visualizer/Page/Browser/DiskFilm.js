@@ -17,7 +17,7 @@ export class FilmWithDisk extends Film {
     const [scene, number] = [super.scene(time), this.stillAt(time)];
     const [before, still, next] = [-1, 0, 1].map((offset) => this.sandbox.stills[number + offset]);
     if (!still?.disk.member) return scene;
-    still.shown ??= { ...this.resolve(still.disk), before: before?.disk.member && before.time, next: next?.time };
+    still.shown ??= { ...this.resolve(still.disk), before: before?.disk.member && before.time, next: next?.time, since: this.sandbox.stills[0].time };
     return { ...scene, disk: still.shown };
   }
 
@@ -34,6 +34,12 @@ export class FilmWithDisk extends Film {
       return ["current", "new", "replaced"].find((role) => disk[role]?.includes(id)) ?? "free";
     };
     const pages = (disk.pages ?? []).map(piece).map((page) => ({ ...page, role: roleOf(page) }));
+    // Until the current meta page is synced, a power cut leads back to the older tree.
+    const isSwitching = pages[disk.meta]?.isSynced === false;
+    const below = (page) => pages.filter((other) => page.children.includes(other.page) && other.page > 1);
+    const older = new Set(isSwitching ? [pages[1 - disk.meta]] : []);
+    older.forEach((page) => below(page).forEach((child) => older.add(child)));
+    for (const page of pages) page.shade = !isSwitching || page.role === "free" || page.role === "damaged" ? page.role : older.has(page) ? "current" : "new";
     const rows = pages.filter(({ role }) => role === "current").flatMap((page) => page.rows).sort((one, other) => one.revision - other.revision);
     const keys = [...new Set(rows.map(({ key }) => key))].sort();
     const index = new Map(keys.map((key) => [key, rows.filter((row) => row.key === key)]));

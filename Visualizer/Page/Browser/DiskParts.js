@@ -1,13 +1,14 @@
 // DiskParts.js: the parts of the open disk: the log, the database, the index, and the bytes of a piece.
 //
 // Blue is on the disk for certain. Amber with a dashed edge is written but not synced, and amber with a solid edge is a
-// synced page to which no meta page leads yet. Grey is no longer needed, and red is damaged.
+// synced page to which no synced meta page leads yet. Grey is no longer needed, and red is damaged.
 //
 // `marks` gives each picture of a piece its classes and its click (DiskView.js).
 //
 // READ NEXT  DiskClaims.js
 
 import { counted, element, shape } from "Elements.js";
+import { shortened } from "RingMember.js";
 
 export const sectorBytes = 512;
 
@@ -26,7 +27,7 @@ const range = (start, end) => Array.from({ length: Math.max(0, end - start) }, (
 /** Each row is a sector, and each record is as wide as its bytes. The rows before the last `count` can be reached by scrolling. */
 export function logPart({ log, records }, marks, count, opened) {
   if (records.length === 0) return part("log", "The log", log ? "cannot be read" : "does not exist");
-  const end = Math.ceil(records.at(-1).end / sectorBytes);
+  const end = Math.max(count, Math.ceil(records.at(-1).end / sectorBytes));
   const rows = range(Math.min(Math.ceil(records[0].start / sectorBytes), end - 1), end).map((sector) => {
     const [first, last] = [sector * sectorBytes, (sector + 1) * sectorBytes];
     const boxes = records.filter(({ start, end }) => start < last && end > first).map((record) => {
@@ -48,17 +49,19 @@ export function logPart({ log, records }, marks, count, opened) {
 }
 
 /** The tree, and below it the same pages in the order of the file. */
-export function databasePart(disk, marks) {
-  const { pages, problem } = disk;
+export function databasePart(disk, marks, showsCopies) {
+  const { problem } = disk;
+  const pages = disk.pages.map((page) => (!showsCopies && page.role === "replaced" ? { ...page, role: "free", shade: "free" } : page));
   if (pages.length === 0) return part("database", "The database", "does not exist");
   const pageBytes = pages[0].end;
   const strip = pages.map((page) => element("button", { ...marks(page, "slot"), style: `flex-grow: ${(page.end - page.start) / pageBytes}` }, pages.length <= 32 && page.page));
-  const size = element("b", { class: "size" }, `${pages.at(-1).end / 1024} KiB`);
-  return part("database", "The database", element("span", { class: "file" }, "member/snap/db"), tree(disk, marks),
-    problem && !disk.failure && element("p", { class: "disk-said is-error" }, problem), element("div", { class: "strip" }, element("small", {}, "the file"), element("div", {}, strip), size));
+  const used = pages.filter(({ role, type }) => role === "current" || type === "meta").reduce((sum, { start, end }) => sum + end - start, 0);
+  const size = element("span", { class: "size" }, element("b", {}, `${pages.at(-1).end / 1024} KiB`), !problem && element("small", {}, `${used / 1024} KiB in use`));
+  return part("database", "The database", element("span", { class: "file" }, "member/snap/db"), tree({ ...disk, pages }, marks, showsCopies),
+    problem && !disk.failure && element("p", { class: "disk-said is-error" }, problem), element("div", { class: "strip" }, element("small", {}, "the file"), element("div", { style: `--pages: ${pages.at(-1).end / pageBytes}` }, strip), size));
 }
 
-function tree(disk, marks) {
+function tree(disk, marks, showsCopies) {
   const shown = new Map(disk.pages.filter(({ role }) => role !== "free").map((page) => [page.page, page]));
   // The older meta page may name a page that has been used again.
   const below = (page) => page.children.map((number) => shown.get(number))
@@ -73,17 +76,19 @@ function tree(disk, marks) {
     levels.push(level.sort((one, other) => order(one, disk) - order(other, disk)));
   }
   const places = new Map(levels.flatMap((level, depth) => level.map((page, number) => {
-    const width = Math.min(0.24, 1 / level.length);
-    return [page, { x: 0.5 + (number + 0.5 - level.length / 2) * width, y: depth / Math.max(2, levels.length - 1), width }];
+    const width = Math.min(depth === 0 || level.length < 3 ? 0.34 : 0.25, 1 / level.length);
+    // A page that is alone in its level stays below its meta page, so that it need not move when its copy appears.
+    const column = level.length === 1 && showsCopies ? (page.role === "current" ? disk.meta : 1 - disk.meta) - 0.5 : number + 0.5 - level.length / 2;
+    return [page, { x: 0.5 + column * width, y: depth / Math.max(2, levels.length - 1), width }];
   })));
   const lines = [...places].flatMap(([page, from]) => below(page).filter((child) => places.has(child)).map((child) => {
     const [x1, y1, x2, y2] = [from.x, from.y, places.get(child).x, places.get(child).y].map((number) => (100 * number).toFixed(1));
     const middle = (Number(y1) + Number(y2)) / 2;
-    return shape("path", { class: `is-${page.role} ${page.isSynced ? "" : "is-unsynced"}`, d: `M${x1} ${y1}C${x1} ${middle} ${x2} ${middle} ${x2} ${y2}` });
+    return shape("path", { class: `is-${page.shade} ${page.isSynced ? "" : "is-unsynced"}`, d: `M${x1} ${y1}C${x1} ${middle} ${x2} ${middle} ${x2} ${y2}` });
   }));
   const nodes = [...places].map(([page, { x, y, width }]) =>
-    element("button", { ...marks(page, "node"), style: `left: ${percent(x)}; top: ${percent(y)}; width: calc(${percent(width)} - .5em)` }, nodeWords(page, disk)));
-  return element("div", { class: "tree" }, element("div", {}, shape("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines), nodes));
+    element("button", { ...marks(page, "node"), style: `left: ${percent(x)}; top: ${percent(y)}; translate: -50% -${percent(y)}; width: calc(${percent(width)} - .5em)` }, nodeWords(page, disk)));
+  return element("div", { class: "tree" }, shape("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines), nodes);
 }
 
 /** Leaves are in the order of their revisions. Of two copies, each is on the side of the meta page that it belongs to. */
@@ -92,21 +97,21 @@ function order({ role, rows, type }, { meta }) {
 }
 
 function nodeWords({ type, page, role, transaction, rows }, { index }) {
-  if (type === "meta") return [element("small", {}, `meta page ${page}`), element("b", {}, role === "damaged" ? "damaged" : `commit ${transaction}`)];
-  const words = [element("small", {}, element("span", {}, `${type === "buckets" ? "root" : type} · `), `page ${page}`)];
-  if (rows.length === 0) return words;
-  const chips = rows.slice(-5).map((row) => chip(row, index, row.key));
-  return [words, element("span", { class: "rows" }, rows.length > 5 && element("i", { class: "more" }, `+${rows.length - 5}`), chips)];
+  if (type === "meta") return [element("small", {}, `meta page ${page}`), element("b", {}, role === "damaged" ? "damaged" : `transaction ${transaction}`)];
+  const words = element("span", { class: "place" }, element("b", {}, type === "buckets" ? "root" : type), " ", element("small", {}, `page ${page}`));
+  const shown = rows.slice(rows.length > 10 ? -7 : 0);
+  const more = rows.length > shown.length && element("i", { class: "more" }, `+${rows.length - shown.length}`);
+  return [words, rows.length > 0 && element("span", { class: "rows" }, more, shown.map((row) => chip(row, index, shortened(row.key, rows.length > 2 ? 3 : 6))))];
 }
 
 function chip({ key, revision, isTombstone }, index, words) {
   const isOld = index.get(key)?.at(-1).revision > revision;
-  return element("i", { class: `chip ${isTombstone ? "is-tombstone" : isOld ? "is-old" : ""}`, title: `${key}, revision ${revision}` }, words, isTombstone && "†");
+  return element("i", { class: `chip ${isTombstone ? "is-tombstone" : isOld ? "is-old" : ""}`, title: `${key}, revision ${revision}` }, words, isTombstone ? "†" : "");
 }
 
 export function indexPart({ index }) {
   const rows = [...index].map(([key, versions]) => element("div", {}, element("code", {}, key), element("span", { class: "rows" }, versions.map((row) => chip(row, index, row.revision)))));
-  return part("index", "The index", "keys and their revisions in the file", element("div", { class: "keys", tabindex: 0 }, rows.length > 0 ? rows : element("small", {}, "no keys")));
+  return part("index", "The index", "the revisions of each key in the database", element("div", { class: "keys", tabindex: 0 }, rows.length > 0 ? rows : element("small", {}, "no keys")));
 }
 
 /** Each field with its first bytes. `pick` returns the listener that chooses a byte of the file. */

@@ -5,7 +5,8 @@
 //     the database       DiskParts.js         the index, or the bytes of one record or page
 //     what the member has said about its files
 //
-// A story chooses the `parts` in its `look`, and `opens` a piece by its name, such as "put x" or "page 0".
+// A story chooses the `parts` in its `look`; "copies" are the pages that a commit has just written or replaced. It `opens` a
+// piece by its name, such as "put x" or "page 0".
 //
 // READ NEXT  DiskParts.js
 
@@ -19,7 +20,7 @@ export class RingWithDisk extends Ring {
     super(root);
     this.disk = new DiskView(this, root);
     this.svg.addEventListener("click", ({ target }) => {
-      if (target.closest(".disk")) this.choose?.({ command: `disk ${target.closest(".member").dataset.name}` });
+      if (target.closest(".disk") && !this.isReadOnly) this.choose({ command: `disk ${target.closest(".member").dataset.name}` });
     });
   }
 
@@ -47,16 +48,16 @@ class DiskView {
 
   draw(scene) {
     const { disk } = (this.scene = scene);
-    const { look, choose } = this.ring;
+    const { look, isReadOnly } = this.ring;
     this.node.hidden = !disk;
     if (!disk || look !== this.look) [this.opened, this.byte, this.look] = [undefined, null, look];
     if (!disk) return void ([this.known, this.state] = [null, null]);
     // The piece that a story opens may be written only during its step.
     if (this.opened === undefined) this.open([...disk.records, ...disk.pages].findLast((piece) => nameOf(piece) === look.opens));
-    this.drawHead(scene, Boolean(choose));
+    this.drawHead(scene, !isReadOnly);
     const state = JSON.stringify([disk.member, disk.records.map(({ id }) => id), disk.pages.map(({ id, role }) => id + role), disk.unsynced,
       disk.failure, disk.repair, this.opened, this.byte, look]);
-    if (state !== this.state) this.drawBody(disk, look.parts ?? ["log", "database", "index"]);
+    if (state !== this.state) this.drawBody(disk, look.parts ?? ["log", "database", "copies", "index"]);
     this.state = state;
   }
 
@@ -69,7 +70,7 @@ class DiskView {
   drawHead({ disk, members, calls }, canAct) {
     const name = disk.member;
     const role = members.find((member) => member.name === name)?.role ?? "down";
-    const call = calls.at(-1);
+    const call = calls.findLast(({ time }) => time >= disk.since);
     const output = call?.outputs.at(-1);
     const state = JSON.stringify([name, role, call, canAct, disk.before, disk.next]);
     if (this.head.state === state) return;
@@ -78,7 +79,7 @@ class DiskView {
     this.node.ariaLabel = `The disk of ${name}`;
     fill(this.head,
       element("b", { class: `is-${role}` }, `${name} `, element("span", {}, role === "down" ? "is down" : role === "paused" ? "is paused" : "runs")),
-      element("span", { class: "disk-call" }, call && [`› ${shortened(call.text, 24)} `,
+      element("span", { class: "disk-call" }, call && [`${shortened(call.text, 24)} → `,
         element("b", { class: !output ? "is-open" : output.isError ? "is-error" : "" }, shortened(result || "no such key", output?.isError ? 40 : 22))]),
       canAct && element("span", { class: "chips" },
         this.button("‹ Earlier", "earlier", disk.before && { time: disk.before }), this.button("Next change ›", "later", disk.next && { time: disk.next }),
@@ -97,18 +98,18 @@ class DiskView {
     };
     /** The attributes that all pictures of a piece share. */
     const marks = (piece, classes) => ({
-      class: `piece is-${piece.type} is-${piece.role ?? "written"} ${piece.isSynced ? "" : "is-unsynced"} ${known.has(piece.id) ? "" : "is-lit"} ${classes}`,
-      "data-name": `${classes} ${nameOf(piece)} ${piece.start}`, "aria-pressed": piece === opened,
+      class: `piece is-${piece.type} is-${piece.shade ?? "written"} ${piece.isSynced ? "" : "is-unsynced"} ${known.has(piece.id) ? "" : "is-lit"} ${classes}`,
+      "data-name": `${classes} ${nameOf(piece)} ${piece.start}`, "aria-pressed": piece.id === opened?.id,
       "aria-label": [nameOf(piece), piece.role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "), title: nameOf(piece),
-      onclick: change(() => (piece === opened ? (this.opened = null) : this.open(piece))),
+      onclick: change(() => (piece.id === opened?.id ? (this.opened = null) : this.open(piece))),
     });
     const said = disk.failure || disk.repair;
     const pick = (byte) => change(() => { this.byte = byte; });
     this.body.className = `disk-body ${parts.map((part) => `has-${part}`).join(" ")} ${opened ? "has-bytes" : ""}`;
     fill(this.body,
-      parts.includes("log") && logPart(disk, marks, parts.includes("database") ? 2 : 5, opened),
-      parts.includes("database") && databasePart(disk, marks),
-      opened ? bytesPart(opened, this.byte, pick, this.ring.choose && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
+      parts.includes("log") && logPart(disk, marks, parts.includes("database") ? 2 : 4, opened),
+      parts.includes("database") && databasePart(disk, marks, parts.includes("copies")),
+      opened ? bytesPart(opened, this.byte, pick, !this.ring.isReadOnly && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
       said && element("p", { class: `disk-said ${disk.failure ? "is-error" : ""}`, role: "status", tabindex: 0 }, element("b", {}, `${disk.member} says: `), said));
   }
 
@@ -116,6 +117,7 @@ class DiskView {
     const [file, byte] = [placeOf(piece).split(" ")[0], this.byte ?? piece.start + Math.max(0, piece.hex.length / 2 - 1)];
     const sector = Math.floor(byte / sectorBytes);
     return element("span", { class: "chips" },
+      !piece.isSynced && this.button(`Cut the power at byte ${byte}`, "tear", { command: `power-cut ${member} ${file} ${byte}` }),
       this.button(`Flip a bit of byte ${byte}`, "flip", { command: `flip ${member} ${file} ${byte}` }),
       this.button(`Zero sector ${sector}`, "zero", { command: `zero ${member} ${file} ${sector}` }));
   }

@@ -103,7 +103,9 @@ export class Sandbox {
 
   choose(what, node) {
     if (!this.film) return;
-    if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
+    if (what.command) this.act(what.command);
+    else if (what.time) this.seek(what.time);
+    else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
     else this.menu.open(what, node);
   }
 

@@ -5,37 +5,37 @@
 import { both, is, not, printed, waits } from "Claims.js";
 import { field, fileSize, has, indexed, meta, pages, pagesSynced, says, spans, synced, treeSize, unsynced } from "DiskClaims.js";
 
-/** One member with its disk open, after these lines. */
-function opened(...lines) {
-  const actions = [[0, "timeout n1"], ...lines.map((line, number) => [700 + 10 * number, line])];
-  return { members: 1, seed: 13, style: "paper", actions: [...actions, [2000, "disk n1"]], start: 2000 };
+/** One member with its disk open. Each list of lines has become one commit before. */
+function opened(...commits) {
+  const actions = commits.flatMap((lines, number) => lines.map((line) => [700 + 600 * number, line]));
+  return { members: 1, seed: 13, style: "paper", actions: [[0, "timeout n1"], ...actions, [2000, "disk n1"]], start: 2000 };
 }
 
-const filled = (...keys) => keys.map((key) => `fill ${key} 1200`);
+const filled = (keys) => [...keys].map((key) => `fill ${key} 1200`);
 const isDown = is("n1", "down");
 
 const log = [
   { setup: opened(), look: { parts: ["log", "index"] }, claim: synced("empty"),
-    say: "This is the disk of a member. Its *log* is a file that only grows at its end. Each row is a *sector*: 512 bytes that a disk writes completely or not at all." },
+    say: "This is the disk of a member. Its *log* is a file of *records*, which only grows at its end. Each row is a *sector*: 512 bytes that a disk writes completely or not at all." },
   { enter: ["put x 1"], until: unsynced("put x"), claim: both(unsynced("put x"), waits()),
-    say: "`put x 1` appends a *record*. It is dashed, because the operating system has it only in memory. The client gets no answer yet." },
+    say: "`put x 1` appends a record. (The small ones are bookkeeping.) It is dashed, because the operating system has it only in memory, and the client gets no answer yet." },
   { until: printed("OK"), claim: both(printed("OK"), synced("put x")),
     say: "The member asks for a *sync*, and waits until the disk has the record. Only then does it answer OK." },
   { look: { opens: "put x" }, after: 600, claim: both(field("put x", "key", "x"), field("put x", "value", "1"), field("put x", "checksum")),
-    say: "These are its real bytes. A length and a *checksum* come first, and `x` and `1` are near the end. You can click any other record, too." },
+    say: "These are its real bytes. Before the key `x` and the value `1` come a length and a *checksum*, which is computed from the data. You can click any other record, too." },
   { look: { opens: null }, enter: ["put y 2"], until: printed("OK"), claim: both(printed("OK"), synced("put y"), indexed("y", "")),
     say: "`put y 2` gets its OK, too. But `y` is missing in the index below: the second file, the *database*, is written only later." },
-  { enter: ["power-cut n1 0"], after: 50, claim: both(isDown, synced("put y"), indexed("y", "")),
+  { enter: ["kill n1"], after: 50, claim: both(isDown, synced("put y"), indexed("y", "")),
     say: "Now the power fails. The client was promised `y`, and the database does not have it." },
   { enter: ["start n1", "timeout n1"], until: both(indexed("y", "3"), pagesSynced),
     say: "The member starts, reads its log, and applies the entry again. `y` is back. That is why the log is written first: it is a *write-ahead log*." },
   { enter: ["fill photo 900"], until: unsynced("put photo"), claim: both(unsynced("put photo"), spans("put photo", 3), waits()),
-    say: "A larger value needs three sectors, and the disk can write them one after the other." },
-  { enter: ["power-cut n1 1024"], after: 50, claim: both(isDown, has("torn"), waits()),
+    say: "Next comes a value of 900 bytes. Its record touches three sectors, and the disk writes them one by one." },
+  { enter: ["power-cut n1 log 1024"], after: 50, claim: both(isDown, has("torn"), waits()),
     say: "The power fails between them. Only a part of the record has arrived, and the rest is zeros: a *torn write*." },
   { enter: ["start n1", "timeout n1"], after: 900, claim: both(says("repaired WAL"), not(has("torn")), not(printed("OK")), indexed("photo", "")),
     say: "The checksum is wrong, and the zeros show why. The member removes the record and starts. That breaks no promise, because the client never got OK." },
-  { look: { opens: "damaged" }, enter: ["flip n1 log 300"], after: 50, claim: both(isDown, field("damaged", "key", "x"), field("damaged", "value", "0")),
+  { look: { opens: "damaged" }, enter: ["flip n1 log 456"], after: 50, claim: both(isDown, field("damaged", "key", "x"), field("damaged", "value", "0")),
     say: "Disks also damage old data. We stop the member and flip one bit, so that its record says `x=0`." },
   { look: { opens: null, parts: ["log"] }, enter: ["start n1"], after: 50, claim: both(isDown, says("has changed since")),
     say: "This time the member refuses to start. No sector is missing, so this is no torn write, and a client may have got OK. In a cluster, you would replace the member." },
@@ -43,13 +43,13 @@ const log = [
 
 const path = "branch buckets leaf";
 const tree = [
-  { setup: opened(...filled("a", "b", "c", "d", "e", "f", "g")), look: { parts: ["database"] }, claim: pages("current", `${path} leaf leaf`),
+  { setup: opened(filled("abcdef"), filled("g")), look: { parts: ["database", "copies"] }, claim: pages("current", `${path} leaf leaf`),
     say: "The database is one file of *pages*, 4 KiB each, which form a *B+tree*. Its *leaves* have the keys and values, and the pages above them show the way." },
   { look: { opens: "page 0" }, claim: both(meta(0, "current"), meta(1, "older"), field("page 0", "root page"), field("page 0", "checksum")),
-    say: "Pages 0 and 1 are *meta pages*. Each names a root page, and has a checksum. The one with the higher commit number counts." },
-  { look: { opens: null, parts: ["log", "database"] }, enter: ["put x 1"], until: printed("OK"), claim: both(synced("put x"), pages("new", ""), indexed("x", "")),
+    say: "Pages 0 and 1 are *meta pages*. Each names a root page, and has a checksum. The one with the higher transaction number counts." },
+  { look: { opens: null, parts: ["log", "database", "copies"] }, enter: ["put x 1"], until: printed("OK"), claim: both(synced("put x"), pages("new", ""), indexed("x", "")),
     say: "`put x 1` goes to the log, and the client gets OK. Now `x` has to get into the last leaf. But a power cut in the middle of that write could destroy the leaf." },
-  { look: { parts: ["database"] }, until: pages("new", path), claim: both(pages("new", path), not(pagesSynced)),
+  { look: { parts: ["database", "copies"] }, until: pages("new", path), claim: both(pages("new", path), not(pagesSynced)),
     say: "The member therefore never overwrites a page of the tree. It writes a copy of the leaf to a free page, and a copy of each page above it: *copy-on-write*." },
   { until: pagesSynced, claim: both(pages("new", path), meta(0, "current"), indexed("x", "")),
     say: "The copies are synced, but no meta page leads to them. If the power failed now, the member would find the old tree, complete and unchanged." },
@@ -58,8 +58,8 @@ const tree = [
   { until: pagesSynced, claim: both(meta(1, "current"), pages("replaced", path), indexed("x", "9")),
     say: "After a second sync, the *commit* is complete. The three grey pages are no longer needed, and the next commit can use them." },
   { enter: ["put y 2"], until: unsynced("page 0"), claim: both(unsynced("page 0"), printed("OK")),
-    say: "`put y 2` takes the same steps, and now it is the turn of meta page 0. Only meta pages are overwritten while they are in use. What if that write is torn?" },
-  { enter: ["power-cut n1 72"], after: 50, claim: both(isDown, meta(0, "damaged"), meta(1, "current"), indexed("x", "9"), indexed("y", "")),
+    say: "`put y 2` takes the same steps, and now it is the turn of meta page 0. A meta page has a fixed place, so it has to be overwritten. What if that write is torn?" },
+  { enter: ["power-cut n1 db 72"], after: 50, claim: both(isDown, meta(0, "damaged"), meta(1, "current"), indexed("x", "9"), indexed("y", "")),
     say: "The power fails, and this disk tears even a sector. The checksum of page 0 is wrong. If it were the only meta page, nothing would say where the tree begins." },
   { enter: ["start n1"], after: 20, claim: both(not(isDown), meta(1, "current"), meta(0, "damaged")),
     say: "That is why there are two. The member starts from meta page 1, whose tree no write has touched. It lacks only the last commit." },
@@ -69,24 +69,24 @@ const tree = [
 
 const settled = (...claims) => both(pagesSynced, pages("new", ""), ...claims);
 const space = [
-  { setup: opened(...filled("a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l")), look: { parts: ["database", "index"] }, claim: both(fileSize(64), indexed("a", "2"), indexed("l", "13")),
-    say: "This database has twelve large values in a file of 64 KiB. The leaves are sorted by revision, and the *index* says which revisions each key has." },
-  { enter: ["fill a 1200"], until: settled(indexed("a", "2 14")),
-    say: "A new value of `a` does not replace the old one. It is added at the end as revision 14, and revision 2 stays in its leaf." },
-  { enter: ["del b z"], until: settled(indexed("b", "3 15†"), indexed("l", "13 15†")), claim: settled(indexed("b", "3 15†"), fileSize(64)),
-    say: "Now we delete all keys but `a`. Nothing is removed! A deletion is one more revision, a *tombstone* (†), so deleting has even added data." },
-  { enter: ["get b --rev=14"], until: printed("b\nzzz"),
-    say: "The old values stay on purpose. A client can still read `b` as it was at revision 14, and a slow watcher can still learn of the deletion." },
-  { enter: ["put x 1"], until: settled(indexed("x", "16")), claim: settled(indexed("b", "3 15†"), fileSize(64)),
-    say: "Life goes on with revision 16. The history only grows, until somebody says that it is no longer needed." },
-  { enter: ["compact 16"], until: settled(indexed("b", ""), indexed("a", "14")),
-    say: "`compact 16` says so. A *compaction* removes what no read at revision 16 or later needs: the old values, and the tombstones." },
+  { setup: opened(filled("abcdef"), filled("ghi")), look: { parts: ["database", "index"] }, claim: both(fileSize(64), indexed("a", "2"), indexed("i", "10")),
+    say: "This database has nine large values in a file of 64 KiB. The leaves are sorted by revision, and the *index* says which revisions each key has." },
+  { enter: ["fill a 1200"], until: settled(indexed("a", "2 11")),
+    say: "A new value of `a` does not replace the old one. It is added at the end as revision 11, and revision 2 stays in its leaf." },
+  { enter: ["del b z"], until: settled(indexed("b", "3 12†"), indexed("i", "10 12†")), claim: settled(indexed("b", "3 12†"), fileSize(64)),
+    say: "Now we delete the other eight keys. Nothing is removed! A deletion is one more revision, a *tombstone* (†), so it has even added data." },
+  { enter: ["get b --rev=11"], until: printed("b\nzzz"),
+    say: "The old values stay on purpose. A client can still read `b` as it was at revision 11, and a slow watcher can still learn of the deletion." },
+  { enter: ["put x 1"], until: settled(indexed("x", "13")), claim: settled(indexed("b", "3 12†"), fileSize(64)),
+    say: "Life goes on with revision 13. The history only grows, until somebody says that it is no longer needed." },
+  { enter: ["compact 13"], until: settled(indexed("b", ""), indexed("a", "11")),
+    say: "`compact 13` says so. A *compaction* removes what no read at revision 13 or later needs: the old values, and the tombstones." },
   { after: 400, claim: settled(fileSize(64), treeSize(2)),
     say: "The tree has only two pages now, but the file still has 64 KiB. The other pages are *free*: new writes can use them, but the file system does not get them back." },
-  { enter: ["defrag"], until: printed("Finished"), claim: both(printed("Finished"), fileSize(16), indexed("a", "14")),
-    say: "A file can be cut only at its end. `defrag` packs the pages in use at the front, and the file shrinks to 16 KiB. (etcd copies them to a new file instead.)" },
-  { enter: ["get b --rev=14"], until: printed("compacted"),
-    say: "Getting space back takes three steps: delete, compact, and *defragment* each member. The price is the history: revision 14 can no longer be read." },
+  { enter: ["defrag"], until: printed("Finished"), claim: both(printed("Finished"), fileSize(16), indexed("a", "11")),
+    say: "A file can be cut only at its end. `defrag` moves the pages in use to the front, and the file shrinks to 16 KiB. (etcd copies them to a new file instead.)" },
+  { enter: ["get b --rev=11"], until: printed("compacted"),
+    say: "Getting space back takes three steps: delete, compact, and *defragment* each member. The price is the history: revision 11 can no longer be read." },
 ];
 
 export const storageStories = [

@@ -34,7 +34,7 @@ struct Syntax: Sendable {
     /// The arguments that are numbers. `Int` has 32 bits in a browser.
     static let numbers: [String: ClosedRange<Int64>] = [
         "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
-        "SIZE": 1...4000, "BYTE": 0...100_000_000, "BYTES": 0...100_000_000, "SECTOR": 0...200_000,
+        "SIZE": 1...4000, "BYTE": 0...100_000_000, "SECTOR": 0...200_000,
     ]
 
     static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Disks", disks), ("Operate", operate)]
@@ -94,7 +94,7 @@ struct Syntax: Sendable {
         Syntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: "", only: .sandbox),
         Syntax("defrag", "give the free pages of a database back", "defrag", flags: "", only: .sandbox),
         Syntax(
-            "power-cut MEMBER [BYTES]", "keep random unsynced sectors, or the first BYTES", "power-cut n1",
+            "power-cut MEMBER [log|db] [BYTE]", "lose unsynced data: at random, or from a byte on", "power-cut n1",
             only: .sandbox),
         Syntax("flip MEMBER log|db BYTE", "stop a member, and flip a bit", "flip n1 log 100", only: .sandbox),
         Syntax("zero MEMBER log|db SECTOR", "stop a member, and zero a sector", "zero n1 db 0", only: .sandbox),

@@ -1,4 +1,4 @@
-// Disks.swift: the commands that damage the disk of a member.
+// Disks.swift: the commands that cut the power of a member, or damage its files.
 //
 // READ NEXT  DiskFilm.swift
 
@@ -15,40 +15,54 @@ extension SimulatedMember {
 }
 
 extension Sandbox {
-    /// `flip`, `zero` and `wipe`. The log means its newest file.
+    /// `power-cut n1` keeps random sectors. `power-cut n1 db 72` keeps what was written to the first 72 bytes of that
+    /// file, and loses everything else that was not synced.
+    func cutPower(of id: MemberID, _ words: [String]) throws(Mistake) {
+        guard words.count > 1 else { return cluster.crash(id, .anySectors) }
+        guard words.count == 3 else { throw Mistake("name a byte, too, as in `power-cut n1 db 72`") }
+        let (path, kept) = try read(0..<Int(words[2])!, of: words[1], at: id)
+        cluster.crash(id)
+        try write(kept, at: 0, of: path, at: id)
+    }
+
+    /// `flip`, `zero` and `wipe`.
     func damageDisk(of id: MemberID, _ command: TypedCommand) throws(Mistake) {
         // A challenge promises that no write is lost while all rules of Raft are on.
         guard setup.style != .manual else { throw Mistake("here, a disk keeps what it has synced, as Raft assumes") }
-        do throws(DiskError) {
-            guard command.name != "wipe" else {
-                cluster.crash(id)
-                return try cluster.damageDisk(of: id) { disk throws(DiskError) in
-                    if try disk.status(of: SimulatedMember.dataPath) != nil {
-                        try disk.removeTree(SimulatedMember.dataPath)
-                    }
-                    try disk.syncDirectory("/")
-                }
+        guard command.name != "wipe" else {
+            cluster.crash(id)
+            return try changeDisk(of: id) { disk throws(DiskError) in
+                let path = SimulatedMember.dataPath
+                if try disk.status(of: path) != nil { try disk.removeTree(path) }
+                try disk.syncDirectory("/")
             }
-            let (isFlip, number) = (command.name == "flip", Int(command.words[2])!)
-            let range = isFlip ? number..<number + 1 : number * LogMap.sectorBytes..<(number + 1) * LogMap.sectorBytes
-            let path = try path(of: command.words[1], on: cluster.member(id).disk)
-            let old = try cluster.member(id).disk.contents(of: path, limit: .max)
-            guard range.upperBound <= old.count else {
-                return print("this file has only \(old.count) bytes", isError: true)
-            }
-            cluster.stop(id)
-            let new = ByteSlice(old[range].array.map { isFlip ? $0 ^ 1 : 0 })
-            try cluster.damageDisk(of: id) { disk throws(DiskError) in
-                let file = try disk.open(path, .writing)
-                try file.write(new.view, at: range.lowerBound)
-                try file.sync()
-            }
-        } catch { throw Mistake(error.description) }
+        }
+        let (isFlip, number) = (command.name == "flip", Int(command.words[2])!)
+        let unit = isFlip ? 1 : LogMap.sectorBytes
+        let (path, old) = try read(number * unit..<(number + 1) * unit, of: command.words[1], at: id)
+        cluster.stop(id)
+        try write(ByteSlice(old.array.map { isFlip ? $0 ^ 1 : 0 }), at: number * unit, of: path, at: id)
     }
 
-    private func path(of file: String, on disk: SimulatedDisk) throws(DiskError) -> String {
-        guard file == "log" else { return SimulatedMember.databasePath }
-        return joinPath(
-            SimulatedMember.logPath, try disk.list(SimulatedMember.logPath).last { $0.hasSuffix(".wal") } ?? "")
+    /// `file` is `db`, or `log` for the newest file of the log.
+    private func read(_ range: Range<Int>, of file: String, at id: MemberID) throws(Mistake) -> (String, ByteSlice) {
+        let (disk, folder) = (cluster.member(id).disk, SimulatedMember.logPath)
+        let newest = (try? disk.list(folder))?.last { $0.hasSuffix(".wal") } ?? ""
+        let path = file == "log" ? joinPath(folder, newest) : SimulatedMember.databasePath
+        let bytes = (try? disk.contents(of: path, limit: .max)) ?? ByteSlice()
+        guard range.upperBound <= bytes.count else { throw Mistake("this file has only \(bytes.count) bytes") }
+        return (path, bytes[range])
+    }
+
+    private func write(_ bytes: ByteSlice, at offset: Int, of path: String, at id: MemberID) throws(Mistake) {
+        try changeDisk(of: id) { disk throws(DiskError) in
+            let file = try disk.open(path, .writing)
+            try file.write(bytes.view, at: offset)
+            try file.sync()
+        }
+    }
+
+    private func changeDisk(of id: MemberID, _ change: (SimulatedDisk) throws(DiskError) -> Void) throws(Mistake) {
+        do { try cluster.damageDisk(of: id, change) } catch { throw Mistake(error.description) }
     }
 }

@@ -29,7 +29,7 @@ extension Sandbox {
         case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.hangs)
         case "mend-disk": mendDisk(of: ids[0])
         case "disk": diskFilm.member = ids.first
-        case "power-cut": cluster.crash(ids[0], words.count > 1 ? .firstBytes(Int(words[1])!) : .anySectors)
+        case "power-cut": try cutPower(of: ids[0], words)
         case "flip", "zero", "wipe": try damageDisk(of: ids[0], command)
         case "cut", "mend": setLink(ids[0], ids[1], isCut: command.name == "cut")
         case "isolate": for other in present where other != ids[0] { setLink(ids[0], other, isCut: true) }

@@ -16,8 +16,8 @@ extension Visualizer {
         guard let status = exists(source) else { throw Failure(reason: "\(source): no such file or directory") }
         let logPath = joinPath(source, "member/wal")
         let databasePath = status.isDirectory ? joinPath(source, "member/snap/db") : source
-        let mapping =
-            try exists(databasePath).map { status throws(Failure) in try map(databasePath, size: status.size) } ?? nil
+        let size = exists(databasePath)?.size ?? 0
+        let mapping = size > 0 ? try mapDatabase(databasePath, size: size) : nil
         let log = exists(logPath).map { _ in LogMap(logPath, on: disk) }
         guard log != nil || mapping != nil else {
             throw Failure(
@@ -33,11 +33,10 @@ extension Visualizer {
         try write(output.view, options)
     }
 
-    /// Nil for an empty file.
-    private static func map(_ path: String, size: Int) throws(Failure) -> MappedFile? {
+    private static func mapDatabase(_ path: String, size: Int) throws(Failure) -> MappedFile {
         do throws(DiskError) {
             let file = try FileSystem().open(path, .reading)
-            if try file.tryLock(.shared) { return size == 0 ? nil : try file.map(reserving: size) }
+            if try file.tryLock(.shared) { return try file.map(reserving: size) }
         } catch { throw Failure(reason: error.description) }
         throw Failure(
             reason: "\(path) is in use by a running server. Stop it, or draw the file of `etcdctl snapshot save FILE`")
