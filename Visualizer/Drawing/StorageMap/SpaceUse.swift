@@ -17,7 +17,7 @@ struct SpaceUse {
         var oldBytes = 0
     }
 
-    /// They add up to the size of the file, unless damaged elements overlap.
+    /// They add up to the size of the database, unless damaged elements overlap.
     let parts: [(name: String, bytes: Int)]
     /// The largest first.
     let prefixes: [Prefix]
@@ -43,15 +43,16 @@ struct SpaceUse {
         }
         let inTree = tree.nodes.values.reduce(0) { $0 + $1.pages } * tree.pageSize
         let used = min(inTree, tree.nodes.values.reduce(0) { $0 + $1.usedBytes })
-        let (metas, counted) = (
-            min(2 * tree.pageSize, tree.fileBytes), min(tree.usedPages * tree.pageSize, tree.fileBytes)
-        )
+        let metas = min(2 * tree.pageSize, tree.sizeBytes)
         parts = [
             ("current revisions", current), ("old revisions", old), ("tombstones", tombstones),
             ("meta pages, branches, other buckets", max(0, metas + used - current - old - tombstones)),
             ("unused parts of pages", inTree - used),
-            (tree.problems.isEmpty ? "free pages" : "free or unreachable pages", max(0, counted - metas - inTree)),
-            ("reserved for growth", tree.fileBytes - counted),
+            (
+                tree.problems.isEmpty ? "free pages" : "free or unreachable pages",
+                max(0, tree.sizeBytes - metas - inTree)
+            ),
+
         ]
     }
 

@@ -14,7 +14,7 @@ extension StorageMap {
 
     private func size(_ bytes: Int) -> String { GoText.size(Int64(bytes)) }
     private func share(_ bytes: Int, of tree: TreeMap) -> Double {
-        min(1, Double(bytes) / Double(max(1, tree.fileBytes)))
+        min(1, Double(bytes) / Double(max(1, tree.sizeBytes)))
     }
     private func percent(_ bytes: Int, of tree: TreeMap) -> String {
         let number = Int(100 * share(bytes, of: tree) + 0.5)
@@ -26,7 +26,14 @@ extension StorageMap {
         guard let tree, let space else { return "There is a log, but no database" }
         guard tree.problems.isEmpty else { return "The database is damaged" }
         return
-            "The database has \(size(tree.fileBytes)), and its current revisions take \(percent(space.parts[0].bytes, of: tree)) of that"
+            "The database has \(size(tree.sizeBytes)), and its current revisions take \(percent(space.parts[0].bytes, of: tree)) of that"
+    }
+
+    private func title(of tree: TreeMap) -> String {
+        let file =
+            size(tree.fileBytes) == size(tree.sizeBytes)
+            ? "" : ". Its file has \(size(tree.fileBytes)), with room to grow"
+        return "The database, in pages of \(tree.pageSize) bytes" + file
     }
 
     private func lines(of log: LogMap) -> [String] {
@@ -77,7 +84,7 @@ extension StorageMap {
         var page = TextPage(headline(space), Lettering.printable(name), width: width)
         if let log { write(log, to: &page) }
         guard let tree, let space else { return page }
-        page.paragraph("The database, in pages of \(tree.pageSize) bytes", .bold)
+        page.paragraph(title(of: tree), .bold)
         for meta in 0...1 { write(shape(ofMeta: meta, in: tree), depth: 1, to: &page) }
         for problem in problems(of: tree) { page.paragraph(problem, .failure, indent: 2, start: "  ") }
         page.line()
@@ -88,9 +95,10 @@ extension StorageMap {
             let numbers = TextPage.fitted(size(bytes), 8) + TextPage.fitted(percent(bytes, of: tree), 5)
             page.line([TextSpan("  " + TextPage.fitted(name, min(37, width - 15)) + numbers), TextSpan(bar, .entry)])
         }
-        let (title, rows) = keys(of: tree, space)
-        if !rows.isEmpty { page.line() }
-        if !rows.isEmpty { page.paragraph(title, .bold) }
+        let (heading, rows) = keys(of: tree, space)
+        guard !rows.isEmpty else { return page }
+        page.line()
+        page.paragraph(heading, .bold)
         let column = min(width / 2, 4 + (rows.map { TextPage.columns($0.0) }.max() ?? 0))
         for (key, text) in rows {
             page.paragraph(text, indent: column, start: TextPage.fitted("  " + key, column - 1) + " ")
@@ -124,9 +132,9 @@ extension StorageMap {
 
     package var picture: Canvas {
         let space = tree.map { SpaceUse($0) }
-        let title = headline(space)
+        let headline = headline(space)
         var sheet = StorageSheet(
-            canvas: Canvas(title: title, subtitle: Lettering.printable(name), about: text(width: 200).plain))
+            canvas: Canvas(title: headline, subtitle: Lettering.printable(name), about: text(width: 200).plain))
         if let log {
             sheet.heading("The log, and its last sectors")
             for line in lines(of: log) { sheet.write(line) }
@@ -134,7 +142,7 @@ extension StorageMap {
             sheet.write(log.ending, isFailure: log.isDamaged || log.isTorn)
         }
         guard let tree, let space else { return sheet.canvas }
-        sheet.heading("The database, in pages of \(tree.pageSize) bytes")
+        sheet.heading(title(of: tree))
         sheet.draw(metas: (0...1).map { shape(ofMeta: $0, in: tree) })
         for problem in problems(of: tree) { sheet.write(problem, isFailure: true) }
         sheet.heading("What takes the space")

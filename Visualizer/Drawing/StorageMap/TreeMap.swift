@@ -94,6 +94,8 @@ package struct TreeMap {
     package let problems: [String]
 
     package var pageSize: Int { loose.pageSize }
+    /// What etcd reports as the size of the database. The file can be longer, because it grows in large steps.
+    var sizeBytes: Int { min(usedPages * pageSize, fileBytes) }
 
     package init(_ file: ByteView) {
         let loose = LoosePages(file)

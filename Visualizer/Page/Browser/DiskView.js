@@ -104,10 +104,11 @@ class DiskView {
       onclick: change(() => (piece.id === opened?.id ? (this.opened = null) : this.open(piece))),
     });
     const said = disk.failure || disk.repair;
+    const sectors = !parts.includes("database") ? 4 : disk.pages.some(({ type }) => type === "branch") ? 1 : 2;
     const pick = (byte) => change(() => { this.byte = byte; });
-    this.body.className = `disk-body ${parts.map((part) => `has-${part}`).join(" ")} ${opened ? "has-bytes" : ""}`;
+    this.body.className = `disk-body ${parts.map((part) => `has-${part}`).join(" ")} ${opened ? `opens-${opened.type}` : ""}`;
     fill(this.body,
-      parts.includes("log") && logPart(disk, marks, parts.includes("database") ? 2 : 4, opened),
+      parts.includes("log") && logPart(disk, marks, sectors, opened),
       parts.includes("database") && databasePart(disk, marks, parts.includes("copies")),
       opened ? bytesPart(opened, this.byte, pick, !this.ring.isReadOnly && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
       said && element("p", { class: `disk-said ${disk.failure ? "is-error" : ""}`, role: "status", tabindex: 0 }, element("b", {}, `${disk.member} says: `), said));
