@@ -39,7 +39,7 @@ export class Ring {
     const layout = (this.layout = ringLayout(scene.members.length, this.space));
     this.places = new Map([["", layout.client], ...scene.members.map(({ name }, number) => [name, layout.places[number]])]);
     set(this.svg, { viewBox: `0 0 ${layout.width} ${layout.height}`, class: scene.members.length > 4 ? "is-crowded" : "" });
-    set(this.inset, { width: 0, ...layout.inset, class: layout.inset?.height < 160 ? "inset is-low" : "inset" });
+    if (layout.inset) set(this.inset, { ...layout.inset, class: layout.inset.height < 160 ? "inset is-low" : "inset", "font-size": layout.inset.width / 18 });
     this.drawWires(scene);
     this.drawClient(scene);
     keyed(this.layers.members, scene.members, ({ name }) => name, ({ name }) => this.createMember(name), (node, member) => {

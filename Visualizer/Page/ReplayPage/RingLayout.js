@@ -34,7 +34,7 @@ function wide(count, cardWidth, aspect) {
   if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
-  const inset = count > 3 ? { x: centre - 520, y: 10, width: 400, height: 175 } : { x: centre - 495, y: 40, width: 360, height: 290 };
+  const inset = count > 3 ? { x: centre - 500, y: 10, width: 380, height: 175 } : { x: centre - 495, y: 30, width: 340, height: 290 };
   return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
 }
 
