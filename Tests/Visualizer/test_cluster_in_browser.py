@@ -119,7 +119,8 @@ def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser
 WATCHER = """(() => {
   const [{ sandbox }, told, sentences] = [site, document.getElementById("told"), []];
   for (sandbox.play(true); sandbox.time < 3400; sandbox.frame(0.1)) {
-    if (sentences.at(-1)?.text !== told.textContent) sentences.push({ text: told.textContent, seconds: 0, fits: told.scrollHeight <= told.clientHeight });
+    const [text, fits] = [told.textContent, told.scrollHeight <= told.clientHeight];
+    if (sentences.at(-1)?.text !== text) sentences.push({ text, seconds: 0, fits });
     sentences.at(-1).seconds += 0.1;
   }
   sandbox.play(false);

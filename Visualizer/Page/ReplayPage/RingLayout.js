@@ -34,7 +34,7 @@ function wide(count, cardWidth, aspect) {
   if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
-  const inset = count > 3 ? { x: centre - 500, y: 10, width: 380, height: 175 } : { x: centre - 495, y: 30, width: 340, height: 290 };
+  const inset = count > 3 ? { x: centre - 490, y: 20, width: 410, height: 150 } : { x: centre - 495, y: 30, width: 340, height: 290 };
   return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
 }
 
@@ -42,7 +42,7 @@ function wide(count, cardWidth, aspect) {
 function flat(count, aspect) {
   const [rows, gap] = [Math.floor(count / 2), count > 3 ? 108 : 150];
   const height = cardHeight + 8 + rows * gap;
-  const [cardWidth, rx] = aspect * height < 880 ? [195, 160] : [250, count > 3 ? 215 : 160];
+  const [cardWidth, rx] = aspect * height < 780 ? [195, 160] : [250, count > 3 ? 215 : 160];
   const centre = cardWidth + rx + (count > 3 ? 56 : 34);
   const places = angles(count).map((angle, number) =>
     beside(centre + rx * Math.sin(angle), 54 + gap * Math.min(number, count - number), Math.sin(angle) < -0.01, 54, cardWidth));
