@@ -124,7 +124,7 @@ def test_damage_to_any_field_never_stops_the_page(browser):
     counts = [("db", page["start"] + 11) for page in disk["pages"][2:] if page["role"] == "current"]
     refusals = [shown(browser, [*writes, *timed([f"flip n1 {file} {byte}", "start n1", "timeout n1", "put y 2"], 1400, 70)], rest=300)["failure"]
                 for file, byte in counts + generator.sample(fields, 10)]
-    assert any(refusals) and not all(refusals), refusals
+    assert any(refusals) and not all(refusals) and "cannot print" not in "".join(refusals), refusals
 
 
 def test_clicks_open_the_disk_and_a_record_and_damage_it(browser):

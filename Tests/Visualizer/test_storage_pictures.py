@@ -56,7 +56,7 @@ def test_a_small_directory_shows_records_pages_and_the_index_but_no_value(small)
     assert re.search(r"a +2, 4\n +b +3, 5 \(tombstone\)\n", text), text
     older, current = (int(re.search(rf"transaction (\d+), {word}", text)[1]) for word in ("older", "current"))
     assert current == older + 1 and "secret" not in text + storage(small, "--format=dot")
-    assert all(f"page {page}" in picture(small) for page in re.findall(r"└ page (\d+)", text)[-2:]), text
+    assert all(f"page {page}" in picture(small) for page in re.findall(r"└ \w+ page (\d+)", text)[-2:]), text
 
 
 def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space():
@@ -68,7 +68,8 @@ def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space(
     etcdctl(server, "compact", "--physical", "23")
     etcdctl(server, "snapshot", "save", snapshot)
     text, table = storage(snapshot), subprocess.check_output([program("etcdutl"), "db", "pages", snapshot], text=True)
-    assert len(text.splitlines()) < 30 and "The log" not in text and re.search(r"└ \d+ pages \(1100 values", text), text
+    assert len(text.splitlines()) < 40 and "The log" not in text, text
+    assert sum(map(int, re.findall(r"leaf pages \((\d+) values", text))) == 1100, text
     assert re.search(r"/registry/pods/ +500 keys, 5\d\d kB current, 5\d\d kB old\n +/registry/events/ +100 keys, 1\d\d kB current, 0 B old", text), text
     assert re.search(r"free pages +(\S+ .B)", text)[1] == re.search(r"free\W+\d+\W+(\S+ .B)", table)[1], text + table
     assert abs(sum(map(int, re.findall(r"B +(\d+)%", text))) - 100) <= 3, text
@@ -81,7 +82,7 @@ def test_damage_is_named_and_never_stops_the_picture(small):
     log.write_bytes(log.read_bytes()[:65536].replace(b"secret", b"secres"))
     text, intact = storage(directory), database.read_bytes()
     assert text.startswith("The log is damaged") and "(changed-bytes)" in text and "current revisions" in text, text
-    pages = [int(page) for page in re.findall(r"└ page (\d+)", text)]
+    pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]
     for page, words in [(0, "meta page 0 (damaged)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:
         database.write_bytes(intact[:4096 * page] + bytes(512) + intact[4096 * page + 512:])
         assert words in storage(database), storage(database)

@@ -199,13 +199,14 @@ private struct StorageSheet {
             for record in records where record.range.overlaps(whole) {
                 let (part, (title, kind)) = (record.range.clamped(to: whole), record.words)
                 let width = Double(part.count) * scale
-                let label = [kind, title].map { Lettering.fitted($0, width: width - 6, size: 9) }.joined(
-                    separator: "\n")
+                let lines = (record.isEntry ? [kind, title] : [kind]).map {
+                    Lettering.fitted($0, width: width - 6, size: 9)
+                }
                 canvas.box(
                     at: Point(80 + Double(part.lowerBound - whole.lowerBound) * scale + width / 2, middle),
                     width: width - 2,
                     height: 30, record.isEntry ? Self.used : Palette.head,
-                    words: record.isEntry && width > 40 ? Words(label) : nil, tooltip: "\(kind) \(title)")
+                    words: width > 30 ? Words(lines.joined(separator: "\n")) : nil, tooltip: "\(kind) \(title)")
             }
             y += 35
         }
@@ -227,14 +228,12 @@ private struct StorageSheet {
         _ shape: TreeShape, at middle: Point, childrenAround x: Double, step: Double, width: Double
     ) -> Double {
         let look = shape.isDamaged ? Palette.harm : shape.detail.hasSuffix("older") ? Palette.head : Self.used
-        let lines =
-            [shape.title]
-            + (width < 150 ? shape.detail.split(separator: ",").map { String($0.drop { $0 == " " }) } : [shape.detail])
-        canvas.box(at: middle, width: width - 6, height: 40, look, words: Words(lines.joined(separator: "\n")))
+        let lines = [shape.title, shape.detail].flatMap { Lettering.wrapped($0, width: width - 12, size: 9) }
+        canvas.box(at: middle, width: width - 6, height: 46, look, words: Words(lines.joined(separator: "\n")))
         var (left, bottom) = (x - step * Double(shape.leaves) / 2, middle.y)
         for child in shape.children {
             let room = step * Double(child.leaves)
-            let below = Point(left + room / 2, middle.y + 66)
+            let below = Point(left + room / 2, middle.y + 72)
             let (from, to) = (
                 canvas.pin(at: Point(middle.x, middle.y + 20)), canvas.pin(at: Point(below.x, below.y - 20))
             )

@@ -22,12 +22,13 @@ struct TreeShape {
 extension TreeShape {
     /// The tree below a page. It has boxes for at most `room` leaves.
     init(_ page: Int, bucket: String? = nil, in tree: TreeMap, room: Int = mostLeaves, above: [Int] = []) {
-        let name = "page \(page)" + (bucket.map { ": \($0)" } ?? "")
+        let name = "page \(page)" + (bucket.map { " of `\($0)`" } ?? "")
         guard let node = tree.nodes[page], !above.contains(page), above.count < 32 else {
             self.init(title: name, detail: "cannot be read", isDamaged: true)
             return
         }
-        self.init(title: name, detail: Self.detail(of: [node], in: tree))
+        let kind = node.kind == .buckets ? "root" : node.kind.rawValue
+        self.init(title: "\(kind) \(name)", detail: Self.detail(of: [node], in: tree))
         // The bucket `key` gets the room that the other buckets leave.
         let (count, isRoot) = (node.children.count, node.kind == .buckets && above.isEmpty)
         guard count > (isRoot ? 16 : room) else {
@@ -40,7 +41,8 @@ extension TreeShape {
         var (levels, pages, seen) = ([TreeShape](), node.children.map(\.page), Set(above + [page]))
         while !pages.isEmpty, levels.count < 32 {
             let nodes = pages.compactMap { seen.insert($0).inserted ? tree.nodes[$0] : nil }
-            let title = Lettering.counted(nodes.reduce(0) { $0 + $1.pages }, "page")
+            let noun = nodes.first?.kind == .branch ? "branch page" : "leaf page"
+            let title = Lettering.counted(nodes.reduce(0) { $0 + $1.pages }, noun)
             let lost = nodes.count < pages.count ? ", and \(pages.count - nodes.count) unreadable" : ""
             levels.append(
                 TreeShape(title: title + lost, detail: Self.detail(of: nodes, in: tree), isDamaged: !lost.isEmpty))

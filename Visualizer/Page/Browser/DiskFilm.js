@@ -34,6 +34,8 @@ export class FilmWithDisk extends Film {
       return ["current", "new", "replaced"].find((role) => disk[role]?.includes(id)) ?? "free";
     };
     const pages = (disk.pages ?? []).map(piece).map((page) => ({ ...page, role: roleOf(page) }));
+    const wanted = pages.filter(({ role }) => role === "current").flatMap(({ children }) => children);
+    for (const page of pages) if (page.role !== "current" && page.page > 1 && wanted.includes(page.page)) page.role = "damaged";
     // Until the current meta page is synced, a power cut leads back to the older tree.
     const isSwitching = pages[disk.meta]?.isSynced === false;
     const below = (page) => pages.filter((other) => page.children.includes(other.page) && other.page > 1);

@@ -8,7 +8,6 @@
 // READ NEXT  DiskClaims.js
 
 import { counted, element, shape } from "Elements.js";
-import { shortened } from "RingMember.js";
 
 export const sectorBytes = 512;
 
@@ -25,7 +24,7 @@ const percent = (number) => `${(100 * number).toFixed(2)}%`;
 const range = (start, end) => Array.from({ length: Math.max(0, end - start) }, (_, number) => start + number);
 
 /** Each row is a sector, and each record is as wide as its bytes. The rows before the last `count` can be reached by scrolling. */
-export function logPart({ log, records }, marks, count, opened) {
+export function logPart({ log, records }, marks, count) {
   if (records.length === 0) return part("log", "The log", log ? "cannot be read" : "does not exist");
   const end = Math.max(count, Math.ceil(records.at(-1).end / sectorBytes));
   const rows = range(Math.min(Math.ceil(records[0].start / sectorBytes), end - 1), end).map((sector) => {
@@ -43,8 +42,6 @@ export function logPart({ log, records }, marks, count, opened) {
   });
   const legend = element("span", { class: "legend" }, element("i", { class: "piece is-entry" }), "synced", element("i", { class: "piece is-unsynced" }), "not synced");
   const sectors = element("div", { class: "sectors", style: `--rows: ${count}` }, rows.reverse());
-  const shown = opened && !("page" in opened) ? opened : records.find(({ type }) => type === "damaged");
-  if (shown) requestAnimationFrame(() => sectors.querySelector(`[data-name$=" ${shown.start}"]`)?.scrollIntoView({ block: "nearest" }));
   return part("log", "The log", [element("span", { class: "file" }, "member/wal"), legend], sectors);
 }
 
@@ -78,7 +75,7 @@ function tree(disk, marks, showsCopies) {
   const places = new Map(levels.flatMap((level, depth) => level.map((page, number) => {
     const width = Math.min(depth === 0 || level.length < 3 ? 0.34 : 0.25, 1 / level.length);
     // A page that is alone in its level stays below its meta page, so that it need not move when its copy appears.
-    const column = level.length === 1 && showsCopies ? (page.role === "current" ? disk.meta : 1 - disk.meta) - 0.5 : number + 0.5 - level.length / 2;
+    const column = level.length === 1 && showsCopies ? (["current", "damaged"].includes(page.role) ? disk.meta : 1 - disk.meta) - 0.5 : number + 0.5 - level.length / 2;
     return [page, { x: 0.5 + column * width, y: depth / Math.max(2, levels.length - 1), width }];
   })));
   const lines = [...places].flatMap(([page, from]) => below(page).filter((child) => places.has(child)).map((child) => {
@@ -87,7 +84,7 @@ function tree(disk, marks, showsCopies) {
     return shape("path", { class: `is-${page.shade} ${page.isSynced ? "" : "is-unsynced"}`, d: `M${x1} ${y1}C${x1} ${middle} ${x2} ${middle} ${x2} ${y2}` });
   }));
   const nodes = [...places].map(([page, { x, y, width }]) =>
-    element("button", { ...marks(page, "node"), style: `left: ${percent(x)}; top: ${percent(y)}; translate: -50% -${percent(y)}; width: calc(${percent(width)} - .5em)` }, nodeWords(page, disk)));
+    element("button", { ...marks(page, "node"), style: `left: ${percent(x)}; top: ${percent(y)}; translate: -50% -${percent(y)}; width: ${percent(0.94 * width)}` }, nodeWords(page, disk)));
   return element("div", { class: "tree" }, shape("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines), nodes);
 }
 
@@ -98,10 +95,11 @@ function order({ role, rows, type }, { meta }) {
 
 function nodeWords({ type, page, role, transaction, rows }, { index }) {
   if (type === "meta") return [element("small", {}, `meta page ${page}`), element("b", {}, role === "damaged" ? "damaged" : `transaction ${transaction}`)];
-  const words = element("span", { class: "place" }, element("b", {}, type === "buckets" ? "root" : type), " ", element("small", {}, `page ${page}`));
-  const shown = rows.slice(rows.length > 10 ? -7 : 0);
-  const more = rows.length > shown.length && element("i", { class: "more" }, `+${rows.length - shown.length}`);
-  return [words, rows.length > 0 && element("span", { class: "rows" }, more, shown.map((row) => chip(row, index, shortened(row.key, rows.length > 2 ? 3 : 6))))];
+  const kind = role === "damaged" ? role : type === "buckets" ? "root" : type;
+  const words = element("span", { class: "place" }, element("b", {}, kind), " ", element("small", {}, element("span", {}, "page "), page));
+  const fits = rows.reduce((letters, { key }) => letters + key.length + 1, 0) <= 20;
+  const content = fits ? rows.map((row) => chip(row, index, row.key)) : element("small", {}, counted(rows.length, "revision"));
+  return [words, rows.length > 0 && element("span", { class: "rows" }, content)];
 }
 
 function chip({ key, revision, isTombstone }, index, words) {

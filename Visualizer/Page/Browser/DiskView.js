@@ -57,11 +57,25 @@ class DiskView {
     this.drawHead(scene, !isReadOnly);
     const state = JSON.stringify([disk.member, disk.records.map(({ id }) => id), disk.pages.map(({ id, role }) => id + role), disk.unsynced,
       disk.failure, disk.repair, this.opened, this.byte, look]);
-    if (state !== this.state) this.drawBody(disk, look.parts ?? ["log", "database", "copies", "index"]);
+    if (state === this.state) return;
     this.state = state;
+    const places = [".fields", ".keys"].map((list) => [list, this.body.querySelector(list)?.scrollTop ?? 0]);
+    this.drawBody(disk, look.parts ?? ["log", "database", "copies", "index"]);
+    for (const [list, top] of places) this.body.querySelector(list)?.scrollTo({ top });
+    // The log shows its end, unless an earlier record is open or damaged.
+    const [sectors, record] = [".sectors", '.record:is([aria-pressed="true"], .is-damaged)'].map((selector) => this.body.querySelector(selector));
+    if (record) sectors.scrollTop = Math.min(0, record.closest(".sector").getBoundingClientRect().top - sectors.getBoundingClientRect().top);
   }
 
   open(piece) { [this.opened, this.byte] = [piece && placeOf(piece), null]; }
+
+  /** The click on a piece. On a phone, its bytes are below the first screen. */
+  toggle(piece) {
+    this.open(placeOf(piece) === this.opened ? null : piece);
+    this.draw(this.scene);
+    this.body.querySelector(".fields")?.scrollTo({ top: 0 });
+    this.body.querySelector(".field")?.scrollIntoView({ block: "nearest" });
+  }
 
   button(words, name, wish) {
     return element("button", { "data-name": name, ...(wish ? { onclick: () => this.ring.choose(wish) } : { disabled: "" }) }, words);
@@ -92,23 +106,22 @@ class DiskView {
     const opened = all.find((piece) => placeOf(piece) === this.opened);
     const known = this.known ?? new Set(all.map(({ id }) => id));
     this.known = new Set(all.map(({ id }) => id));
-    const change = (action) => () => {
-      action();
-      this.draw(this.scene);
-    };
     /** The attributes that all pictures of a piece share. */
     const marks = (piece, classes) => ({
       class: `piece is-${piece.type} is-${piece.shade ?? "written"} ${piece.isSynced ? "" : "is-unsynced"} ${known.has(piece.id) ? "" : "is-lit"} ${classes}`,
       "data-name": `${classes} ${nameOf(piece)} ${piece.start}`, "aria-pressed": piece.id === opened?.id,
       "aria-label": [nameOf(piece), piece.role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "), title: nameOf(piece),
-      onclick: change(() => (piece.id === opened?.id ? (this.opened = null) : this.open(piece))),
+      onclick: () => this.toggle(piece),
     });
     const said = disk.failure || disk.repair;
     const sectors = !parts.includes("database") ? 4 : disk.pages.some(({ type }) => type === "branch") ? 1 : 2;
-    const pick = (byte) => change(() => { this.byte = byte; });
+    const pick = (byte) => () => {
+      this.byte = byte;
+      this.draw(this.scene);
+    };
     this.body.className = `disk-body ${parts.map((part) => `has-${part}`).join(" ")} ${opened ? `opens-${opened.type}` : ""}`;
     fill(this.body,
-      parts.includes("log") && logPart(disk, marks, sectors, opened),
+      parts.includes("log") && logPart(disk, marks, sectors),
       parts.includes("database") && databasePart(disk, marks, parts.includes("copies")),
       opened ? bytesPart(opened, this.byte, pick, !this.ring.isReadOnly && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
       said && element("p", { class: `disk-said ${disk.failure ? "is-error" : ""}`, role: "status", tabindex: 0 }, element("b", {}, `${disk.member} says: `), said));

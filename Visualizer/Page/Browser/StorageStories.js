@@ -33,11 +33,11 @@ const log = [
     say: "Next comes a value of 900 bytes. Its record touches three sectors, and the disk writes them one by one." },
   { enter: ["power-cut n1 log 1024"], after: 50, claim: both(isDown, has("torn"), waits()),
     say: "The power fails between them. Only a part of the record has arrived, and the rest is zeros: a *torn write*." },
-  { enter: ["start n1", "timeout n1"], after: 900, claim: both(says("repaired WAL"), not(has("torn")), not(printed("OK")), indexed("photo", "")),
+  { enter: ["start n1", "timeout n1"], until: printed("deadline exceeded"), claim: both(says("repaired WAL"), not(has("torn")), indexed("photo", "")),
     say: "The checksum is wrong, and the zeros show why. The member removes the record and starts. That breaks no promise, because the client never got OK." },
   { look: { opens: "damaged" }, enter: ["flip n1 log 457"], after: 50, claim: both(isDown, field("damaged", "key", "x"), field("damaged", "value", "0")),
     say: "Disks also damage old data. We stop the member and flip one bit, so that its record says `x=0`." },
-  { look: { opens: null, parts: ["log"] }, enter: ["start n1"], after: 50, claim: both(isDown, says("has changed since")),
+  { look: { opens: null, parts: ["log"] }, enter: ["start n1"], after: 50, claim: both(isDown, says("the checksum of the entry record"), says("has changed since")),
     say: "This time the member refuses to start. No sector is missing, so this is no torn write, and a client may have got OK. In a cluster, you would replace the member." },
 ];
 
