@@ -13,7 +13,7 @@ import tempfile
 import pytest
 
 from harness.cluster_page import SIZES, ClusterPage, built_page
-from harness.servers import ETCDUTL, Server, program, work_directory
+from harness.servers import ETCDUTL, IS_LONG, Server, program, work_directory
 
 pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
 
@@ -46,7 +46,7 @@ def shown(browser, actions, rest=700, members=1):
 def directory_of(disk):
     member = pathlib.Path(tempfile.mkdtemp(dir=work_directory()), "member")
     for path, pieces, zeros in [(member / "wal" / disk["log"], disk["records"], 8192), (member / "snap/db", disk["pages"], 0)]:
-        assert [piece["start"] for piece in pieces] == [0] + [piece["end"] for piece in pieces[:-1]], f"{path.name} has a gap"
+        assert [piece["start"] for piece in pieces] == [0, *(piece["end"] for piece in pieces)][:-1], f"{path.name} has a gap"
         path.parent.mkdir(parents=True)
         path.write_bytes(b"".join(bytes.fromhex(piece["hex"]).ljust(piece["end"] - piece["start"], b"\0") for piece in pieces) + bytes(zeros))
     return str(member.parent)
@@ -76,7 +76,8 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
 @pytest.mark.etcd
 def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
     disk = shown(browser, timed([*WRITES, "fill c 4000", "fill d 4000", "fill a 3000"]))
-    directory, tree = directory_of(disk), [page for page in disk["pages"][2:] if page["role"] == "current"]
+    # The page keeps only the end of such a long log.
+    directory, tree = directory_of({**disk, "records": []}), [page for page in disk["pages"][2:] if page["role"] == "current"]
     table = etcdutl("db", "pages", directory)
     for kind in ("leaf", "branch"):
         nodes = [page for page in tree if values(page, "kind")[0] == kind]
@@ -120,10 +121,11 @@ def test_damage_to_any_field_never_stops_the_page(browser):
     disk = shown(browser, writes)
     fields = [(file, piece["start"] + generator.randrange(*field["range"])) for file, pieces in [("log", disk["records"]), ("db", disk["pages"])]
               for piece in pieces if piece.get("role") != "free" for field in piece["fields"]]
-    # One more element than there is makes a reader take the bytes of a key for lengths, which may not fit into 32 bits.
-    counts = [("db", page["start"] + 11) for page in disk["pages"][2:] if page["role"] == "current"]
+    # With one more element, a reader takes the bytes of a key in the root for lengths, which may not fit into 32 bits.
+    counts = [("db", page["start"] + field["range"][0]) for page in disk["pages"] if (page["type"], page["role"]) == ("buckets", "current")
+              for field in page["fields"] if field["name"] == "elements" and field["value"] in ("2", "4", "10")]
     refusals = [shown(browser, [*writes, *timed([f"flip n1 {file} {byte}", "start n1", "timeout n1", "put y 2"], 1400, 70)], rest=300)["failure"]
-                for file, byte in counts + generator.sample(fields, 10)]
+                for file, byte in counts + generator.sample(fields, 60 if IS_LONG else 8)]
     assert any(refusals) and not all(refusals) and "cannot print" not in "".join(refusals), refusals
 
 
