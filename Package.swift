@@ -103,6 +103,12 @@ let stateMachine: [Target] = [
             "Membership", "Protobuf", "RaftMessages", "Trace", "Work",
         ], path: "Sources/StateMachine/StateMachine"),
     .target(
+        name: "Restoring",
+        dependencies: [
+            "Backend", "BoltFile", "Bytes", "Disk", "GoText", "Identifiers", "MVCC", "MemberStorage", "Membership",
+            "Raft", "RaftMessages",
+        ], path: "Sources/StateMachine/Restoring", swiftSettings: unoptimized),
+    .target(
         name: "Salvage",
         dependencies: [
             "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "MemberStorage",
@@ -241,8 +247,7 @@ let commands: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Crypt", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
             "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
-            "Salvage",
-            "TLS", "Work", "WriteAheadLog",
+            "Restoring", "Salvage", "TLS", "Work", "WriteAheadLog",
         ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
@@ -575,7 +580,7 @@ let tests: [Target] = [
         name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
     .testTarget(
         name: "OfflineDataTests",
-        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"],
+        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Restoring"],
         path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
     .testTarget(

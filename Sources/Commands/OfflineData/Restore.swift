@@ -1,38 +1,22 @@
 // Restore.swift: creating a new cluster from a snapshot.
 //
-// Each member of the new cluster is restored from the same file. It gets the keys, users and leases of the old cluster,
-// but a new log and a new list of members:
-//
-//     snapshot ---copy---> member/snap/db          members replaced; the last applied entry is N
-//     --initial-cluster--> member/wal/...          entries 1 to N: one per member, as in any new cluster
-//                          member/snap/1-N.snap    a snapshot at N, so that the log does not have to be applied
-//
-// THE IDS are computed from the URLs in `--initial-cluster` and from `--initial-cluster-token`. If a member of the old
-// cluster may still be running, use a new token. Otherwise, a new member could have the ID of an old one.
-//
-// The members of a cluster must agree on the first entries of the log. etcd's own tools write the same ones, so members
-// that were restored with different tools can form one cluster.
-//
-// THE REVISION GOES BACK to that of the snapshot. Programs that have seen later revisions, such as the controllers of
-// Kubernetes, would then miss changes. `--bump-revision` prevents that (MVCC/Index/IndexRestore.swift).
+// This file checks the directories, copies the snapshot, and puts the result in its place. Restoring.swift changes the
+// copy and writes the new log, and explains what becomes of the IDs and of the revision.
 //
 // A restore is all or nothing (`create`). The new cluster has the version of the snapshot, unless its members are
 // started with `--cluster-version`, or `etcdutl migrate` chooses another one.
 //
 // READ NEXT  SnapshotCommands.swift
 
-internal import Backend
 internal import BoltFile
 internal import Bytes
 package import CommandTree
 internal import Disk
 internal import Files
 internal import Identifiers
-internal import MVCC
 internal import MemberStorage
 internal import Membership
-internal import Raft
-internal import RaftMessages
+internal import Restoring
 internal import TLS
 
 package struct Restore {
@@ -74,10 +58,10 @@ package struct Restore {
 
     /// `fill` creates the database at a path, and returns its revision.
     func run(reserving bytes: Int, _ fill: (String) throws -> Revision) throws(CommandFailure) -> RestoredMember {
-        let (own, bootstrap) = try checkMembers()
+        let founder = try checkMembers()
         let created = [directory, logDirectory].compactMap { $0.flatMap(firstMissing) }
         do throws(CommandFailure) {
-            return try attempt { try create(bootstrap, own, reserving: bytes, fill) }
+            return try attempt { try create(founder, reserving: bytes, fill) }
         } catch {
             removeParts()
             for path in created where disk.contains(path) { try? disk.removeTree(path) }
@@ -105,15 +89,9 @@ package struct Restore {
         if let logDirectory { try checkIsEmpty(logDirectory, "wal-dir") }
     }
 
-    func checkMembers() throws(CommandFailure) -> (Bootstrap.InitialMember, Bootstrap) {
+    func checkMembers() throws(CommandFailure) -> Founder {
         do throws(InitialMembersError) {
-            let members = try Bootstrap.InitialMember.list(cluster)
-            let own = try Bootstrap.InitialMember.find(name, in: members)
-            if let advertisedURLs { try own.checkAdvertised(advertisedURLs) { $0.exact == $1.exact } }
-            try Bootstrap.InitialMember.checkDistinct(members)
-            let bootstrap = Bootstrap(own: name, cluster: members, token: token) { Digest.sha1.of($0) }
-            guard let bootstrap else { preconditionFailure("this member is missing in its own cluster") }
-            return (own, bootstrap)
+            return try Founder(name, of: cluster, token: token, advertisedURLs: advertisedURLs) { Digest.sha1.of($0) }
         } catch { throw CommandFailure(error.description) }
     }
 
@@ -150,17 +128,17 @@ package struct Restore {
     /// of its own. The database comes first: a server does not start if only the log is missing, but with a log that
     /// has no database, it would start as an empty cluster.
     private func create(
-        _ bootstrap: Bootstrap, _ own: Bootstrap.InitialMember, reserving bytes: Int,
-        _ fill: (String) throws -> Revision
+        _ founder: Founder, reserving bytes: Int, _ fill: (String) throws -> Revision
     ) throws -> RestoredMember {
         // An earlier restore may have been interrupted.
         if let stagedLog, disk.contains(stagedLog) { try disk.removeTree(stagedLog) }
         let files = DataDirectory(staging, logDirectory: stagedLog, on: disk, reserving: max(bytes, reservedBytes))
         try files.prepare()
         let revision = try fill(joinPath(staging, "member/snap/db"))
-        let database = try files.openDatabase().get()
-        let restored = try adopt(database, at: revision, for: bootstrap, own)
-        try writeLog(in: files, database, bootstrap)
+        let data: RestoredData
+        do throws(RestoreError) { data = try founder.restore(in: files, at: revision, bump: revisionBump) } catch {
+            throw CommandFailure(error.description, hint: error.hint)
+        }
         let member = joinPath(directory, "member")
         if disk.contains(member) {
             // `--wal-dir` is a directory in `member`, so the log has already been written there.
@@ -176,7 +154,7 @@ package struct Restore {
             try disk.syncDirectory(parentPath(of: logDirectory))
         }
         try disk.removeDirectory(staging)
-        return restored
+        return RestoredMember(settings: self, urls: founder.urls, data: data)
     }
 
     private func copy(_ saved: SavedDatabase, to path: String) throws(DiskError) {
@@ -190,51 +168,6 @@ package struct Restore {
             if showsProgress { StandardStream.error.write("\r\(100 * position / pages.byteCount) % ") }
         }
         if showsProgress { StandardStream.error.write("\r") }
-    }
-
-    /// Changes the copied database, so that it belongs to the new cluster.
-    private func adopt(
-        _ database: DatabaseFile<FileSystem>, at revision: Revision, for bootstrap: Bootstrap,
-        _ own: Bootstrap.InitialMember
-    ) throws -> RestoredMember {
-        var backend = try database.backend()
-        if let version = try Membership.storedVersion(in: backend) {
-            let newest = ClusterVersion.supported.upperBound
-            guard version <= newest else {
-                throw CommandFailure(
-                    "the snapshot is from a cluster of version \(version), which etcd \(newest) cannot read",
-                    hint: "Use the tools of that version.")
-            }
-            try Membership.setVersionOfNewCluster(version, in: &backend)
-        }
-        var members = bootstrap.membership.after(bootstrap.entries)
-        let ownKey = ByteSlice(utf8: "\(members.ownID)")
-        let keepsIdentity = try backend.get(ownKey.view, in: .members) != nil
-        try members.replaceMembers(in: &backend)
-        var state = AppliedState()
-        (state.index, state.term) = (bootstrap.hardState.commit, bootstrap.hardState.term)
-        state.confState = members.confState
-        backend.beginNewLog(at: state)
-        let raised = revisionBump > 0 ? try Store.raiseRevision(by: revisionBump, in: &backend) : revision
-        try database.commit(&backend)
-        return RestoredMember(
-            settings: self, urls: own.peerURLs, members: members, revision: raised, keepsIdentity: keepsIdentity)
-    }
-
-    /// Creates the log, which begins with the members and a snapshot after them.
-    private func writeLog(
-        in files: DataDirectory<FileSystem>, _ database: DatabaseFile<FileSystem>, _ bootstrap: Bootstrap
-    ) throws {
-        let members = bootstrap.membership.after(bootstrap.entries)
-        let first = FirstEntries(
-            of: members.ownID, in: members.clusterID, bootstrap.entries, bootstrap.hardState)
-        var snapshot = Snapshot()
-        snapshot.data = members.snapshotData
-        snapshot.metadata = SnapshotMetadata(
-            confState: members.confState, index: bootstrap.hardState.commit, term: bootstrap.hardState.term)
-        var storage = try files.open(database, beginningWith: first, acceptsAnyDatabase: true)
-        storage.append(snapshot, [], leadingTo: storage.memory)
-        _ = try storage.beginWriting()
     }
 }
 

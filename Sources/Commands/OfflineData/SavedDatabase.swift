@@ -17,8 +17,9 @@ internal import Bytes
 package import CommandTree
 internal import Disk
 package import Files
-package import Identifiers
+internal import Identifiers
 internal import MVCC
+package import Restoring
 internal import TLS
 
 /// A database file that is open for reading.
@@ -127,33 +128,8 @@ package struct SavedDatabase {
     package func status() throws(CommandFailure) -> SnapshotStatus {
         try checkTree()
         if digest != nil { try verify() }
-        let whole = try attempt {
-            var whole = try WholeHash(of: version, .file)
-            try whole.finish()
-            return whole
-        }
-        let (keys, storageVersion) = try attempt { () throws -> (Int, String?) in
-            let backend = try backend()
-            let key: ByteSlice = "storageVersion"
-            guard let stored = try backend.get(key.view, in: .meta)?.lossyText else { return (whole.keyCount, nil) }
-            return (try Store(restoring: backend, seed: 0).existingKeyCount, stored)
-        }
-        return SnapshotStatus(
-            hash: whole.hash, revision: whole.revision, keys: keys, bytes: version.byteCount,
-            storageVersion: storageVersion)
+        return try attempt { try SnapshotStatus(of: version, try backend()) }
     }
-}
-
-package struct SnapshotStatus {
-    /// Over everything in the file, except the free pages.
-    package let hash: UInt32
-    package let revision: Revision
-    /// Counted as the etcdutl of the file's version does: since 3.6, the keys that a client would see, and before, the
-    /// entries of all buckets, including old revisions of keys.
-    package let keys: Int
-    package let bytes: Int
-    /// Nil for a file of etcd 3.5 or earlier.
-    let storageVersion: String?
 }
 
 extension Flag {

@@ -7,7 +7,7 @@ internal import Disk
 internal import Files
 internal import GoText
 package import Identifiers
-internal import Membership
+internal import Restoring
 
 extension Command {
     package static let snapshotStatus = Command(
@@ -80,10 +80,6 @@ extension SnapshotStatus {
         case .simple, .protobuf, .yaml: output.line(cells.joined(separator: ", "))
         }
     }
-
-    private var cells: [String] {
-        [String(hash, radix: 16), "\(revision)", "\(keys)", GoText.size(Int64(bytes)), storageVersion].compactMap { $0 }
-    }
 }
 
 extension Restore {
@@ -92,11 +88,8 @@ extension Restore {
             throw CommandFailure("snapshot restore requires exactly one argument", .arguments)
         }
         let bump = invocation.integer("bump-revision")
-        guard bump < 0 || (bump > 0) == invocation.isOn("mark-compacted") else {
-            throw CommandFailure(
-                bump > 0
-                    ? "--mark-compacted required if --revision-bump > 0" : "--mark-compacted requires --bump-revision",
-                .arguments)
+        if let objection = RestoredData.objection(toBump: bump, marksCompacted: invocation.isOn("mark-compacted")) {
+            throw CommandFailure(objection, .arguments)
         }
         // As in the original tools, --data-dir has a default in etcdctl, and is required in etcdutl.
         try self.init(flagsOf: invocation, needsDirectory: invocation.tool.name != "etcdctl")
@@ -140,33 +133,13 @@ package struct RestoredMember {
     let settings: Restore
     /// Where the other members reach this one.
     let urls: [String]
-    /// The new cluster.
-    let members: Membership
-    package let revision: Revision
-    /// Whether the snapshot's cluster had a member with the same ID.
-    let keepsIdentity: Bool
+    let data: RestoredData
+
+    package var revision: Revision { data.revision }
 
     /// What was done, and what to do next.
     package var report: String {
-        var lines = [
-            "Restored revision \(revision) to \(settings.directory), and added member \(settings.name) to a new cluster. Start "
-                + "it with:",
-            "  " + startCommand(settings.name, in: settings.directory, log: settings.logDirectory, urls: urls),
-        ]
-        let others = members.peers.filter { $0.id != members.ownID }.map(\.name)
-        if !others.isEmpty {
-            lines.append("Restore the other members (\(others.joined(separator: ", "))) from the same file, too.")
-        }
-        if keepsIdentity {
-            lines.append(
-                "This member has the same ID as a member of the old cluster. If any old member is still running, restore "
-                    + "again with another --initial-cluster-token.")
-        }
-        if settings.revisionBump == 0 {
-            lines.append(
-                "Clients may have seen later revisions of the old cluster. If they watch keys, as Kubernetes does, restore "
-                    + "with --bump-revision 1000000000 --mark-compacted, so that they miss no changes.")
-        }
-        return lines.map { $0 + "\n" }.joined()
+        let start = startCommand(settings.name, in: settings.directory, log: settings.logDirectory, urls: urls)
+        return data.report(directory: settings.directory, start: start).map { $0 + "\n" }.joined()
     }
 }

@@ -105,8 +105,10 @@ package enum CommitStep: CaseIterable, Sendable {
 
 extension DatabaseFile {
     /// Writes all changes, and waits until they are on disk. For tools, which have nothing else to do meanwhile.
-    package func commit(_ backend: inout Backend) throws {
-        guard let batch = try backend.commit() else { return }
+    package func commit(_ backend: inout Backend) throws(StorageError) {
+        let batch: PageBatch?
+        do { batch = try backend.commit() } catch { throw StorageError("\(error)", isInDatabase: true) }
+        guard let batch else { return }
         for step in CommitStep.allCases { try execute(step, of: batch) }
         backend.becameDurable(batch.transaction)
     }

@@ -8,6 +8,7 @@ import Files
 import Foundation
 import Identifiers
 import OfflineData
+import Restoring
 import Testing
 
 /// A directory that exists as long as this object.
