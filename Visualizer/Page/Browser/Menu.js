@@ -33,6 +33,7 @@ export class Menu {
       disk ? ["Repair its disk", `mend-disk ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
       runs && disk !== "disk hangs" && ["Let its disk hang", `hang-disk ${name}`],
       runs && ["Write here", `${nextWrite} --endpoints=${name}`], runs && ["Read here", `get x --endpoints=${name}`],
+      ["Open its disk", `disk ${name}`],
       run.setup.style !== "manual" && others.length > 0 && ["Remove from the cluster", `remove ${name}`],
     ].filter(Boolean);
   }
@@ -59,7 +60,8 @@ export function showMenu({ member, flight }, node, scene, buttons = []) {
   menu.ariaLabel = member ?? "Message";
   menu.showPopover();
   const { left, right, top } = node.getBoundingClientRect();
-  const x = right + 8 + menu.offsetWidth < innerWidth ? right + 8 : Math.max(4, left - 8 - menu.offsetWidth);
+  // The menu opens towards the middle, where it covers no log.
+  const x = Math.max(4, Math.min(right < innerWidth / 2 ? right + 8 : left - 8 - menu.offsetWidth, innerWidth - menu.offsetWidth - 4));
   Object.assign(menu.style, { left: `${x}px`, top: `${Math.max(4, Math.min(top, innerHeight - menu.offsetHeight - 8))}px` });
   (buttons[0] ?? menu).focus();
 }

@@ -2,20 +2,20 @@
 //
 // READ NEXT  Storyteller.js
 
+import { RingWithDisk } from "DiskView.js";
 import { element, fill } from "Elements.js";
-import { Ring } from "Ring.js";
 import { Simulator, Trap } from "Simulator.js";
 
 export const control = (id) => document.getElementById(id);
 
 /** Text in which `this` is a command, and *this* is a new word. */
 export function marked(text) {
-  return text.replace(/(term|revision|entry) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
+  return text.replace(/(term|revision|entry|`) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((part, place) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
 }
 
 export class Player {
   simulator = new Simulator(control("program").textContent);
-  ring = new Ring(control("ring"));
+  ring = new RingWithDisk(control("ring"));
   /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
   onFrame = null;
   /** A page with several embedded stories plays only those that can be seen. */

@@ -103,7 +103,9 @@ export class Sandbox {
 
   choose(what, node) {
     if (!this.film) return;
-    if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
+    if (what.command) this.act(what.command);
+    else if (what.time) this.seek(what.time);
+    else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
     else this.menu.open(what, node);
   }
 
@@ -140,7 +142,9 @@ export class Sandbox {
     if (!film || this.isStale) return;
     if (this.isPlaying) {
       const watched = seconds * control("speed").value;
-      this.time = Math.min(film.advance(this.time, watched), this.narration.limit(this.time, watched), film.end - 2 * film.latency, limits.time);
+      // In a challenge, the reader follows the task instead.
+      const read = this.challenge.task ? Infinity : this.narration.limit(this.time, watched);
+      this.time = Math.min(film.advance(this.time, watched), read, film.end - 2 * film.latency, limits.time);
       this.furthest = Math.max(this.furthest, this.time);
       if (this.time > film.end - reserve) this.load(false);
     }
