@@ -80,7 +80,8 @@ let stateMachine: [Target] = [
         name: "Watch",
         dependencies: [
             "Backend", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Trace", "Work",
-        ], path: "Sources/StateMachine/Watch"),
+        ],
+        path: "Sources/StateMachine/Watch"),
     .target(
         name: "Membership",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"],
@@ -103,16 +104,10 @@ let stateMachine: [Target] = [
             "Membership", "Protobuf", "RaftMessages", "Trace", "Work",
         ], path: "Sources/StateMachine/StateMachine"),
     .target(
-        name: "Restoring",
-        dependencies: [
-            "Backend", "BoltFile", "Bytes", "Disk", "GoText", "Identifiers", "MVCC", "MemberStorage", "Membership",
-            "Raft", "RaftMessages",
-        ], path: "Sources/StateMachine/Restoring", swiftSettings: unoptimized),
-    .target(
         name: "Salvage",
         dependencies: [
-            "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "MemberStorage",
-            "Membership", "Protobuf", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
+            "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "GoText", "Identifiers", "Leases", "MVCC",
+            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
         ], path: "Sources/StateMachine/Salvage", swiftSettings: small),
 ]
 
@@ -247,7 +242,7 @@ let commands: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Crypt", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
             "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
-            "Restoring", "Salvage", "TLS", "Work", "WriteAheadLog",
+            "Salvage", "TLS", "Work", "WriteAheadLog",
         ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
@@ -319,9 +314,9 @@ let visualizer: [Target] = [
     .target(
         name: "Sandbox",
         dependencies: [
-            "Bytes", "Diagrams", "Disasters", "Disk", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf",
-            "Raft", "RaftMessages", "RandomGenerator", "Replay", "Simulation", "StorageMap", "Trace", "TraceModel",
-            "Watch",
+            "Backend", "BoltFile", "Bytes", "Diagrams", "Disasters", "Disk", "EtcdAPI", "Identifiers", "JSON", "Member",
+            "MemberStorage", "Membership", "Prompts", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Replay",
+            "Salvage", "Simulation", "StorageMap", "Trace", "TraceModel", "Watch",
         ], path: "Visualizer/Page/Sandbox", swiftSettings: unoptimized),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], path: "Visualizer/Incidents/Catalogue",
@@ -587,7 +582,7 @@ let tests: [Target] = [
         name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
     .testTarget(
         name: "OfflineDataTests",
-        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Restoring"],
+        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage"],
         path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
     .testTarget(
@@ -627,9 +622,8 @@ let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", d
 let hasTestPrograms = fuzzing != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
 
 let layers = [
-    base, wire, consensus, storage, stateMachine, member, simulation,
-    system, net, client, server, commands, compatibility, visualizer, tools,
-    hasTestPrograms ? testPrograms : [], tests,
+    base, wire, consensus, storage, stateMachine, member, simulation, system, net, client, server, commands,
+    compatibility, visualizer, tools, hasTestPrograms ? testPrograms : [], tests,
 ]
 // Swift's `InlineArray`, and the `span` of an array, need macOS 26.
 let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })

@@ -320,7 +320,7 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
 
 def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser):
     browser.visit("challenges")
-    tasks = browser.evaluate("site.challenges.map(({ name, hints }) => [name, hints.length])")
+    tasks = browser.evaluate("site.challenges.filter(({ rule }) => rule).map(({ name, hints }) => [name, hints.length])")
     for name, count in tasks:
         browser.visit(f"challenge={name}")
         browser.click("#hint")

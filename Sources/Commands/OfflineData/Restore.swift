@@ -16,7 +16,7 @@ internal import Files
 internal import Identifiers
 internal import MemberStorage
 internal import Membership
-internal import Restoring
+internal import Salvage
 internal import TLS
 
 package struct Restore {

@@ -19,7 +19,7 @@ internal import Disk
 package import Files
 internal import Identifiers
 internal import MVCC
-package import Restoring
+package import Salvage
 internal import TLS
 
 /// A database file that is open for reading.

@@ -7,7 +7,7 @@ internal import Disk
 internal import Files
 internal import GoText
 package import Identifiers
-internal import Restoring
+internal import Salvage
 
 extension Command {
     package static let snapshotStatus = Command(

@@ -8,7 +8,7 @@
 //
 // Each fault is also recorded in the trace of its member, so that diagrams can show it.
 //
-// READ NEXT  DamagedLogs.swift
+// READ NEXT  Machines.swift
 
 import Bytes
 import Disk
@@ -29,27 +29,21 @@ extension Cluster {
     package func name(of id: MemberID) -> String { settings.names[id] ?? "n\(id)" }
 
     func peer(_ id: MemberID, isLearner: Bool = false) -> ClusterPeer {
-        ClusterPeer(id: id, name: name(of: id), peerURLs: ["http://10.0.0.\(id):2380"], isLearner: isLearner)
+        ClusterPeer(id: id, name: name(of: id), peerURLs: ["http://\(host(of: id)):2380"], isLearner: isLearner)
     }
+
+    private func host(of id: MemberID) -> String { members[id]?.host ?? "10.0.0.\(id)" }
 
     // MARK: Starting
 
     /// Starts a new member with an empty log. It receives all data once a leader has added it to the cluster.
     package func add(_ id: MemberID) { add(id, initialMembers: []) }
 
-    /// The same for a member whose ID the leader has chosen.
-    package func add(_ id: MemberID, named name: String) {
-        settings.names[id] = name
-        add(id)
-    }
-
     func add(_ id: MemberID, initialMembers: [ClusterPeer]) {
         precondition(members[id] == nil, "there is a member \(id) already")
-        var disk = SimulatedDisk.Settings()
-        disk.keepsJournal = false
         let member = SimulatedMember(
             id, bootstrap: Bootstrap(own: id, of: Self.clusterID, peers: initialMembers),
-            disk: SimulatedDisk(disk, random: random.fork("disk")), flaws: settings.flaws)
+            disk: newDisk(), flaws: settings.flaws)
         member.syncTime = settings.syncTime
         members[id] = member
         start(id)
@@ -74,7 +68,7 @@ extension Cluster {
         options.tickMilliseconds = Int64(settings.tickTime)
         options.name = name(of: id)
         if let setting = versions.settings[id] { options.version = setting }
-        options.clientURLs = settings.announces ? ["http://10.0.0.\(id):2379"] : []
+        options.clientURLs = settings.announces ? ["http://\(host(of: id)):2379"] : []
         let isRestart = member.generation > 0
         let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: UInt64(member.generation + 1)))
         let trace = traceSink.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off

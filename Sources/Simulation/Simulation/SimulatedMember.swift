@@ -21,12 +21,12 @@ import Backend
 import BoltFile
 import Bytes
 import Containers
-import Disk
+package import Disk
 import EtcdAPI
 package import Identifiers
 import MVCC
 package import Member
-import MemberStorage
+package import MemberStorage
 import Membership
 package import Raft
 import RaftMessages
@@ -142,7 +142,12 @@ package final class SimulatedMember {
     private var steps = CommitStep.allCases[...]
     var isWritingPages = false
 
-    private let bootstrap: Bootstrap
+    /// What it starts with if it has no log.
+    var bootstrap: Bootstrap
+    /// The address of its machine, unless that follows from its ID.
+    var host: String?
+    /// Whether the next start has the flag `--force-new-cluster`.
+    package var forcesNewCluster = false
     private let flaws: Flaws
 
     init(_ id: MemberID, bootstrap: Bootstrap, disk: SimulatedDisk, flaws: Flaws) {
@@ -166,7 +171,7 @@ package final class SimulatedMember {
         (member?.storedWrites ?? []).reduce(into: [:]) { $0[$1.key] = $1.value }
     }
     /// The revision of this member's keys; 0 while the process is down.
-    var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
+    package var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
 
     // MARK: Starting and stopping
 
@@ -184,6 +189,7 @@ package final class SimulatedMember {
             try onDisk(directory.prepare())
             var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
             let backend = try storage.database.backend(Self.limits)
+            if exchange(&forcesNewCluster, with: false) { try Self.force(&storage, at: backend.applied) }
             let applied = backend.applied
             let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
             do throws(StopReason) { try Member.checkFit(storage.memory, applied) } catch {
@@ -204,6 +210,16 @@ package final class SimulatedMember {
         }
         try synced.recover(found.memory, applied: found.applied)
         generation += 1
+    }
+
+    private static func force(
+        _ storage: inout MemberStorage<SimulatedDisk>, at applied: AppliedState
+    ) throws(StorageError) {
+        let members = try membership(in: storage, announces: true)
+        guard let forced = ForcedCluster(storage.memory, members, peerURLs: [], database: applied) else {
+            throw StorageError("--force-new-cluster cannot be used, because this member was removed from its cluster")
+        }
+        storage.append(forced.snapshot, forced.entries, leadingTo: forced.memory)
     }
 
     private static func membership(
@@ -237,7 +253,9 @@ package final class SimulatedMember {
     /// The path of the data directory on the member's disk.
     package static let dataPath = "/data"
 
-    var directory: DataDirectory<SimulatedDisk> {
+    var directory: DataDirectory<SimulatedDisk> { Self.directory(on: disk) }
+
+    package static func directory(on disk: SimulatedDisk) -> DataDirectory<SimulatedDisk> {
         DataDirectory(Self.dataPath, on: disk, reserving: 8 << 20, segmentBytes: 16 * 4096)
     }
 
@@ -349,15 +367,8 @@ package final class SimulatedMember {
 extension Member {
     /// The writes in the database, oldest first. A deletion has no value.
     package var storedWrites: [(key: String, value: String?)] {
-        var writes: [(key: String, value: String?)] = []
-        do {
-            var history = try History(of: state.backend, from: KeyRevision(main: .zero, sub: 0))
-            while history.isValid {
-                let pair = try history.pair()
-                writes.append((pair.key.lossyText, history.stored.isTombstone ? nil : pair.value.lossyText))
-                try history.next()
-            }
-        } catch { preconditionFailure("the keys of member \(id) cannot be read: \(error)") }
-        return writes
+        do { return try state.backend.storedWrites() } catch {
+            preconditionFailure("the keys of member \(id) cannot be read: \(error)")
+        }
     }
 }

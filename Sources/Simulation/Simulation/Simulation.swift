@@ -13,7 +13,7 @@
 // seed, a failing run can be repeated exactly. CHECKS run after every turn (ClusterChecks.swift), and every response
 // that a client receives is compared with what really happened (Truth.swift). The first violation ends the run.
 //
-//     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes
+//     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes, Machines
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, VersionChanges, Counts
 //     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults, ChosenDamage
@@ -30,7 +30,7 @@ package import Identifiers
 import MVCC
 package import Member
 import MemberStorage
-import Membership
+package import Membership
 import Protobuf
 package import Raft
 import RaftMessages
@@ -44,6 +44,8 @@ package final class Cluster {
     package struct Settings: Sendable {
         /// The number of members at the start. Their IDs are counted from 1.
         package var size = 3
+        /// If not empty, the cluster begins with these members instead, on the machines n1, n2 and so on.
+        package var founders: [Bootstrap] = []
         /// The options of every member. The seed, the name, the addresses and the length of a tick are set for each
         /// one.
         package var member = Member.Options()
@@ -180,6 +182,11 @@ package final class Cluster {
         self.traceSink = traceSink
         random = RandomGenerator(seed: seed)
         network = Network(conditions: settings.conditions, random: random.fork("network"))
+        for (number, founder) in zip(1..., settings.founders) {
+            install(founder, on: "n\(number)", with: newDisk())
+            start(founder.membership.ownID)
+        }
+        guard settings.founders.isEmpty else { return }
         let initialMembers = (1...settings.size).map { peer(MemberID(rawValue: UInt64($0))) }
         for initialMember in initialMembers { add(initialMember.id, initialMembers: initialMembers) }
     }
@@ -336,7 +343,12 @@ package final class Cluster {
         case .job:
             counts[.jobs] += 1
             if let job = output.job { plan(job, of: member) }
-        case .malformedWatch, .rejectWatch, .pinned, .streamMessage, .password, .signToken:
+        case .pinned(let id, let position):
+            let version = output.versions[position]
+            let copy = Self.copy(of: version)
+            withExtendedLifetime(copy) { receive(copy.view, for: id.number) }
+            plan(after: 0, of: member) { [unowned self] in turn($0) { member, _ in member.unpin(version) } }
+        case .malformedWatch, .rejectWatch, .streamMessage, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
         }
@@ -422,10 +434,8 @@ package final class Cluster {
     /// Sends a snapshot together with the database file. The sender learns whether it was delivered.
     private func send(_ offer: Member.Output.Offer, by member: SimulatedMember) {
         let message = offer.message
-        var copy = CopyStream(offer.version)
-        var database = ByteBuffer(capacity: copy.byteCount)
-        while let piece = copy.next(upTo: 1 << 20) { database.append(piece) }
-        let delivery = Delivery(message: message, name: clusterTrace?.name(message), database: database.slice())
+        let database = Self.copy(of: offer.version)
+        let delivery = Delivery(message: message, name: clusterTrace?.name(message), database: database)
         let delay = delays(of: message, by: member).first
         if let delay { plan(after: delay, delivery) }
         let isDelivered = delay != nil && members[message.to]?.isRunning == true
@@ -436,6 +446,13 @@ package final class Cluster {
                 $0.snapshotReported(to: message.to, delivered: isDelivered, into: &$1)
             }
         }
+    }
+
+    private static func copy(of version: FrozenVersion) -> ByteSlice {
+        var stream = CopyStream(version)
+        var database = ByteBuffer(capacity: stream.byteCount)
+        while let piece = stream.next(upTo: 1 << 20) { database.append(piece) }
+        return database.slice()
     }
 
     /// Requests the hashes of the other members, as the server does over HTTP. A member in a job does not reply.

@@ -3,7 +3,9 @@
 // The new database has only the newest row of each key. Its revision is raised and marked as compacted, as after
 // `snapshot restore --bump-revision`, because clients may have seen changes that it lacks.
 //
-// This is the last file of the module. OfflineData/SalvageCommand.swift gives it real files.
+// OfflineData/SalvageCommand.swift gives it real files.
+//
+// READ NEXT  Restoring.swift: what becomes of the result, as of an intact snapshot.
 
 internal import Backend
 internal import BoltFile

@@ -8,7 +8,7 @@ import Files
 import Foundation
 import Identifiers
 import OfflineData
-import Restoring
+import Salvage
 import Testing
 
 /// A directory that exists as long as this object.

@@ -3,11 +3,11 @@
 // The names are those of SafetyRule.swift. The hints follow the disasters that `visualizer demo --without-rule` finds. There,
 // a message is lost unless a step delivers it; here, a cut or a crash has to stop it.
 //
-// This is the last file of the page.
+// READ NEXT  Repairs.js
 
 const hint = (enter, say) => ({ enter, say });
 
-export const challenges = [
+export const brokenRules = [
   {
     name: "majority", title: "No majority", about: "One member is enough to commit an entry or to win an election.",
     rule: "It takes more than half of the members to elect a leader or to commit an entry.",

@@ -2,8 +2,8 @@
 //
 // READ NEXT  Storyteller.js
 
-import { RingWithDisk } from "DiskView.js";
 import { element, fill } from "Elements.js";
+import { RingWithLedger } from "Ledger.js";
 import { Simulator, Trap } from "Simulator.js";
 
 export const control = (id) => document.getElementById(id);
@@ -15,7 +15,7 @@ export function marked(text) {
 
 export class Player {
   simulator = new Simulator(control("program").textContent);
-  ring = new RingWithDisk(control("ring"));
+  ring = new RingWithLedger(control("ring"));
   /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
   onFrame = null;
   /** A page with several embedded stories plays only those that can be seen. */

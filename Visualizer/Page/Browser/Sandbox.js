@@ -9,6 +9,7 @@ import { Challenge } from "Challenge.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
 import { Menu } from "Menu.js";
 import { Narration } from "Narration.js";
+import { operatorsLook } from "OperatingClaims.js";
 import { control } from "Player.js";
 import { Prompt } from "Prompt.js";
 import { led } from "Setups.js";
@@ -43,16 +44,17 @@ export class Sandbox {
     const isNew = !fields.has("do") && !fields.has("at");
     const setup = challenge ? this.challenge.setup(challenge, fields) : readSetup(fields, isNew ? { seed: `${calmSeed}` } : {});
     // The election of n1 has happened before the reader comes. Only a link can lead to a run without it.
-    const [[first, second], { actions: opening, start }] = [readActions(fields), led(setup)];
+    const [[first, second], { actions: opening, start }] = [readActions(fields), challenge?.setup ?? led(setup)];
     const isLed = challenge || isNew || (`${first}` === `${opening[0]}` && !(second?.[0] < start));
     [this.opening, this.begin] = isLed ? [opening, start] : [[], 0];
     const actions = fields.has("do") ? readActions(fields) : this.opening;
     this.time = Math.max(this.begin, readTime(fields.get("at") ?? "0"));
-    this.head = challenge ? [["challenge", challenge.name], ...(setup.without ? [] : [["rule", "on"]])] : [["sandbox", ""]];
+    this.head = challenge ? [["challenge", challenge.name], ...(setup.without || challenge.setup ? [] : [["rule", "on"]])] : [["sandbox", ""]];
     [this.run, this.furthest] = [{ setup, actions }, Math.max(this.time, actions.at(-1)?.[0] ?? 0)];
     this.challenge.open(challenge);
     Object.assign(this.player.ring, {
-      look: { hides: ["manual", "stepwise"].includes(setup.style) ? ["timers"] : [], showsRevisions: false },
+      look: setup.style === "operated" ? { ...operatorsLook, showsRevisions: true }
+        : { hides: ["manual", "stepwise"].includes(setup.style) ? ["timers"] : [], showsRevisions: false },
       choose: (what, node) => this.choose(what, node), isReadOnly: false,
     });
     this.play(!this.player.isCalm || Boolean(challenge), false);
@@ -153,12 +155,12 @@ export class Sandbox {
     this.scene = film.scene(this.time);
     this.player.ring.draw(this.player.isCalm && this.isPlaying ? { ...this.scene, flights: [] } : this.scene);
     const opening = this.begin > 0 ? "n1 leads. Click a member, a link or a message." : "The members have started, and wait for a leader.";
-    this.narration.draw(this.time, opening);
+    if (!this.challenge.isRepair) this.narration.draw(this.time, opening);
     Object.assign(control("time"), { min: this.begin, max: Math.max(10_000, Math.ceil(this.furthest)), value: this.time });
     const clock = `${(this.time / 1000).toFixed(1)} s`;
     if (control("clock").textContent !== clock) control("clock").textContent = control("time").ariaValueText = clock;
     this.prompt.draw(film.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic), this.time);
-    this.challenge.draw(film.sandbox.losses.find((loss) => loss.time <= this.time));
+    this.challenge.draw(film.sandbox, this.time);
   }
 
   /** The same actions at the same times, with or without the rule of the challenge. */

@@ -12,7 +12,7 @@
 // READ NEXT  Player.js
 
 import { Chapter } from "Chapter.js";
-import { FilmWithDisk } from "DiskFilm.js";
+import { FilmOfMachines } from "Machines.js";
 
 /** The members have stopped at a check of their own, or at a bug. */
 export class Trap extends Error {}
@@ -55,7 +55,7 @@ export class Simulator {
   async film({ setup, actions }, time, ahead = 4000) {
     const words = `${setup.members} ${setup.seed} ${setup.style} ${setup.without ?? ""}`;
     const data = JSON.parse(await this.send({ setup: words, actions, present: Math.floor(time), end: Math.floor(time) + ahead }));
-    return new FilmWithDisk(new Chapter(data.replay[1]), data.replay[0].futures[0].members, data);
+    return new FilmOfMachines(new Chapter(data.replay[1]), data);
   }
 }
 

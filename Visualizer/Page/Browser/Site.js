@@ -1,7 +1,7 @@
 // Site.js: reads the address, and shows the part of the page that it names. START HERE.
 //
 //     Site.js --> Storyteller.js   plays Stories.js, or a teacher's OwnStory.js
-//             --> Sandbox.js, with Narration.js, Prompt.js, Menu.js and Challenge.js (plays Challenges.js)
+//             --> Sandbox.js, with Narration.js, Prompt.js, Menu.js and Challenge.js (plays Challenges.js and Repairs.js)
 //                     |
 //                     v
 //                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
@@ -9,11 +9,13 @@
 //
 // READ NEXT  Links.js
 
-import { challenges } from "Challenges.js";
+import { challenges } from "Challenge.js";
+import { brokenRules } from "Challenges.js";
 import { element, fill } from "Elements.js";
 import { currentFields, link } from "Links.js";
 import { example, ownStory } from "OwnStory.js";
 import { control, Player } from "Player.js";
+import { repairs } from "Repairs.js";
 import { Sandbox } from "Sandbox.js";
 import { course, stories } from "Stories.js";
 import { Storyteller } from "Storyteller.js";
@@ -30,8 +32,9 @@ const lists = {
     last: { title: "The challenges", about: "Use what you have learned. The page judges the result.", part: "challenges" },
   },
   challenges: {
-    title: "Lose a confirmed write", field: "challenge", groups: [{ items: challenges }],
-    about: "Each challenge switches off one rule of Raft. Crash members and cut links until a write is gone although the client got OK. With all rules on, it cannot be done.",
+    title: "Break a cluster, or repair one", field: "challenge",
+    about: "First, one rule of Raft is off: crash members and cut links until a write is gone although it got OK. Then all rules are on, and you are the operator.",
+    groups: [{ title: "Break", about: "Lose a confirmed write.", items: brokenRules }, { title: "Repair", about: "With etcdctl and etcdutl.", items: repairs }],
     last: { title: "The sandbox", about: "A cluster of your own, to break and to repair.", part: "sandbox" },
   },
 };

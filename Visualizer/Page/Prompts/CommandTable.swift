@@ -102,12 +102,24 @@ struct Syntax: Sendable {
     ]
 
     private static let operate = [
-        Syntax("start [MEMBER]", "start a member, or all that are not running", "start n1"),
+        Syntax("start [MEMBER]", "start a member, or all that are not running", "start n1", only: .playground),
+        Syntax(
+            "start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1",
+            only: .sandbox),
         Syntax("stop [MEMBER]", "end a member normally, or all of them", "stop n1"),
         Syntax("restart MEMBER", "stop a member and start it again", "restart n1"),
         Syntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
         Syntax("add", "add a member: first a learner, then a voter", "add"),
         Syntax("remove MEMBER", "remove a member from the cluster", "remove n3"),
+        Syntax(
+            "member add|promote|remove|list [NAME|ID]", "change the members step by step, as with etcdctl",
+            "member list",
+            flags: "--learner --peer-urls=URL", only: .sandbox),
+        Syntax(
+            "snapshot save|status|restore FILE", "save, check or restore a backup; $CLUSTER lists all machines",
+            "snapshot save backup.db",
+            flags: "--name=NAME --initial-cluster=LIST --initial-cluster-token=WORD --data-dir=DIRECTORY "
+                + "--bump-revision=NUMBER --mark-compacted", only: .sandbox),
         Syntax("exit", "leave the prompt", "exit"),
     ]
 }

@@ -163,6 +163,8 @@ export class Ring {
 /** The output of etcdctl in one line. */
 function summary({ text, isError }) {
   if (isError && text.includes("deadline exceeded")) return "no answer";
+  if (text.startsWith("watch was canceled")) return `canceled: ${text.split(" ").at(-1).slice(0, -1)}`;
+  if (/^(Member|Snapshot) /.test(text)) return /\w+ed(?= (to|in|from|at) )/.exec(text)[0];
   if (isError) return text.replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "").replace("has been ", "");
   const lines = text.replace(/^lease [0-9a-f]{16} /, "").split("\n");
   if (lines[0] === "PUT") return `PUT ${lines.slice(-2).join("=")}`;

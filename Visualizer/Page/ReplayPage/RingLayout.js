@@ -27,7 +27,7 @@ function beside(x, y, isLeft, gap, cardWidth) {
 /** A large ring becomes an ellipse if the space is wide enough. */
 function wide(count, cardWidth, aspect) {
   const stretched = Math.round(Math.max(215, Math.min(330, 295 * aspect - cardWidth - 85)));
-  const [rx, ry, middle] = count > 3 ? [stretched, 208, count % 2 ? 335 : 310] : [225, 215, 305];
+  const [rx, ry, middle] = count === 4 ? [stretched, 188, 245] : count > 3 ? [stretched, 208, count % 2 ? 335 : 310] : [225, 215, 305];
   const [radius, centre] = [count > 5 ? 38 : 46, cardWidth + rx + 80];
   const points = count === 2 ? [[190, 330], [-190, 330]] : angles(count).map((angle) => [rx * Math.sin(angle), middle - ry * Math.cos(angle)]);
   const places = points.map(([x, y]) => beside(centre + x, y, x < -1, radius + 30, cardWidth));
@@ -35,7 +35,7 @@ function wide(count, cardWidth, aspect) {
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
   const inset = count > 3 ? { x: centre - 520, y: 10, width: 400, height: 175 } : { x: centre - 495, y: 40, width: 360, height: 290 };
-  return { width: 2 * centre, height: count > 3 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
+  return { width: 2 * centre, height: count > 4 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
 }
 
 /** For a phone on its side. The rows are as close as their cards allow, so that the letters stay large. */

@@ -31,6 +31,9 @@ export const emblems = {
   snapshot: "M-14-10h7l3-4h8l3 4h7v19h-28zM0-7a6 6 0 0 0 0 12a6 6 0 0 0 0-12",
 };
 
+/** It is down only because an operator has not started it yet. */
+const isWaiting = ({ condition }) => condition === "not started" || condition === "restored";
+
 export function updateMember(node, member, place, layout, look) {
   const { radius } = layout;
   const [badge, card] = node.children;
@@ -43,16 +46,17 @@ export function updateMember(node, member, place, layout, look) {
   if (node.state === state) return;
   node.state = state;
   const role = look.hides.includes("roles") && member.role !== "down" ? "alone" : member.role;
-  const classes = [role, hue(member.term), member.isWriting && "writing", member.disk && "faulty", member.isUnrecorded && "unrecorded"];
+  const classes = [role, hue(member.term), member.isWriting && "writing", member.disk && "faulty", member.isUnrecorded && "unrecorded", isWaiting(member) && "waiting"];
   set(node, { class: `member ${classes.filter(Boolean).map((word) => (word.startsWith("hue") ? word : `is-${word}`)).join(" ")}`, "data-name": member.name });
   set(badge, { transform: `translate(${place.x} ${place.y})`, "aria-label": spoken(member) });
   set(body, { r: radius });
-  set(emblem, { d: emblems[role] ?? "", transform: `translate(0 ${-radius * 0.42}) scale(${radius / 46})` });
-  set(name, { y: radius * (emblems[role] ? 0.36 : 0.2), "font-size": radius * Math.min(0.58, 2.6 / Math.min(9, member.name.length)) }, shortened(member.name, 9));
+  set(emblem, { d: (!isWaiting(member) && emblems[role]) || "", transform: `translate(0 ${-radius * 0.42}) scale(${radius / 46})` });
+  set(name, { y: radius * (emblems[role] && !isWaiting(member) ? 0.36 : 0.2), "font-size": radius * Math.min(0.58, 2.6 / Math.min(9, member.name.length)) }, shortened(member.name, 9));
   updateCard(card, member, place, layout, look);
 }
 
-function updateCard(card, member, place, layout, { hides, showsRevisions }) {
+function updateCard(card, member, place, layout, look) {
+  const { hides, showsRevisions } = look;
   const { cardWidth } = layout;
   const [status, disk, cells, data] = card.children;
   const hasLog = !hides.includes("logs");
@@ -64,7 +68,7 @@ function updateCard(card, member, place, layout, { hides, showsRevisions }) {
   const shift = hasLog || place.cardY > place.y ? 0 : hides.includes("roles") ? 14 : hasVote || member.keys.length > 0 ? 22 : 44;
   set(card, { transform: `translate(${place.cardX} ${place.cardY + shift})` });
   set(status, edge);
-  fill(status, !hides.includes("roles") && shape("tspan", { class: "part" }, member.role), remarks(member, hides, cardWidth < 300));
+  fill(status, !hides.includes("roles") && shape("tspan", { class: "part" }, member.condition || member.role), remarks(member, hides, cardWidth < 300));
   set(disk, { transform: `translate(${place.isLeft ? cardWidth - 18 : 0} 35)`, visibility: hasLog || hasVote ? "visible" : "hidden" });
   set(cells, { "aria-label": `${showsRevisions ? "Revisions" : "Log"} of ${member.name}`, "aria-hidden": !hasLog });
   updateCells(cells, hasLog ? boxes(member, showsRevisions) : [], place, layout);
@@ -72,10 +76,16 @@ function updateCard(card, member, place, layout, { hides, showsRevisions }) {
     set(data, { ...edge, x: edge.x + (place.isLeft ? -28 : 28), y: 53, class: "data" });
     return fill(data, shape("tspan", { class: "aside" }, member.vote ? `voted for ${member.vote}` : "no vote"));
   }
-  const note = member.lease !== false ? `lease ${(Math.ceil(member.lease / 100) / 10).toFixed(1)} s` : showsRevisions ? `revision ${member.revision}` : "";
-  const keys = shortened(member.keys.map(({ key, value }) => `${key}=${value}`).join(" "), Math.max(7, Math.floor((cardWidth - 7.5 * note.length) / 11)));
+  const note = member.lease !== false ? `lease ${(Math.ceil(member.lease / 100) / 10).toFixed(1)} s` : remark(member, look);
+  const keys = shortened(member.keys.map(({ key, value }) => `${key}=${value}`).join(" "), Math.max(7, Math.floor((cardWidth - (hasLog ? 7.5 * note.length : 0)) / 11)));
   set(data, { ...edge, y: hasLog ? 104 : 46, class: hasLog ? "data" : "data large" });
-  fill(data, keys, note && shape("tspan", { class: "aside", dx: keys ? 10 : 0 }, note));
+  fill(data, keys, note && shape("tspan", { class: "aside", ...(!keys ? {} : hasLog ? { dx: 10 } : { x: edge.x, dy: 25 }) }, note));
+}
+
+/** A member names its cluster if that could be another one than its neighbour's. */
+function remark({ home, isAmongStrangers, revision }, { showsClusters, showsRevisions }) {
+  if (home && (isAmongStrangers || showsClusters)) return `cluster ${home}`;
+  return showsRevisions && revision > 0 ? `revision ${revision}` : "";
 }
 
 /** The entries of the log, or else the revisions of the store. Those that a later one has replaced are pale. */
@@ -118,7 +128,8 @@ function remarks(member, hides, isTight) {
   return [term, extra && shape("tspan", { class: member.disk ? "alarm" : "aside", dx: 8 }, extra)];
 }
 
-function spoken({ name, role, term, entries, keys, disk }) {
+function spoken({ name, role, term, entries, keys, disk, condition }) {
+  if (condition) return `${name}: ${condition}`;
   const committed = entries.filter((entry) => entry.state === "committed").length;
   const data = keys.slice(0, 5).map(({ key, value }) => `, ${key} is ${value}`).join("");
   return `${name}: ${role} in term ${term}, ${committed} of ${entries.length} entries committed${data}${disk ? `, ${disk}` : ""}`;

@@ -8,6 +8,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import Membership
 import Prompts
 import Protobuf
 import Raft
@@ -18,13 +19,19 @@ extension Sandbox {
     func request(_ command: TypedCommand) throws(Mistake) {
         let id = members(in: [command.flags["--endpoints"] ?? ""]).first ?? usualEndpoint
         if command.name == "watch" { return try watch(command, at: id) }
-        let call = try Call(command, lastLease: lastLease)
+        if ["member", "snapshot"].contains(command.name) { surveyor.isOn = true }
+        let call =
+            switch command.name {
+            case "member": try Call.member(command, among: cluster.member(id).membership?.peers ?? [])
+            case "snapshot": try save(to: command.words[1])
+            default: try Call(command, lastLease: lastLease)
+            }
         // The simulator cannot forward this call.
         send(call, to: call.method == .leaseTimeToLive ? try member(inRole: "leader") : id)
     }
 
     private var usualEndpoint: MemberID {
-        cluster.leader ?? present.first { cluster.member($0).isRunning } ?? cluster.ids[0]
+        cluster.leader ?? present.first { cluster.member($0).isRunning } ?? present.first ?? cluster.ids[0]
     }
 
     /// Sends a `put` or a `get` for `load` or `data`. `done` receives its output, or nil after an error.
@@ -59,6 +66,7 @@ extension Sandbox {
         case .error(let why): print("Error: \(why)", isError: true, for: line)
         case .response(let bytes):
             notePromise(for: line)
+            defer { survey() }
             if call.method == .leaseGrant, let granted = try? LeaseGrantResponse(decoding: bytes) {
                 lastLease = granted.id
             }

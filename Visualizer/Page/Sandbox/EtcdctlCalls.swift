@@ -21,8 +21,10 @@ struct Call {
     let label: String
     /// What etcdctl prints for a response.
     let printout: (ByteSlice) throws(WireError) -> String
+}
 
-    private init<Response: WireMessage>(
+extension Call {
+    init<Response: WireMessage>(
         _ method: Member.Method, _ request: some WireMessage, _ label: String, _ lines: @escaping (Response) -> [String]
     ) {
         self.method = method

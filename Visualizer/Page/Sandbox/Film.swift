@@ -31,7 +31,13 @@ extension Sandbox {
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
         json.key("replay")
-        json.raw(json: Replay(PictureRequest(history, title: "The cluster in this tab")).json)
+        let request = PictureRequest(history, title: "The cluster in this tab")
+        json.raw(json: Replay(request).json)
+        json.list("columns", request.names.members) { json, id in
+            json.field("id", "\(id)")
+            json.field("name", cluster.name(of: id))
+        }
+        surveyor.write(to: &json)
         json.field("end", cluster.now)
         json.field("latency", Self.latency)
         diskFilm.write(to: &json)

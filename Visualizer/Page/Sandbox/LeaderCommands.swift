@@ -11,6 +11,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import Membership
 import Prompts
 import Protobuf
 import Raft
@@ -57,7 +58,7 @@ extension Sandbox {
     /// For how many seconds `add` repeats a request that is rejected as unhealthy.
     private static let additionSeconds = 10
 
-    private var nextName: String { "n\(cluster.ids.count + 1)" }
+    private var nextName: String? { Machine.names.first { !cluster.ids.map(cluster.name).contains($0) } }
 
     func add() throws(Mistake) {
         _ = try member(inRole: "leader")
@@ -65,14 +66,16 @@ extension Sandbox {
     }
 
     private func addLearner(for line: Int, attempt: Int) {
-        guard present.count < Setup.sizes.upperBound, cluster.ids.count < 9 else {
+        guard present.count < Setup.sizes.upperBound, let name = nextName else {
             let limit = "this page has space for seven members at a time, and for the names n1 to n9"
             return print(limit, isError: true, for: line)
         }
         // An earlier request may have been committed after its timeout.
         let learners = cluster.leader.flatMap { cluster.member($0).raft?.configuration.learners.members } ?? []
-        if let id = learners.first(where: { cluster.members[$0] == nil }) { return startLearner(id, for: line) }
-        let request = MemberAddRequest(peerURLs: ["http://\(nextName):2380"], isLearner: true)
+        if let id = learners.first(where: { cluster.members[$0]?.hasData != true }) {
+            return startLearner(id, for: line)
+        }
+        let request = MemberAddRequest(peerURLs: [Machine.url(of: name)], isLearner: true)
         askLeader(.memberAdd, request.encoded()) { [unowned self] reply in
             switch reply {
             case .response(let bytes):
@@ -87,11 +90,12 @@ extension Sandbox {
     }
 
     private func startLearner(_ id: MemberID, for line: Int) {
-        if cluster.members[id] == nil {
-            cluster.add(id, named: nextName)
-            cluster.noteTimeout(of: id)
-            cluster.reportConnections()
+        provideMachines()
+        guard cluster.members[id]?.wasRemoved == false else {
+            return print("the learner was added, but not started; try `add` again", isError: true, for: line)
         }
+        start(id)
+        cluster.reportConnections()
         print("\(cluster.name(of: id)) has joined as a learner: it receives the log, but does not vote.", for: line)
         promote(id, for: line, attempts: 20)
     }

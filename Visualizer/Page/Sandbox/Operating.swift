@@ -15,6 +15,7 @@ extension Sandbox {
         switch command.name {
         case "help": print(grammar.help(words.first))
         case "status": print((present.map(status) + (load.map { [$0.report.line] } ?? [])).joined(separator: "\n"))
+        case "start" where words.count > 1: try forceNewCluster(on: ids[0])
         case "start": for id in ids.isEmpty ? present : ids { start(id) }
         case "stop": for id in ids.isEmpty ? present : ids { cluster.stop(id) }
         case "kill": cluster.crash(ids[0])
@@ -40,6 +41,7 @@ extension Sandbox {
         case "transfer": try transfer(to: ids.first)
         case "add": try add()
         case "remove": try remove(ids[0])
+        case "snapshot" where words[0] != "save": try useBackup(command)
         case "load": try changeLoad(words.first)
         case "data": try writeExamples(words[0])
         case "draw": try draw(words)
@@ -60,7 +62,7 @@ extension Sandbox {
     }
 
     /// Cut links and a slow disk outlast a process, so the new one records them again.
-    private func start(_ id: MemberID) {
+    func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
         let (member, name) = (cluster.member(id), cluster.name(of: id))
         cluster.startUnlessDataIsLost(id)

@@ -57,6 +57,8 @@ package final class Sandbox {
     var referee = Referee()
     var watches: [(stream: WatchStreamID, member: MemberID)] = []
     var diskFilm = DiskFilm()
+    var surveyor = Surveyor()
+    var backups: [String: Backup] = [:]
     var lastLease = LeaseID.none
     /// The messages to lose: those that arrive at this time, or without a time the next one.
     var drops: [(link: Link, time: Int?)] = []
@@ -64,7 +66,8 @@ package final class Sandbox {
     package init(_ setup: Setup) {
         self.setup = setup
         cluster = trace.cluster(setup.settings, seed: setup.seed)
-        cluster.intercepts = { [unowned self] link in isDropped(on: link) }
+        cluster.intercepts = { [unowned self] link in isDropped(on: link) || isRefused(on: link) }
+        surveyor.isOn = setup.style == .operated
         for id in cluster.ids { cluster.noteTimeout(of: id) }
         cluster.reportConnections()
     }
@@ -73,7 +76,9 @@ package final class Sandbox {
     package func run(until time: Int) {
         while cluster.now < time {
             let next = min(time, diskFilm.member == nil ? (cluster.now / 10 + 1) * 10 : cluster.now + 1)
+            let recorded = trace.records.count
             cluster.run(until: next)
+            if trace.records.count != recorded { survey() }
             diskFilm.inspect(cluster)
             if next % 10 == 0 { referee.inspect(cluster) }
             if next % 2000 == 0 { forgetOldEvents() }
@@ -87,11 +92,12 @@ package final class Sandbox {
             let line = TypedLine(text)
             guard text.utf8.count <= 200 else { throw Mistake("a line has at most 200 bytes here") }
             if line.hasOpenQuote { throw Mistake("a quote is not closed") }
-            try operate(grammar.parse(Array(line.words.drop { $0 == "etcdctl" })))
+            try operate(grammar.parse(Array(line.words.drop { $0 == "etcdctl" || $0 == "etcdutl" })))
         } catch { print(error.description, isError: true) }
         cluster.noteLinks()
         cluster.reportConnections()
         cluster.run(for: 0)
+        survey()
         diskFilm.inspect(cluster)
     }
 

@@ -4,6 +4,7 @@
 
 import Disasters
 import Member
+import Membership
 package import Prompts
 import Raft
 import Simulation
@@ -16,6 +17,8 @@ package struct Setup {
         case paper
         /// The same, but a timer runs out only when the command `timeout` says so, and the client waits forever.
         case manual
+        /// As `etcd`, but the members also have the IDs of etcd and publish their addresses, as an operator expects.
+        case operated
         /// As `manual`, with one entry in each message. Figure 8 of the paper needs that.
         case stepwise
         /// As `paper`, but a snapshot replaces the log after every seven entries.
@@ -23,6 +26,8 @@ package struct Setup {
     }
 
     static let sizes = 1...7
+    /// The default of `--initial-cluster-token`.
+    static let token = "etcd-cluster"
 
     let size: Int
     let seed: UInt64
@@ -37,7 +42,7 @@ package struct Setup {
         }
         guard let seed = UInt64(words[1]) else { throw Mistake("the seed `\(words[1])` is not a number below 2^64") }
         guard let style = Style(rawValue: words[2]) else {
-            throw Mistake("the style is etcd, paper, manual, stepwise or forgetful")
+            throw Mistake("the style is etcd, operated, paper, manual, stepwise or forgetful")
         }
         rule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
         if rule == nil, words.count > 3 { throw Mistake("Raft has no rule `\(words[3])`") }
@@ -57,12 +62,18 @@ package struct Setup {
         // A reader should see the election timers run out.
         settings.member.electsEarly = false
         settings.member.raft.heartbeatTicks = 3
-        settings.member.raft.preVote = style == .etcd
-        settings.member.raft.checkQuorum = style == .etcd
+        settings.member.raft.preVote = style == .etcd || style == .operated
+        settings.member.raft.checkQuorum = settings.member.raft.preVote
         settings.member.raft.flaws = rule?.raftFlaws ?? []
         if style == .manual || style == .stepwise { settings.member.raft.electionTicks = 1_000_000 }
         if style == .stepwise { settings.member.raft.maxMessageBytes = 1 }
         if style == .forgetful { (settings.member.snapshotCount, settings.member.keptEntries) = (6, 0) }
+        if style == .operated { (settings.founders, settings.announces) = (founders, true) }
         return settings
+    }
+
+    private var founders: [Bootstrap] {
+        let all = Machine.names.prefix(size).map { Bootstrap.InitialMember(name: $0, peerURLs: [Machine.url(of: $0)]) }
+        return all.compactMap { Bootstrap(own: $0.name, cluster: all, token: Self.token, sha1: sha1) }
     }
 }

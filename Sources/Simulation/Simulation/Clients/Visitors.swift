@@ -20,14 +20,19 @@ struct Visitors {
 }
 
 extension Cluster {
-    /// Passes an encoded request to a member, if it runs. Returns the ID that the request has in the trace.
+    /// Passes an encoded request to a member, if it runs. Returns the ID that the request has in the trace. The
+    /// response to a request for a snapshot is the whole database.
     package func call(
         _ method: Member.Method, _ request: ByteSlice, at id: MemberID, reply: @escaping (VisitorReply) -> Void
     ) -> RequestID {
         let number = takeRequestNumber()
         visitors.calls[number] = reply
-        turn(member(id)) { $0.request(method, request.view, as: RequestID(number: number), from: .server, into: &$1) }
-        return RequestID(number: number)
+        let call = RequestID(number: number)
+        turn(member(id)) {
+            if method == .snapshot { return $0.pin(as: call) }
+            $0.request(method, request.view, as: call, from: .server, into: &$1)
+        }
+        return call
     }
 
     /// Opens a stream with an encoded `WatchRequest`. `receive` must not start a turn.

@@ -5,7 +5,6 @@
 //
 // READ NEXT  SyncedState.swift
 
-import Bytes
 package import Disk
 package import Identifiers
 import Member
@@ -31,12 +30,10 @@ extension Cluster {
         // Every server publishes its client URLs when it starts. A scripted run leaves these entries out.
         let published = peers.map {
             ClusterPeer(
-                id: $0.id, name: $0.name, peerURLs: $0.peerURLs, clientURLs: $0.peerURLs, isLearner: $0.isLearner)
+                id: $0.id, name: $0.name, peerURLs: $0.peerURLs, clientURLs: $0.name.isEmpty ? [] : $0.peerURLs,
+                isLearner: $0.isLearner)
         }
-        let reply = ByteSlice(utf8: "[" + published.map { $0.json.lossyText }.joined(separator: ",") + "]")
-        own.failure = withExtendedLifetime(reply) {
-            RunningCluster(members: reply.view, clusterID: "\(Self.clusterID)")?.objection(toReturnOf: peer(id))
-        }
+        own.failure = RunningCluster(published, of: own.clusterID)?.objection(toReturnOf: peer(id))
         if own.failure == nil { start(id) }
     }
 }

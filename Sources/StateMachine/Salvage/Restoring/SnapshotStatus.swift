@@ -1,6 +1,6 @@
 // SnapshotStatus.swift: what `snapshot status` says about a saved database.
 //
-// This is the last file of the module.
+// This is the last file of the module. OfflineData/SavedDatabase.swift gives it a real file.
 
 package import Backend
 package import BoltFile

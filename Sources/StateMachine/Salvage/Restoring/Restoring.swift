@@ -1,4 +1,4 @@
-// Restoring.swift: turns a copy of a database into the files of a new cluster's member. START HERE.
+// Restoring.swift: turns a copy of a database into the files of a new cluster's member.
 //
 // Each member of the new cluster is restored from the same snapshot. It gets the keys, users and leases of the old
 // cluster, but a new log and a new list of members:
@@ -166,6 +166,7 @@ package struct RestoredData {
     /// Why `--bump-revision` and `--mark-compacted` do not fit together. Nil if they do.
     package static func objection(toBump bump: Int64, marksCompacted: Bool) -> String? {
         if bump < 0 || (bump > 0) == marksCompacted { return nil }
-        return bump > 0 ? "--mark-compacted required if --revision-bump > 0" : "--mark-compacted requires --bump-revision"
+        return bump > 0
+            ? "--mark-compacted required if --revision-bump > 0" : "--mark-compacted requires --bump-revision"
     }
 }

@@ -1,0 +1,109 @@
+// Machines.swift: an operator puts another member on a machine.
+//
+// The simulator knows members by their IDs. An operator knows machines, and a machine can have several members, one after
+// the other: it gets a new ID when it is removed and added again, or restored with another token. With the old token, it
+// gets its old ID back, although it has forgotten all that it promised under that ID.
+//
+// READ NEXT  DamagedLogs.swift
+
+package import Backend
+import Bytes
+import EtcdAPI
+package import Identifiers
+import MVCC
+import Member
+import MemberStorage
+package import Membership
+import Raft
+import RandomGenerator
+import StateMachine
+import Trace
+
+extension Cluster {
+    /// The member that is on a machine now.
+    package func occupant(of name: String) -> SimulatedMember? {
+        ids.map { member($0) }.first { !$0.wasRemoved && self.name(of: $0.id) == name }
+    }
+
+    package func newDisk() -> SimulatedDisk {
+        var settings = SimulatedDisk.Settings()
+        settings.keepsJournal = false
+        return SimulatedDisk(settings, random: random.fork("disk"))
+    }
+
+    /// Puts a member on a machine, such as n4, but does not start it. The earlier member there must be down, and never
+    /// starts again. Links that are cut stay cut.
+    package func install(_ bootstrap: Bootstrap, on name: String, with disk: SimulatedDisk) {
+        let id = bootstrap.membership.ownID
+        if let old = occupant(of: name) {
+            dismiss(old.id)
+            for link in network.cutLinks where link.from == old.id || link.to == old.id {
+                network.cut(Link(from: link.from == old.id ? id : link.from, to: link.to == old.id ? id : link.to))
+            }
+        }
+        let new = members[id] ?? SimulatedMember(id, bootstrap: bootstrap, disk: disk, flaws: settings.flaws)
+        (new.bootstrap, new.disk, new.synced) = (bootstrap, disk, SyncedState())
+        (new.syncTime, new.wasRemoved, new.host) = (settings.syncTime, false, "10.0.0.\(name.dropFirst())")
+        (members[id], settings.names[id]) = (new, name)
+    }
+
+    /// Takes a member that is down off its machine.
+    package func dismiss(_ id: MemberID) {
+        precondition(!member(id).isUp, "member \(id) is still running")
+        member(id).wasRemoved = true
+    }
+
+    /// Records the name of a member that has not started yet in the trace of one that runs.
+    package func note(_ name: String, of id: MemberID, on witness: MemberID) {
+        guard settings.names.updateValue(name, forKey: id) == nil else { return }
+        member(witness).member?.trace.emit(MemberNamed(peer: id, name: name))
+    }
+
+    /// Why a member stops at a message over this link: its log is new, but the sender has seen it run before. This is
+    /// the check of FirstContact.swift.
+    package func objection(toContact link: Link) -> String? {
+        guard let receiver = members[link.to], let known = receiver.membership, let own = known.own,
+            let last = receiver.raft?.log.last.index, last.rawValue <= UInt64(known.peers.count),
+            let peers = members[link.from]?.member?.announcedMembers.peers
+        else { return nil }
+        return RunningCluster(peers, of: known.clusterID)?.objection(toReturnOf: own)
+    }
+}
+
+extension RunningCluster {
+    /// Reads the reply of a server that has these members.
+    init?(_ peers: [ClusterPeer], of cluster: ClusterID) {
+        let reply = ByteSlice(utf8: "[" + peers.map { $0.json.lossyText }.joined(separator: ",") + "]")
+        defer { withExtendedLifetime(reply) {} }
+        self.init(members: reply.view, clusterID: "\(cluster)")
+    }
+}
+
+extension SimulatedMember {
+    package var clusterID: ClusterID { bootstrap.membership.clusterID }
+    /// Nil while the process is down.
+    package var membership: Membership? { member?.summary.membership }
+    /// Whether it runs, or has a log from which it could start.
+    package var hasData: Bool { isUp || (try? directory.hasLog()) == true }
+    /// Like `values`, but nil while the process is down, during a job, and if the database is damaged.
+    package var readableValues: [String: String]? { member?.isAway == false ? member?.state.backend.values : nil }
+}
+
+extension Backend {
+    /// The newest value of each key. Nil if the database is damaged.
+    package var values: [String: String]? {
+        // The change that has raised the revision of a restored database has no key.
+        (try? storedWrites())?.filter { !$0.key.isEmpty }.reduce(into: [:]) { $0[$1.key] = $1.value }
+    }
+
+    func storedWrites() throws(StoreError) -> [(key: String, value: String?)] {
+        var writes: [(key: String, value: String?)] = []
+        var history = try History(of: self, from: KeyRevision(main: .zero, sub: 0))
+        while history.isValid {
+            let pair = try history.pair()
+            writes.append((pair.key.lossyText, history.stored.isTombstone ? nil : pair.value.lossyText))
+            try history.next()
+        }
+        return writes
+    }
+}

@@ -1,0 +1,39 @@
+// Ledger.js: the row below the ring in which an operator counts: who votes, whether that is a majority, and what has been saved.
+//
+// READ NEXT  OperatingClaims.js
+
+import { RingWithDisk } from "DiskView.js";
+import { element, fill } from "Elements.js";
+import { short } from "Machines.js";
+
+export class RingWithLedger extends RingWithDisk {
+  draw(scene) {
+    drawLedger(document.getElementById("ledger"), scene);
+    super.draw(scene);
+  }
+}
+
+function drawLedger(node, { tallies, files, tool }) {
+  const state = JSON.stringify([tallies, files, tool]);
+  if (node.state === state) return;
+  [node.state, node.hidden] = [state, !tallies];
+  if (!tallies) return;
+  fill(node, tool && element("p", { class: "tool" }, tool.split(" ").map((word) => [element(/token|bump|mark|force/.test(word) ? "b" : "span", {}, word), " "])),
+    tallies.map(tally), tallies.length === 0 && element("p", { class: "tally is-stuck" }, element("b", {}, "No cluster runs")), files.map(file));
+}
+
+function tally({ cluster, seats, voters, working, needed, hasMajority }) {
+  const seat = ({ name, isLearner, works }) => element("i", {
+    class: `${isLearner ? "is-learner" : ""} ${works ? "" : "is-absent"}`, role: "img",
+    "aria-label": `${isLearner ? "learner" : "voter"} ${name}${works ? "" : " does not work"}`,
+  }, name);
+  return element("p", { class: `tally ${hasMajority ? "" : "is-stuck"}` },
+    element("small", {}, `cluster ${short(cluster)}`),
+    element("span", { class: "seats" }, seats.filter(({ isLearner }) => !isLearner).map(seat), seats.filter(({ isLearner }) => isLearner).map(seat)),
+    element("span", {}, element("b", {}, `${working} of ${voters} ${working === 1 ? "works" : "work"}`), `, ${needed} needed`));
+}
+
+function file({ name, revision, keys }) {
+  const content = keys.slice(0, 3).map(({ key, value }) => `${key}=${value}`).join(" ").slice(0, 24) + (keys.length > 3 ? " …" : "");
+  return element("p", { class: "file" }, element("b", {}, name), element("code", {}, content), element("small", {}, `revision ${revision}`));
+}

@@ -1,0 +1,53 @@
+// Machines.js: a film in which an operator adds, removes and restores members.
+//
+// The trace knows members by their IDs, and a machine gets a new ID with each replacement. This film calls each member by the name of
+// its machine. Once there are surveys (Survey.swift), a scene has the members that they list, and also:
+//
+//     tallies    for each cluster: its ID, its voters and learners, and which of them work
+//     files      the saved snapshots
+//     tool       the command that an operator has just typed on a machine, if any
+//
+// READ NEXT  Ledger.js
+
+import { FilmWithDisk } from "DiskFilm.js";
+
+/** A member that has no trace yet, or no disk. */
+const blank = { role: "down", term: -1, entries: [], history: [], timer: null, lease: false, isWriting: false };
+
+/** The beginning of a cluster's ID. */
+export const short = (id) => id.slice(0, 4);
+
+export class FilmOfMachines extends FilmWithDisk {
+  constructor(chapter, sandbox) { super(chapter, sandbox.columns.map(({ name }) => name), sandbox); }
+
+  member(name, own, step) { return { ...super.member(name, own, step), id: this.sandbox.columns[own.roles[0].member].id }; }
+
+  /** After a restore, a term and an index no longer name one entry. */
+  label(entry) { return this.sandbox.hasRestored && !["empty", "conf"].includes(entry.command) ? "entry" : super.label(entry); }
+
+  /** An operator often has to wait for seconds. */
+  advance(time, seconds, hurry = this.sandbox.surveys.length > 0 ? 3 : 1) { return super.advance(time, seconds, hurry); }
+
+  scene(time) {
+    const scene = super.scene(time);
+    const survey = this.sandbox.surveys.findLast((each) => each.time <= time);
+    if (!survey) return scene;
+    const isAmongStrangers = new Set(survey.machines.filter(({ condition }) => condition !== "disk lost").map(({ cluster }) => cluster)).size > 1;
+    const members = survey.machines.map((machine) => ({
+      ...((["", "removed"].includes(machine.condition) && scene.members.find(({ id }) => id === machine.id)) || blank),
+      ...machine, home: machine.condition !== "disk lost" && short(machine.cluster), isAmongStrangers,
+    }));
+    const typed = this.sandbox.lines.filter((line) => line.time <= time);
+    const tool = typed.findLast((line) => /snapshot restore|--force/.test(line.text));
+    // What the client has heard before is about a cluster that no longer exists.
+    const calls = scene.calls.filter((call) => !tool || call.time >= tool.time);
+    const isNew = tool && typed.at(-1).time - tool.time <= 100;
+    return { ...scene, members, calls, tallies: survey.tallies.map(counted), files: survey.files, tool: isNew && tool.text };
+  }
+}
+
+export function counted({ cluster, seats }) {
+  const voters = seats.filter(({ isLearner }) => !isLearner);
+  const [working, needed] = [voters.filter(({ works }) => works).length, Math.floor(voters.length / 2) + 1];
+  return { cluster, seats, voters: voters.length, working, needed, hasMajority: working >= needed };
+}

@@ -1,0 +1,104 @@
+// BackupCommands.swift: `etcdctl snapshot save`, and `etcdutl snapshot status` and `restore`.
+//
+// A saved file is the copy of its database that a member sends, without the checksum that the server adds. The code
+// that reads and restores it is that of etcdutl (Restoring.swift). `--name` also says on which machine the tool runs,
+// and that machine starts from the new directory from then on.
+//
+// READ NEXT  Survey.swift
+
+import Backend
+import BoltFile
+import Bytes
+import Disk
+import Identifiers
+import Member
+import MemberStorage
+import Membership
+import Prompts
+import Salvage
+import Simulation
+
+/// A saved snapshot.
+struct Backup {
+    let bytes: ByteSlice
+    let status: SnapshotStatus
+    let store: Survey.Store
+
+    /// Nil if the database is damaged.
+    init?(_ bytes: ByteSlice) {
+        defer { withExtendedLifetime(bytes) {} }
+        guard let version = try? FrozenVersion(mapping: bytes.view, fileLength: bytes.count),
+            let file = try? BoltFile(mapping: bytes.view, fileLength: bytes.count),
+            let backend = try? Backend(file), let status = try? SnapshotStatus(of: version, backend),
+            let values = backend.values
+        else { return nil }
+        self.bytes = bytes
+        self.status = status
+        store = Survey.Store(revision: status.revision, values)
+    }
+}
+
+extension Sandbox {
+    func save(to file: String) throws(Mistake) -> Call {
+        guard backups.count < 3 || backups[file] != nil else { throw Mistake("this page has space for three files") }
+        return Call(method: .snapshot, request: ByteSlice(), label: "") { [unowned self] bytes in
+            backups[file] = Backup(bytes)
+            return backups[file] == nil ? "The database of this member is damaged." : "Snapshot saved at \(file)"
+        }
+    }
+
+    /// `snapshot status` and `snapshot restore`.
+    func useBackup(_ command: TypedCommand) throws(Mistake) {
+        let (file, flags) = (command.words[1], command.flags)
+        guard let backup = backups[file] else { throw Mistake("stat \(file): no such file or directory") }
+        if command.words[0] == "status" { return print(backup.status.cells.joined(separator: ", ")) }
+        let bump = Int64(flags["--bump-revision"] ?? "") ?? 0
+        if let objection = RestoredData.objection(toBump: bump, marksCompacted: flags["--mark-compacted"] != nil) {
+            throw Mistake(objection)
+        }
+        // The trace has revisions as `Int`, which has 32 bits in the browser.
+        guard bump <= 2_000_000_000 - backup.status.revision.rawValue else {
+            throw Mistake("revisions end at 2000000000 here")
+        }
+        guard let name = flags["--name"], let list = flags["--initial-cluster"] else {
+            throw Mistake("say for which member, and with which others: --name=n1 --initial-cluster=$CLUSTER")
+        }
+        let founder = try founder(name, of: list, token: flags["--initial-cluster-token"])
+        if cluster.occupant(of: name)?.isUp == true { throw Mistake("\(name) is running; stop it first") }
+        let restored = try install(backup, for: founder, on: name, bump: bump)
+        let directory = flags["--data-dir"] ?? "\(name).etcd"
+        print(restored.report(directory: directory, start: "start \(name)").joined(separator: "\n"))
+    }
+
+    private func founder(_ name: String, of list: String, token: String?) throws(Mistake) -> Founder {
+        let list = list == "$CLUSTER" ? Machine.list(present.map(cluster.name)) : list
+        let founder: Founder
+        do { founder = try Founder(name, of: list, token: token ?? Setup.token, sha1: sha1) } catch {
+            throw Mistake(error.description)
+        }
+        for peer in founder.members.peers { try Machine.check(peer.name, peer.peerURLs) }
+        return founder
+    }
+
+    private func install(
+        _ backup: Backup, for founder: Founder, on name: String, bump: Int64
+    ) throws(Mistake) -> RestoredData {
+        let disk = cluster.newDisk()
+        let files = SimulatedMember.directory(on: disk)
+        do throws(DiskError) {
+            try files.prepare()
+            try disk.replace(joinPath(SimulatedMember.dataPath, "member/snap/db"), with: backup.bytes.view)
+        } catch { throw Mistake(error.description) }
+        let restored: RestoredData
+        do { restored = try founder.restore(in: files, at: backup.status.revision, bump: bump) } catch {
+            throw Mistake(error.description)
+        }
+        cluster.install(founder.bootstrap, on: name, with: disk)
+        var store = backup.store
+        store.revision = restored.revision
+        surveyor.noteRestore(of: founder.members.ownID, store)
+        // The new log uses the same terms and indexes for other entries.
+        (requests, referee) = ([:], Referee())
+        return restored
+    }
+}

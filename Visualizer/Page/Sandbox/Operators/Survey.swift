@@ -1,0 +1,157 @@
+// Survey.swift: what an operator sees: the machines, who counts for a majority, and the saved files.
+//
+// No trace has these. A member that has not started records nothing, and no event says which keys a restored database
+// contains. The sandbox therefore looks at the members themselves, and keeps a survey whenever it differs from the
+// last one. That begins with the first command of an operator. Machines.js lays the surveys over the film.
+//
+// READ NEXT  SHA1.swift
+
+import Identifiers
+import JSON
+import Membership
+import Raft
+import Simulation
+
+struct Survey: Equatable {
+    struct Store: Equatable {
+        var revision = Revision.zero
+        /// The first few, each with its value.
+        var keys: [[String]] = []
+    }
+
+    struct Machine: Equatable {
+        let name: String
+        let id: MemberID
+        let cluster: ClusterID
+        /// Why it is down, if it is more than stopped or crashed.
+        let condition: String
+        let store: Store
+    }
+
+    /// A member in the eyes of its cluster. It works if it runs, can write to its disk, and can be reached.
+    struct Seat: Equatable {
+        let name: String
+        let isLearner: Bool
+        let works: Bool
+    }
+
+    struct Tally: Equatable {
+        let cluster: ClusterID
+        let seats: [Seat]
+    }
+
+    struct File: Equatable {
+        let name: String
+        let store: Store
+    }
+
+    let machines: [Machine]
+    let tallies: [Tally]
+    let files: [File]
+}
+
+extension Survey.Store {
+    init(revision: Revision, _ values: [String: String]) {
+        self.init(revision: revision, keys: values.keys.sorted().prefix(8).map { [$0, values[$0] ?? ""] })
+    }
+}
+
+struct Surveyor {
+    var isOn = false
+    /// The members that were added or restored, and have not run since.
+    var unstarted: Set<MemberID> = []
+    private var hasRestored = false
+    /// What each member had when it last ran.
+    private var stores: [MemberID: Survey.Store] = [:]
+    private var surveys: [(time: Int, survey: Survey)] = []
+
+    mutating func noteRestore(of id: MemberID, _ store: Survey.Store) {
+        (stores[id], hasRestored) = (store, true)
+        unstarted.insert(id)
+    }
+
+    mutating func inspect(_ members: [SimulatedMember], of cluster: Cluster, _ backups: [String: Backup]) {
+        let views = members.compactMap { member in member.membership.map { (member: member, known: $0) } }
+        for (member, _) in views {
+            unstarted.remove(member.id)
+            let revision = Revision(rawValue: member.revision)
+            guard stores[member.id]?.revision != revision, let values = member.readableValues else { continue }
+            stores[member.id] = Survey.Store(revision: revision, values)
+        }
+        let machines = members.map { member in
+            Survey.Machine(
+                name: cluster.name(of: member.id), id: member.id, cluster: member.clusterID,
+                condition: condition(of: member, isRemoved: views.contains { $0.known.wasRemoved(member.id) }),
+                store: member.hasData ? stores[member.id] ?? Survey.Store() : Survey.Store())
+        }
+        // A cluster has the members that its leader knows, or without one, those that its most recent member knows.
+        let tallies = views.filter { view in
+            let own = views.filter { $0.known.clusterID == view.known.clusterID }.map(\.member)
+            return own.contains { $0.role == .leader }
+                ? view.member.role == .leader : view.member === own.max { $0.revision < $1.revision }
+        }.map { Self.tally($0.known, in: cluster) }.filter { !$0.seats.isEmpty }
+        let files = backups.sorted { $0.key < $1.key }.map { Survey.File(name: $0.key, store: $0.value.store) }
+        let survey = Survey(machines: machines, tallies: tallies, files: files)
+        if survey != surveys.last?.survey { surveys.append((cluster.now, survey)) }
+    }
+
+    private func condition(of member: SimulatedMember, isRemoved: Bool) -> String {
+        if member.isUp { return "" }
+        if unstarted.contains(member.id) { return member.hasData ? "restored" : "not started" }
+        return !member.hasData ? "disk lost" : isRemoved ? "removed" : ""
+    }
+
+    private static func tally(_ known: Membership, in cluster: Cluster) -> Survey.Tally {
+        let seats = known.peers.map { peer in
+            let member = cluster.members[peer.id]
+            let works =
+                member?.isRunning == true && member?.syncTime != SimulatedMember.hangs
+                && member?.clusterID == known.clusterID
+                && !cluster.network.cutLinks.contains(Link(from: known.ownID, to: peer.id))
+            return Survey.Seat(name: Machine.name(at: peer.peerURLs) ?? "?", isLearner: peer.isLearner, works: works)
+        }
+        return Survey.Tally(cluster: known.clusterID, seats: seats.sorted { $0.name < $1.name })
+    }
+
+    func write(to json: inout JSONWriter) {
+        json.field("hasRestored", hasRestored ? 1 : 0)
+        json.list("surveys", surveys) { json, row in
+            json.field("time", row.time)
+            json.list("machines", row.survey.machines) { json, machine in
+                json.field("name", machine.name)
+                json.field("id", "\(machine.id)")
+                json.field("cluster", "\(machine.cluster)")
+                json.field("condition", machine.condition)
+                Self.write(machine.store, to: &json)
+            }
+            json.list("tallies", row.survey.tallies) { json, tally in
+                json.field("cluster", "\(tally.cluster)")
+                json.list("seats", tally.seats) { json, seat in
+                    json.field("name", seat.name)
+                    json.field("isLearner", seat.isLearner ? 1 : 0)
+                    json.field("works", seat.works ? 1 : 0)
+                }
+            }
+            json.list("files", row.survey.files) { json, file in
+                json.field("name", file.name)
+                Self.write(file.store, to: &json)
+            }
+        }
+    }
+
+    private static func write(_ store: Survey.Store, to json: inout JSONWriter) {
+        json.field("revision", Int(clamping: store.revision.rawValue))
+        json.list("keys", store.keys) { json, pair in
+            json.field("key", pair[0])
+            json.field("value", String(pair[1].prefix(40)))
+        }
+    }
+}
+
+extension Sandbox {
+    func survey() {
+        guard surveyor.isOn else { return }
+        provideMachines()
+        surveyor.inspect(present.map { cluster.member($0) }, of: cluster, backups)
+    }
+}
