@@ -98,6 +98,16 @@ def test_a_member_refuses_with_the_words_of_the_server(browser, damage):
     assert disk["failure"] and json.dumps(disk["failure"])[1:-1] in server.tail(), f"{disk['failure']}\n{server.tail()}"
 
 
+def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(browser):
+    put, again = [[700, "put x 1"]], ["start n1", "timeout n1", "get x"]
+    disk = shown(browser, put)
+    [root] = [page for page in disk["pages"][2:] if page["role"] == "current"]
+    [byte] = [root["start"] + field["range"][1] - 1 for field in root["fields"] if (field["name"], field["value"]) == ("value", "1") and
+              field["range"][1] - field["range"][0] == 3]
+    for damage, value in [(f"zero n1 db {8 * disk['meta']}", "1"), (f"flip n1 db {byte}", "0")]:
+        assert shown(browser, put + timed([damage, *again], 1400), rest=300)["outputs"]["get x"] == f"x\n{value}", damage
+
+
 def test_a_wiped_member_is_refused_by_a_cluster_that_knows_it(browser):
     disk = shown(browser, timed(["put x 1", "wipe n1", "start n1"]), rest=0, members=3)
     assert (disk["records"], disk["pages"]) == ([], []) and "has already been bootstrapped" in disk["failure"], disk

@@ -81,7 +81,7 @@ def test_damage_is_named_and_never_stops_the_picture(small):
     [log], database = directory.glob("member/wal/*.wal"), directory / "member/snap/db"
     log.write_bytes(log.read_bytes()[:65536].replace(b"secret", b"secres"))
     text, intact = storage(directory), database.read_bytes()
-    assert text.startswith("The log is damaged") and "(changed-bytes)" in text and "current revisions" in text, text
+    assert text.startswith("The log cannot be read") and "(changed-bytes)" in text and "current revisions" in text, text
     pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]
     for page, words in [(0, "meta page 0 (damaged)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:
         database.write_bytes(intact[:4096 * page] + bytes(512) + intact[4096 * page + 512:])

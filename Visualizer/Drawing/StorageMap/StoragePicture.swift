@@ -22,7 +22,7 @@ extension StorageMap {
     }
 
     private func headline(_ space: SpaceUse?) -> String {
-        if log?.isDamaged == true { return "The log is damaged" }
+        if log?.isDamaged == true { return "The log cannot be read to its end" }
         guard let tree, let space else { return "There is a log, but no database" }
         guard tree.problems.isEmpty else { return "The database is damaged" }
         return

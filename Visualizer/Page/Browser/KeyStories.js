@@ -1,6 +1,6 @@
 // KeyStories.js: the stories about what a client gets on top of the log: revisions, watches and leases.
 //
-// READ NEXT  StorageStories.js
+// READ NEXT  DiskFilm.js
 
 import { both, count, flies, lease, logLength, logs, printed, quiet, remembers, revision, stores, waits } from "Claims.js";
 import { led } from "Setups.js";

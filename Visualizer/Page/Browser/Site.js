@@ -6,6 +6,7 @@
 //                     v
 //                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
 //                           --> Film.js and Ring.js, which are those of a replay
+//                           --> DiskFilm.js and DiskView.js, which add the open disk to them
 //
 // READ NEXT  Links.js
 

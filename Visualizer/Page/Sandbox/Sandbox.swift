@@ -98,6 +98,8 @@ package final class Sandbox {
         cluster.reportConnections()
         cluster.run(for: 0)
         survey()
+        // A restore or a replacement gives the machine of the open disk another member.
+        if let open = diskFilm.member { diskFilm.member = members(in: [cluster.name(of: open)]).first ?? open }
         diskFilm.inspect(cluster)
     }
 
