@@ -58,7 +58,8 @@ export function databasePart(disk, marks, showsCopies) {
     problem && !disk.failure && element("p", { class: "disk-said is-error" }, problem), element("div", { class: "strip" }, element("small", {}, "the file"), element("div", { style: `--pages: ${pages.at(-1).end / pageBytes}` }, strip), size));
 }
 
-function tree(disk, marks, showsCopies) {
+/** The pages of the tree, level by level, and a function that returns the children of one. */
+function levelsOf(disk) {
   const shown = new Map(disk.pages.filter(({ role }) => role !== "free").map((page) => [page.page, page]));
   // The older meta page may name a page that has been used again.
   const below = (page) => page.children.map((number) => shown.get(number))
@@ -70,12 +71,18 @@ function tree(disk, marks, showsCopies) {
     level = [...new Set(level)].filter((page) => !placed.has(page));
     if (level.length === 0) break;
     level.forEach((page) => placed.add(page));
+    const order = level.some(({ type }) => type === "branch" || type === "buckets") ? side : age;
     levels.push(level.sort((one, other) => order(one, disk) - order(other, disk)));
   }
+  return [levels, below];
+}
+
+function tree(disk, marks, showsCopies) {
+  const [levels, below] = levelsOf(disk);
   const places = new Map(levels.flatMap((level, depth) => level.map((page, number) => {
     const width = Math.min(depth === 0 || level.length < 3 ? 0.34 : 0.25, 1 / level.length);
     // A page that is alone in its level stays below its meta page, so that it need not move when its copy appears.
-    const column = level.length === 1 && showsCopies ? (["current", "damaged"].includes(page.role) ? disk.meta : 1 - disk.meta) - 0.5 : number + 0.5 - level.length / 2;
+    const column = level.length === 1 && showsCopies ? side(page, disk) - 0.5 : number + 0.5 - level.length / 2;
     return [page, { x: 0.5 + column * width, y: depth / Math.max(2, levels.length - 1), width }];
   })));
   const lines = [...places].flatMap(([page, from]) => below(page).filter((child) => places.has(child)).map((child) => {
@@ -88,10 +95,11 @@ function tree(disk, marks, showsCopies) {
   return element("div", { class: "tree" }, shape("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines), nodes);
 }
 
-/** Leaves are in the order of their revisions. Of two copies, each is on the side of the meta page that it belongs to. */
-function order({ role, rows, type }, { meta }) {
-  return (type === "leaf" ? 2 * (rows[0]?.revision ?? 1e9) + (role === "replaced" ? -0.5 : role === "new" ? 0.5 : 0) : role === "current" ? meta : 1 - meta);
-}
+/** 0 or 1: the meta page that a page belongs to, or will belong to. */
+function side({ role }, { meta }) { return role === "current" || role === "damaged" ? meta : 1 - meta; }
+
+/** Leaves are in the order of their revisions, and a copy comes after its original. */
+function age({ role, rows }) { return 2 * (rows[0]?.revision ?? 0) + (role === "replaced" ? -0.5 : role === "new" ? 0.5 : 0); }
 
 function nodeWords({ type, page, role, transaction, rows }, { index }) {
   if (type === "meta") return [element("small", {}, `meta page ${page}`), element("b", {}, role === "damaged" ? "damaged" : `transaction ${transaction}`)];

@@ -114,7 +114,8 @@ class DiskView {
       onclick: () => this.toggle(piece),
     });
     const said = disk.failure || disk.repair;
-    const sectors = !parts.includes("database") ? 4 : disk.pages.some(({ type }) => type === "branch") ? 1 : 2;
+    // The log gets the rows that the other parts leave.
+    const sectors = parts.includes("database") ? (disk.pages.some(({ type }) => type === "branch") ? 1 : 2) : opened || disk.failure ? 2 : 4;
     const pick = (byte) => () => {
       this.byte = byte;
       this.draw(this.scene);

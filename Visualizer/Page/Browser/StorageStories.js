@@ -48,7 +48,7 @@ const tree = [
   { look: { opens: "page 0" }, claim: both(meta(0, "current"), meta(1, "older"), field("page 0", "root page"), field("page 0", "checksum")),
     say: "Pages 0 and 1 are *meta pages*. Each names a root page, and has a checksum. The one with the higher transaction number counts." },
   { look: { opens: null, parts: ["log", "database", "copies"] }, enter: ["put x 1"], until: printed("OK"), claim: both(synced("put x"), pages("new", ""), indexed("x", "")),
-    say: "`put x 1` goes to the log, and the client gets OK. Now `x` has to get into the last leaf. But if the power failed while that page is overwritten, `g` could be lost, too." },
+    say: "`put x 1` goes to the log, and the client gets OK. Now `x` has to get into the last leaf. But if the power failed while that page is overwritten, `g` could be destroyed, too." },
   { look: { parts: ["database", "copies"] }, until: pages("new", path), claim: both(pages("new", path), not(pagesSynced)),
     say: "The member therefore never overwrites a page of the tree. It writes a copy of the leaf to a free page, and a copy of each page above it: *copy-on-write*." },
   { until: pagesSynced, claim: both(pages("new", path), meta(0, "current"), indexed("x", "")),
@@ -78,7 +78,7 @@ const space = [
   { enter: ["get b --rev=11"], until: printed("b\nzzz"),
     say: "The old values stay on purpose. A client can still read `b` as it was at revision 11, and a slow watcher can still learn of the deletion." },
   { enter: ["put x 1"], until: settled(indexed("x", "13")), claim: settled(indexed("b", "3 12†"), fileSize(64)),
-    say: "Life goes on with revision 13. The history only grows, until somebody says that it is no longer needed." },
+    say: "One more write makes revision 13. The history only grows, until a client says that it is no longer needed." },
   { enter: ["compact 13"], until: settled(indexed("b", ""), indexed("a", "11")),
     say: "`compact 13` says so. A *compaction* removes what no read at revision 13 or later needs: the old values, and the tombstones." },
   { after: 400, claim: settled(fileSize(64), treeSize(2)),
@@ -86,7 +86,7 @@ const space = [
   { enter: ["defrag"], until: printed("Finished"), claim: both(printed("Finished"), fileSize(16), indexed("a", "11")),
     say: "A file can be cut only at its end. `defrag` moves the pages in use to the front, and the file shrinks to 16\u00a0KiB. (etcd copies them to a new file instead.)" },
   { enter: ["get b --rev=11"], until: printed("compacted"),
-    say: "Getting space back takes three steps: delete, compact, and *defragment* each member. The price is the history: revision 11 can no longer be read." },
+    say: "Deleting only adds tombstones. Compacting frees pages inside the file, and only *defragmenting* shrinks it. The price is the history: revision 11 is gone." },
 ];
 
 export const storageStories = [
