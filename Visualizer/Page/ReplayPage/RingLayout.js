@@ -27,22 +27,22 @@ function beside(x, y, isLeft, gap, cardWidth) {
 /** A large ring becomes an ellipse if the space is wide enough. */
 function wide(count, cardWidth, aspect) {
   const stretched = Math.round(Math.max(215, Math.min(330, 295 * aspect - cardWidth - 85)));
-  const [rx, ry, middle] = count === 4 ? [stretched, 188, 245] : count > 3 ? [stretched, 208, count % 2 ? 335 : 310] : [225, 215, 305];
+  const [rx, ry, middle] = count === 4 ? [stretched, 178, 268] : count > 3 ? [stretched, 208, count % 2 ? 335 : 310] : [225, 215, 305];
   const [radius, centre] = [count > 5 ? 38 : 46, cardWidth + rx + 80];
   const points = count === 2 ? [[190, 330], [-190, 330]] : angles(count).map((angle) => [rx * Math.sin(angle), middle - ry * Math.cos(angle)]);
   const places = points.map(([x, y]) => beside(centre + x, y, x < -1, radius + 30, cardWidth));
   if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
-  const inset = count > 3 ? { x: centre - 520, y: 10, width: 400, height: 175 } : { x: centre - 495, y: 40, width: 360, height: 290 };
-  return { width: 2 * centre, height: count > 4 ? 590 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
+  const inset = count > 3 ? { x: centre - 490, y: 20, width: 410, height: 150 } : { x: centre - 495, y: 30, width: 340, height: 290 };
+  return { width: 2 * centre, height: count > 4 ? 590 : count > 3 ? 500 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
 }
 
 /** For a phone on its side. The rows are as close as their cards allow, so that the letters stay large. */
 function flat(count, aspect) {
   const [rows, gap] = [Math.floor(count / 2), count > 3 ? 108 : 150];
   const height = cardHeight + 8 + rows * gap;
-  const [cardWidth, rx] = aspect * height < 880 ? [195, 160] : [250, count > 3 ? 215 : 160];
+  const [cardWidth, rx] = aspect * height < 780 ? [195, 160] : [250, count > 3 ? 215 : 160];
   const centre = cardWidth + rx + (count > 3 ? 56 : 34);
   const places = angles(count).map((angle, number) =>
     beside(centre + rx * Math.sin(angle), 54 + gap * Math.min(number, count - number), Math.sin(angle) < -0.01, 54, cardWidth));
