@@ -80,8 +80,7 @@ let stateMachine: [Target] = [
         name: "Watch",
         dependencies: [
             "Backend", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "Trace", "Work",
-        ],
-        path: "Sources/StateMachine/Watch"),
+        ], path: "Sources/StateMachine/Watch"),
     .target(
         name: "Membership",
         dependencies: ["Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Protobuf", "RaftMessages"],

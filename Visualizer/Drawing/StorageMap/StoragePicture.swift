@@ -14,7 +14,7 @@ extension StorageMap {
 
     private func size(_ bytes: Int) -> String { GoText.size(Int64(bytes)) }
     private func share(_ bytes: Int, of tree: TreeMap) -> Double {
-        min(1, Double(bytes) / Double(max(1, tree.fileBytes)))
+        min(1, Double(bytes) / Double(max(1, tree.sizeBytes)))
     }
     private func percent(_ bytes: Int, of tree: TreeMap) -> String {
         let number = Int(100 * share(bytes, of: tree) + 0.5)
@@ -22,11 +22,18 @@ extension StorageMap {
     }
 
     private func headline(_ space: SpaceUse?) -> String {
-        if log?.isDamaged == true { return "The log is damaged" }
+        if log?.isDamaged == true { return "The log cannot be read to its end" }
         guard let tree, let space else { return "There is a log, but no database" }
         guard tree.problems.isEmpty else { return "The database is damaged" }
         return
-            "The database has \(size(tree.fileBytes)), and its current revisions take \(percent(space.parts[0].bytes, of: tree)) of that"
+            "The database has \(size(tree.sizeBytes)), and its current revisions take \(percent(space.parts[0].bytes, of: tree)) of that"
+    }
+
+    private func title(of tree: TreeMap) -> String {
+        let file =
+            size(tree.fileBytes) == size(tree.sizeBytes)
+            ? "" : ". Its file has \(size(tree.fileBytes)), with room to grow"
+        return "The database, in pages of \(tree.pageSize) bytes" + file
     }
 
     private func lines(of log: LogMap) -> [String] {
@@ -77,7 +84,7 @@ extension StorageMap {
         var page = TextPage(headline(space), Lettering.printable(name), width: width)
         if let log { write(log, to: &page) }
         guard let tree, let space else { return page }
-        page.paragraph("The database, in pages of \(tree.pageSize) bytes", .bold)
+        page.paragraph(title(of: tree), .bold)
         for meta in 0...1 { write(shape(ofMeta: meta, in: tree), depth: 1, to: &page) }
         for problem in problems(of: tree) { page.paragraph(problem, .failure, indent: 2, start: "  ") }
         page.line()
@@ -88,9 +95,10 @@ extension StorageMap {
             let numbers = TextPage.fitted(size(bytes), 8) + TextPage.fitted(percent(bytes, of: tree), 5)
             page.line([TextSpan("  " + TextPage.fitted(name, min(37, width - 15)) + numbers), TextSpan(bar, .entry)])
         }
-        let (title, rows) = keys(of: tree, space)
-        if !rows.isEmpty { page.line() }
-        if !rows.isEmpty { page.paragraph(title, .bold) }
+        let (heading, rows) = keys(of: tree, space)
+        guard !rows.isEmpty else { return page }
+        page.line()
+        page.paragraph(heading, .bold)
         let column = min(width / 2, 4 + (rows.map { TextPage.columns($0.0) }.max() ?? 0))
         for (key, text) in rows {
             page.paragraph(text, indent: column, start: TextPage.fitted("  " + key, column - 1) + " ")
@@ -124,9 +132,9 @@ extension StorageMap {
 
     package var picture: Canvas {
         let space = tree.map { SpaceUse($0) }
-        let title = headline(space)
+        let headline = headline(space)
         var sheet = StorageSheet(
-            canvas: Canvas(title: title, subtitle: Lettering.printable(name), about: text(width: 200).plain))
+            canvas: Canvas(title: headline, subtitle: Lettering.printable(name), about: text(width: 200).plain))
         if let log {
             sheet.heading("The log, and its last sectors")
             for line in lines(of: log) { sheet.write(line) }
@@ -134,7 +142,7 @@ extension StorageMap {
             sheet.write(log.ending, isFailure: log.isDamaged || log.isTorn)
         }
         guard let tree, let space else { return sheet.canvas }
-        sheet.heading("The database, in pages of \(tree.pageSize) bytes")
+        sheet.heading(title(of: tree))
         sheet.draw(metas: (0...1).map { shape(ofMeta: $0, in: tree) })
         for problem in problems(of: tree) { sheet.write(problem, isFailure: true) }
         sheet.heading("What takes the space")
@@ -191,13 +199,14 @@ private struct StorageSheet {
             for record in records where record.range.overlaps(whole) {
                 let (part, (title, kind)) = (record.range.clamped(to: whole), record.words)
                 let width = Double(part.count) * scale
-                let label = [kind, title].map { Lettering.fitted($0, width: width - 6, size: 9) }.joined(
-                    separator: "\n")
+                let lines = (record.isEntry ? [kind, title] : [kind]).map {
+                    Lettering.fitted($0, width: width - 6, size: 9)
+                }
                 canvas.box(
                     at: Point(80 + Double(part.lowerBound - whole.lowerBound) * scale + width / 2, middle),
                     width: width - 2,
                     height: 30, record.isEntry ? Self.used : Palette.head,
-                    words: record.isEntry && width > 40 ? Words(label) : nil, tooltip: "\(kind) \(title)")
+                    words: width > 30 ? Words(lines.joined(separator: "\n")) : nil, tooltip: "\(kind) \(title)")
             }
             y += 35
         }
@@ -219,14 +228,12 @@ private struct StorageSheet {
         _ shape: TreeShape, at middle: Point, childrenAround x: Double, step: Double, width: Double
     ) -> Double {
         let look = shape.isDamaged ? Palette.harm : shape.detail.hasSuffix("older") ? Palette.head : Self.used
-        let lines =
-            [shape.title]
-            + (width < 150 ? shape.detail.split(separator: ",").map { String($0.drop { $0 == " " }) } : [shape.detail])
-        canvas.box(at: middle, width: width - 6, height: 40, look, words: Words(lines.joined(separator: "\n")))
+        let lines = [shape.title, shape.detail].flatMap { Lettering.wrapped($0, width: width - 12, size: 9) }
+        canvas.box(at: middle, width: width - 6, height: 46, look, words: Words(lines.joined(separator: "\n")))
         var (left, bottom) = (x - step * Double(shape.leaves) / 2, middle.y)
         for child in shape.children {
             let room = step * Double(child.leaves)
-            let below = Point(left + room / 2, middle.y + 66)
+            let below = Point(left + room / 2, middle.y + 72)
             let (from, to) = (
                 canvas.pin(at: Point(middle.x, middle.y + 20)), canvas.pin(at: Point(below.x, below.y - 20))
             )
