@@ -37,7 +37,7 @@ def printed(browser, lines):
 @pytest.mark.etcd
 def test_the_commands_for_members_print_what_etcdctl_prints(browser):
     def shape(text):
-        return sorted(re.sub(r"http://[\d.:]+", "URL", re.sub(" *[0-9a-f]{13,16}", "ID", text)).replace("real", "n1").strip().split("\n"))
+        return sorted(re.sub(r"http://[\d.:]+", "URL", re.sub(" *[0-9a-f]{13,16}", "ID", text)).replace("default", "n1").strip().split("\n"))
 
     lines = ["member list", "member add n2 --learner --peer-urls=http://10.0.0.2:2380", "member list", "member promote {}", "member remove {}",
              "member remove abc"]
@@ -74,23 +74,31 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
              ("start n3", "n3 has stopped: member")]
     for (line, words), output in zip(cases, printed(browser, [line for line, _ in cases])[0]):
         assert words in output, f"{line}: {output}"
+    refused = browser.run(["stop n3", "start n3 --force-new-cluster"], style="manual")["lines"][-1]["outputs"]
+    assert "as Raft assumes" in refused[0]["text"], "a challenge about a rule of Raft can be won without that rule"
 
 
-def test_the_hints_of_each_repair_solve_it(browser):
-    for name, waits in browser.evaluate("site.challenges.filter(({ wins }) => wins).map(({ name, hints }) => [name, hints.map(({ after }) => after)])"):
-        browser.visit(f"challenge={name}")
-        browser.click("#hint")
-        for number, wait in enumerate(waits):
-            browser.wait(wait)
-            assert f"Hint {number + 1} of" in browser.text("#goal"), f"{name}: {browser.text('#goal')}"
-            browser.click("#follow-hint")
-            browser.settle()
-        browser.wait(1000)
-        assert browser.text("#goal").startswith("Solved"), f"{name}: {browser.text('#goal')} {browser.text('#output')}"
+def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
+    def enter(click, wait):
+        browser.click(click)
+        browser.settle()
+        browser.wait(wait)
+
+    browser.visit("challenge=replace")
+    browser.click("#commands :nth-child(2)")
+    browser.type("n4")
+    browser.press("Enter")
+    enter("#play", 600)
+    assert browser.text("#goal").startswith("That went wrong") and "2 of 4 work, 3 needed" in browser.text("#ledger"), browser.text("#goal")
+    browser.click("#with-rule")
+    browser.settle()
+    enter("#hint", 600)
+    enter("#follow-hint", 600)
+    assert browser.text("#goal").startswith("Hint 2 of 4") and browser.role("n4") == "not started", browser.text("#goal")
 
 
 FORCED = ["stop n3", "start n3 --force-new-cluster"]
-#: The verdict, and the lines that lead to it. A number is a longer pause, in milliseconds.
+#: The verdict, and the lines that lead to it. They are 700 ms apart, plus the numbers between them.
 ATTEMPTS = {
     "replace": [("Solved", ["member remove n3", "member add n4", "start n4"]),
                 ("Too few voters", ["member add n4", "start n4", 1000, "member remove n3"]),
@@ -106,10 +114,11 @@ ATTEMPTS = {
 
 
 @pytest.mark.parametrize("name", ATTEMPTS)
-def test_other_right_solutions_win_and_plausible_wrong_ones_do_not(browser, name):
-    setup = browser.evaluate(f"site.challenges.find(({{ name }}) => name === {json.dumps(name)}).setup")
-    for verdict, lines in ATTEMPTS[name]:
-        time, actions = setup["start"], list(setup["actions"])
+def test_the_hints_and_other_right_solutions_win_and_plausible_wrong_ones_do_not(browser, name):
+    task = browser.evaluate(f"(({{ setup, hints }}) => ({{ setup, hints }}))(site.challenges.find(({{ name }}) => name === {json.dumps(name)}))")
+    hinted = [part for hint in task["hints"] for part in (hint["after"] - 700, hint["enter"])]
+    for verdict, lines in [("Solved", hinted), *ATTEMPTS[name]]:
+        time, actions = task["setup"]["start"], list(task["setup"]["actions"])
         for line in lines:
             time += line if isinstance(line, int) else 700
             actions += [] if isinstance(line, int) else [[time, line]]

@@ -1,6 +1,6 @@
 // StorageStories.js: the stories about the disk of a member. One member is enough for them.
 //
-// READ NEXT  OperatingStories.js
+// READ NEXT  Machines.js
 
 import { both, is, not, printed, waits } from "Claims.js";
 import { field, fileSize, has, indexed, meta, pages, pagesSynced, says, spans, synced, treeSize, unsynced } from "DiskClaims.js";

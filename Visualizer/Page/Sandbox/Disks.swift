@@ -25,10 +25,14 @@ extension Sandbox {
         try write(kept, at: 0, of: path, at: id)
     }
 
+    /// A challenge promises that no write is lost while all rules of Raft are on.
+    func checkRaftMayBeBypassed() throws(Mistake) {
+        guard setup.style != .manual else { throw Mistake("here, a disk keeps what it has synced, as Raft assumes") }
+    }
+
     /// `flip`, `zero` and `wipe`.
     func damageDisk(of id: MemberID, _ command: TypedCommand) throws(Mistake) {
-        // A challenge promises that no write is lost while all rules of Raft are on.
-        guard setup.style != .manual else { throw Mistake("here, a disk keeps what it has synced, as Raft assumes") }
+        try checkRaftMayBeBypassed()
         guard command.name != "wipe" else {
             cluster.crash(id)
             return try changeDisk(of: id) { disk throws(DiskError) in

@@ -52,6 +52,7 @@ extension Sandbox {
         let (file, flags) = (command.words[1], command.flags)
         guard let backup = backups[file] else { throw Mistake("stat \(file): no such file or directory") }
         if command.words[0] == "status" { return print(backup.status.cells.joined(separator: ", ")) }
+        try checkRaftMayBeBypassed()
         let bump = Int64(flags["--bump-revision"] ?? "") ?? 0
         if let objection = RestoredData.objection(toBump: bump, marksCompacted: flags["--mark-compacted"] != nil) {
             throw Mistake(objection)

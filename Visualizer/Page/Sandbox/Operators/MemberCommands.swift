@@ -113,6 +113,7 @@ extension Sandbox {
 
     /// `start n3 --force-new-cluster`. As in a server, the flag has no effect on a member without data.
     func forceNewCluster(on id: MemberID) throws(Mistake) {
+        try checkRaftMayBeBypassed()
         let member = cluster.member(id)
         if member.isUp { throw Mistake("\(cluster.name(of: id)) is running; stop it first") }
         (member.forcesNewCluster, surveyor.isOn) = (member.hasData, true)
