@@ -5,7 +5,7 @@
 //
 // OfflineData/SalvageCommand.swift gives it real files.
 //
-// READ NEXT  Restoring.swift: what becomes of the result, as of an intact snapshot.
+// READ NEXT  Restoring.swift: how this database, or an intact snapshot, becomes a member.
 
 internal import Backend
 internal import BoltFile

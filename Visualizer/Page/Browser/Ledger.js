@@ -18,8 +18,13 @@ function drawLedger(node, { tallies, files, tool }) {
   if (node.state === state) return;
   [node.state, node.hidden] = [state, !tallies];
   if (!tallies) return;
-  fill(node, tool && element("p", { class: "tool" }, tool.split(" ").map((word) => [element(/token|bump|mark|force/.test(word) ? "b" : "span", {}, word), " "])),
+  fill(node, tool && element("p", { class: "tool" }, tool.split(" ").map(word)),
     tallies.map(tally), tallies.length === 0 && element("p", { class: "tally is-stuck" }, element("b", {}, "No cluster runs")), files.map(file));
+}
+
+/** The flags that a story is about are bold. A narrow screen leaves out those that every restore has. */
+function word(text) {
+  return [element(/token|bump|mark|force/.test(text) ? "b" : "span", { class: /^--(name|initial-cluster)=/.test(text) ? "is-usual" : "" }, text), " "];
 }
 
 function tally({ cluster, seats, voters, working, needed, hasMajority }) {

@@ -67,14 +67,14 @@ const backup = [
   { enter: ["watch x --rev=5 --endpoints=n2"], until: printed("has been compacted"),
     say: "Now the watcher gets an error, and knows that it has to read everything again. Kubernetes needs this." },
   { setup: withoutN3(""), look: withClusters, claim: both(clusters(1), is("n3", "down"), stores("n3", "x=3"), stores("all", "x=1")),
-    say: "Why a new token? Here n3 was switched off, and only the other two were restored, with the *old* token. The same token gives the same ID." },
+    say: "Why a new token? Here it was left out, and the old token gives the old ID. Only n1 and n2 were restored, because n3 was switched off." },
   { enter: ["start n3"], after: 2000, until: quiet, claim: both(votes(3, 3), is("n3", "follower"), stores("n3", "x=3"), stores("leader", "x=1")),
     say: "n3 comes back with its old disk. The IDs match, so it is taken for a member of the new cluster. All looks healthy, but its data are different." },
   { enter: ["get x --endpoints=n1", "get x --endpoints=n3"], until: both(printed("x\n1", "get x --endpoints=n1"), printed("x\n3", "get x --endpoints=n3")),
     say: "One cluster now gives two answers to the same question, and reports no error. Raft compares the numbers of entries, and never the data." },
   { setup: withoutN3(newToken), look: withClusters, enter: ["start n3", 2000, "get x --endpoints=n3", "get x --endpoints=n1"], until: printed("deadline exceeded", "get x --endpoints=n3"),
     claim: both(clusters(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
-    say: "With a new token, n3 has another cluster ID, and the others ignore it. Alone, it has no majority, and gives no wrong answer." },
+    say: "Once more, with a new token. The IDs differ, so the new cluster ignores n3. Alone, n3 has no majority, and gives no wrong answer." },
 ];
 
 const forced = [

@@ -118,6 +118,7 @@ export class Ring {
     if (this.layers.client.state === state) return;
     this.layers.client.state = state;
     if (this.look.hides.includes("client")) return fill(this.layers.client);
+    const isCompared = shown.length === 2 && shown.every(({ text }) => text.startsWith(shown[0].text.split(" ")[0]) && text.includes("--endpoints"));
     const row = (number, classes, text) => shape("text", { class: classes, x: textX, y: textY + 19 + 23 * (number - shown.length), "text-anchor": anchor }, text);
     const wired = new Set((this.places.size === 2 ? [...this.places.keys()].slice(1) : open.map(({ member }) => member)).filter((member) => this.places.has(member)));
     const way = (member) => Array.from({ length: 21 }, (_, number) => this.between("", member, number / 20));
@@ -130,7 +131,7 @@ export class Ring {
         const output = call.outputs.at(-1);
         const result = !output ? (call.text.startsWith("watch") ? "watching…" : "waiting…") : summary(output);
         return [
-          row(2 * number, "asked", shortened(call.text.replace(/ --endpoints[= ]\S+/, ""), letters)),
+          row(2 * number, "asked", shortened(call.text.replace(/ --endpoints[= ](\S+)/, isCompared ? " at $1" : ""), letters)),
           row(2 * number + 1, `result ${!output ? "is-open" : output.isError ? "is-error" : ""}`, shortened(result, letters)),
         ];
       }));
