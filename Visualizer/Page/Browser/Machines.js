@@ -28,14 +28,22 @@ export class FilmOfMachines extends FilmWithDisk {
   /** An operator often has to wait for seconds. */
   advance(time, seconds, hurry = this.sandbox.surveys.length > 0 ? 3 : 1) { return super.advance(time, seconds, hurry); }
 
+  /** Members should not jump around: a small ring keeps the places of those that have left, and a fourth member takes the new place. */
+  seating({ machines }) {
+    if (machines.length === 4) return [0, 1, 3, 2].map((number) => machines[number]);
+    const gone = this.sandbox.surveys[0].machines.filter(({ name }) => !machines.some((machine) => machine.name === name))
+      .map(({ name }) => ({ name, condition: "removed", keys: [] }));
+    return [...machines, ...gone.slice(0, Math.max(0, 3 - machines.length))].sort((one, other) => (one.name < other.name ? -1 : 1));
+  }
+
   scene(time) {
     const scene = super.scene(time);
     const survey = this.sandbox.surveys.findLast((each) => each.time <= time);
     if (!survey) return scene;
     const isAmongStrangers = new Set(survey.machines.filter(({ condition }) => condition !== "disk lost").map(({ cluster }) => cluster)).size > 1;
-    const members = survey.machines.map((machine) => ({
-      ...((["", "removed"].includes(machine.condition) && scene.members.find(({ id }) => id === machine.id)) || blank),
-      ...machine, home: machine.condition !== "disk lost" && short(machine.cluster), isAmongStrangers,
+    const members = this.seating(survey).map((machine) => ({
+      ...((machine.id && ["", "removed"].includes(machine.condition) && scene.members.find(({ id }) => id === machine.id)) || blank),
+      ...machine, home: machine.id && machine.condition !== "disk lost" && short(machine.cluster), isAmongStrangers,
     }));
     const typed = this.sandbox.lines.filter((line) => line.time <= time);
     const tool = typed.findLast((line) => /snapshot restore|--force/.test(line.text));

@@ -85,7 +85,7 @@ const forced = [
   { enter: ["member remove n1"], until: printed("Error"), claim: both(printed("Error"), votes(1, 3)),
     say: "Can we remove the dead members? No. That is a write as well, and needs the majority that is gone." },
   { enter: ["stop n3", "start n3 --force-new-cluster"], until: is("n3", "leader"), linger: 300, claim: both(is("n3", "leader"), seated("n3")),
-    say: "The way out breaks the rules of Raft. With `--force-new-cluster`, n3 removes the others without asking anybody. One of one is a majority." },
+    say: "The way out breaks the rules of Raft. With `--force-new-cluster`, n3 removes the others without a vote. One of one is a majority." },
   { enter: ["put c 3"], until: printed("OK"), claim: stores("n3", "a=1 c=3"), say: "Writes work again, on a single disk." },
   { enter: ["get b"], until: printed(""), say: "The first cost: `b=2` got OK, and is gone. The cluster has only what the survivor had, so if several survive, force the most recent one." },
   { enter: ["member add n1 --learner", 500, "start n1", 2000, "member promote n1"], until: done("promoted"), claim: both(votes(2, 2), stores("n1", "a=1 c=3")),

@@ -31,8 +31,8 @@ export const emblems = {
   snapshot: "M-14-10h7l3-4h8l3 4h7v19h-28zM0-7a6 6 0 0 0 0 12a6 6 0 0 0 0-12",
 };
 
-/** It is down only because an operator has not started it yet. */
-const isWaiting = ({ condition }) => condition === "not started" || condition === "restored";
+/** It is down because an operator wants that, and not by a fault. */
+const isWaiting = ({ condition }) => ["not started", "restored", "removed"].includes(condition);
 
 export function updateMember(node, member, place, layout, look) {
   const { radius } = layout;
