@@ -3,7 +3,7 @@
 // A member is a name, a role such as "leader" (the one with the highest term), "all" or "any". Members that are down do not count
 // for the last two.
 //
-// READ NEXT  OwnStory.js
+// READ NEXT  Setups.js
 
 import { progressOf } from "Inside.js";
 

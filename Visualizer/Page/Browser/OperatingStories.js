@@ -1,6 +1,6 @@
 // OperatingStories.js: the stories about running a cluster.
 //
-// READ NEXT  Challenges.js
+// READ NEXT  OwnStory.js
 
 import { both, count, is, not, printed, quiet, revision, stores, waits } from "Claims.js";
 import { clusters, hangs, operated, operatorsLook as look, saved, seated, settled, stands, votes } from "OperatingClaims.js";
