@@ -51,7 +51,7 @@ export function databasePart(disk, marks, showsCopies) {
   const pages = disk.pages.map((page) => (!showsCopies && page.role === "replaced" ? { ...page, role: "free", shade: "free" } : page));
   if (pages.length === 0) return part("database", "The database", "does not exist");
   const pageBytes = pages[0].end;
-  const strip = pages.map((page) => element("button", { ...marks(page, "slot"), style: `flex-grow: ${(page.end - page.start) / pageBytes}` }, pages.length <= 32 && page.page));
+  const strip = pages.map((page) => element("button", { ...marks(page, "slot"), style: `flex-grow: ${(page.end - page.start) / pageBytes}` }, element("span", {}, page.page)));
   const used = pages.filter(({ role, type }) => role === "current" || type === "meta").reduce((sum, { start, end }) => sum + end - start, 0);
   const size = element("span", { class: "size" }, element("b", {}, `${pages.at(-1).end / 1024} KiB`), !problem && element("small", {}, `${used / 1024} KiB in use`));
   return part("database", "The database", element("span", { class: "file" }, "member/snap/db"), tree({ ...disk, pages }, marks, showsCopies),
