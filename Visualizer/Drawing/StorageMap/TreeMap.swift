@@ -3,7 +3,7 @@
 //     meta page --> the root: a leaf with the buckets --> branches of the bucket `key` --> leaves with revisions
 //                   (a small bucket is inside it)
 //
-// The walk continues beside a page that cannot be read. Pages below that one look like free pages.
+// The walk skips a page that cannot be read, so the pages below it look like free pages.
 //
 // COST     Reads every page of the tree twice. Needs about 60 bytes for each revision.
 // READ NEXT  Fields.swift

@@ -20,8 +20,8 @@ struct TreeShape {
 }
 
 extension TreeShape {
-    /// The tree below a page. It has boxes for at most `room` leaves.
-    init(_ page: Int, bucket: String? = nil, in tree: TreeMap, room: Int = mostLeaves, above: [Int] = []) {
+    /// The tree below a page. It is at most `boxes` wide.
+    init(_ page: Int, bucket: String? = nil, in tree: TreeMap, boxes: Int = mostLeaves, above: [Int] = []) {
         let name = "page \(page)" + (bucket.map { " of `\($0)`" } ?? "")
         guard let node = tree.nodes[page], !above.contains(page), above.count < 32 else {
             self.init(title: name, detail: "cannot be read", isDamaged: true)
@@ -29,12 +29,12 @@ extension TreeShape {
         }
         let kind = node.kind == .buckets ? "root" : node.kind.rawValue
         self.init(title: "\(kind) \(name)", detail: Self.detail(of: [node], in: tree))
-        // The bucket `key` gets the room that the other buckets leave.
+        // The bucket `key` gets the boxes that the other buckets do not need.
         let (count, isRoot) = (node.children.count, node.kind == .buckets && above.isEmpty)
-        guard count > (isRoot ? 16 : room) else {
+        guard count > (isRoot ? 16 : boxes) else {
             children = node.children.map { child in
-                let share = !isRoot ? room / count : child.bucket == "key" ? max(1, room - count + 1) : 1
-                return TreeShape(child.page, bucket: child.bucket, in: tree, room: share, above: above + [page])
+                let share = !isRoot ? boxes / count : child.bucket == "key" ? max(1, boxes - count + 1) : 1
+                return TreeShape(child.page, bucket: child.bucket, in: tree, boxes: share, above: above + [page])
             }
             return
         }

@@ -55,7 +55,7 @@ export function databasePart(disk, marks, showsCopies) {
   const used = pages.filter(({ role, type }) => role === "current" || type === "meta").reduce((sum, { start, end }) => sum + end - start, 0);
   const size = element("span", { class: "size" }, element("b", {}, `${pages.at(-1).end / 1024} KiB`), !problem && element("small", {}, `${used / 1024} KiB in use`));
   return part("database", "The database", element("span", { class: "file" }, "member/snap/db"), tree({ ...disk, pages }, marks, showsCopies),
-    problem && !disk.failure && element("p", { class: "disk-said is-error" }, problem), element("div", { class: "strip" }, element("small", {}, "the file"), element("div", { style: `--pages: ${pages.at(-1).end / pageBytes}` }, strip), size));
+    element("div", { class: "strip" }, element("small", {}, "the file"), element("div", { style: `--pages: ${pages.at(-1).end / pageBytes}` }, strip), size));
 }
 
 /** The pages of the tree, level by level, and a function that returns the children of one. */

@@ -50,8 +50,8 @@ class DiskView {
     const { disk } = (this.scene = scene);
     const { look, isReadOnly } = this.ring;
     this.node.hidden = !disk;
-    if (!disk || look !== this.look) [this.opened, this.byte, this.look] = [undefined, null, look];
-    if (!disk) return void ([this.known, this.state] = [null, null]);
+    if (!disk || look !== this.look) [this.opened, this.byte, this.state, this.look] = [undefined, null, null, look];
+    if (!disk) return void (this.known = null);
     // The piece that a story opens may be written only during its step.
     if (this.opened === undefined) this.open([...disk.records, ...disk.pages].findLast((piece) => nameOf(piece) === look.opens));
     this.drawHead(scene, !isReadOnly);
@@ -113,7 +113,8 @@ class DiskView {
       "aria-label": [nameOf(piece), piece.role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "), title: nameOf(piece),
       onclick: () => this.toggle(piece),
     });
-    const said = disk.failure || disk.repair;
+    const said = disk.failure || disk.repair || disk.problem;
+    const speaker = said === disk.problem ? "etcdutl db check" : disk.member;
     // The log gets the rows that the other parts leave.
     const sectors = parts.includes("database") ? (disk.pages.some(({ type }) => type === "branch") ? 1 : 2) : opened || disk.failure ? 2 : 4;
     const pick = (byte) => () => {
@@ -125,7 +126,7 @@ class DiskView {
       parts.includes("log") && logPart(disk, marks, sectors),
       parts.includes("database") && databasePart(disk, marks, parts.includes("copies")),
       opened ? bytesPart(opened, this.byte, pick, !this.ring.isReadOnly && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
-      said && element("p", { class: `disk-said ${disk.failure ? "is-error" : ""}`, role: "status", tabindex: 0 }, element("b", {}, `${disk.member} says: `), said));
+      said && element("p", { class: `disk-said ${said === disk.repair ? "" : "is-error"}`, role: "status", tabindex: 0 }, element("b", {}, `${speaker} says: `), said));
   }
 
   damageButtons({ member }, piece) {
