@@ -126,7 +126,8 @@ class DiskView {
       parts.includes("log") && logPart(disk, marks, sectors),
       parts.includes("database") && databasePart(disk, marks, parts.includes("copies")),
       opened ? bytesPart(opened, this.byte, pick, !this.ring.isReadOnly && this.damageButtons(disk, opened)) : parts.includes("index") && indexPart(disk),
-      said && element("p", { class: `disk-said ${said === disk.repair ? "" : "is-error"}`, role: "status", tabindex: 0 }, element("b", {}, `${speaker} says: `), said));
+      said && element("p", { class: `disk-said ${said === disk.repair ? "" : "is-error"}`, role: "status", tabindex: 0 },
+        element("b", {}, `${speaker} says: `), said.split("`").map((words, place) => (place % 2 ? element("u", {}, words) : words))));
   }
 
   damageButtons({ member }, piece) {
