@@ -12,7 +12,7 @@
 
 import { bytesPart, databasePart, indexPart, logPart, nameOf, sectorBytes } from "DiskParts.js";
 import { element, fill } from "Elements.js";
-import { Ring } from "Ring.js";
+import { Ring, summary } from "Ring.js";
 import { shortened } from "RingMember.js";
 
 export class RingWithDisk extends Ring {
@@ -89,12 +89,11 @@ class DiskView {
     const state = JSON.stringify([name, role, call, canAct, disk.before, disk.next]);
     if (this.head.state === state) return;
     this.head.state = state;
-    const result = !output ? "waiting…" : output.text.includes("deadline exceeded") ? "no answer" : output.text.replace(/^Error: (\w+: )*/, "").replace("\n", "=");
     this.node.ariaLabel = `The disk of ${name}`;
     fill(this.head,
       element("b", { class: `is-${role}` }, `${name} `, element("span", {}, role === "down" ? "is down" : role === "paused" ? "is paused" : "runs")),
       element("span", { class: "disk-call" }, call && [`${shortened(call.text, 24)} → `,
-        element("b", { class: !output ? "is-open" : output.isError ? "is-error" : "" }, shortened(result || "no such key", output?.isError ? 40 : 22))]),
+        element("b", { class: !output ? "is-open" : output.isError ? "is-error" : "" }, output ? shortened(summary(output), 22) : "waiting…")]),
       canAct && element("span", { class: "chips" },
         this.button("‹ Earlier", "earlier", disk.before && { time: disk.before }), this.button("Next change ›", "later", disk.next && { time: disk.next }),
         role === "down" ? this.button("Start", "power", { command: `start ${name}` }) : this.button("Cut the power", "power", { command: `power-cut ${name}` }),

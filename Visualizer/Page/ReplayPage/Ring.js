@@ -162,7 +162,7 @@ export class Ring {
 }
 
 /** The output of etcdctl in one line. */
-function summary({ text, isError }) {
+export function summary({ text, isError }) {
   if (isError && text.includes("deadline exceeded")) return "no answer";
   if (text.startsWith("watch was canceled")) return `canceled: ${text.split(" ").at(-1).slice(0, -1)}`;
   if (/^(Member|Snapshot) /.test(text)) return /\w+ed(?= (to|in|from|at) )/.exec(text)[0];
