@@ -37,7 +37,9 @@ def printed(browser, lines):
 @pytest.mark.etcd
 def test_the_commands_for_members_print_what_etcdctl_prints(browser):
     def shape(text):
-        return sorted(re.sub(r"http://[\d.:]+", "URL", re.sub(" *[0-9a-f]{13,16}", "ID", text)).replace("default", "n1").strip().split("\n"))
+        """Without IDs and addresses, and without the order of the members, which is that of their IDs."""
+        plain = re.sub(r"http://[\d.:]+", "URL", re.sub(" *[0-9a-f]{13,16}", "ID", text)).replace("default", "n1")
+        return sorted(sorted(re.split('[,"]', row)) for row in plain.strip().split("\n"))
 
     lines = ["member list", "member add n2 --learner --peer-urls=http://10.0.0.2:2380", "member list", "member promote {}", "member remove {}",
              "member remove abc"]
@@ -48,20 +50,21 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
                               capture_output=True, text=True)
         theirs = done.stdout or done.stderr.splitlines()[-1]
         added = added or "".join(re.findall(r"Member +(\w+) added", theirs))
-        # The members are listed in the order of their IDs.
-        assert [sorted(re.split('[,"]', row)) for row in shape(ours["outputs"][0]["text"])] == [sorted(re.split('[,"]', row)) for row in shape(theirs)], line
+        assert shape(ours["outputs"][0]["text"]) == shape(theirs), line
 
 
 @pytest.mark.etcd
 def test_a_restore_gives_the_ids_that_etcd_gives(browser):
-    outputs, surveys = printed(browser, ["put x 1", "snapshot save backup.db", "stop", "etcdutl snapshot status backup.db", *restores(""), *restores()])
+    lines = ["put x 1", "snapshot save backup.db", "stop", "etcdutl snapshot status backup.db", *restores(""), *restores()]
+    outputs, surveys = printed(browser, lines)
     assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
     assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
     folder, server = work_directory(), Server("real").start()
     subprocess.run([ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{folder}/ids.db"], check=True, capture_output=True)
     for token, survey in [("etcd-cluster", surveys[0]), ("second", surveys[-1])]:
-        log = subprocess.run([ETCDCTL, "snapshot", "restore", f"{folder}/ids.db", f"--data-dir={folder}/ids-{token}", "--name=n1", f"--initial-cluster={LIST}",
-                              f"--initial-cluster-token={token}", "--initial-advertise-peer-urls=http://10.0.0.1:2380"],
+        log = subprocess.run([ETCDCTL, "snapshot", "restore", f"{folder}/ids.db", f"--data-dir={folder}/ids-{token}", "--name=n1",
+                              f"--initial-cluster={LIST}", f"--initial-cluster-token={token}",
+                              "--initial-advertise-peer-urls=http://10.0.0.1:2380"],
                              check=True, capture_output=True, text=True).stderr
         assert all(machine["id"] in log and machine["cluster"] in log for machine in survey["machines"]), f"{survey}: {log}"
 

@@ -21,7 +21,7 @@ import Backend
 import BoltFile
 import Bytes
 import Containers
-package import Disk
+import Disk
 import EtcdAPI
 package import Identifiers
 import MVCC
