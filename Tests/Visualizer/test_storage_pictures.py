@@ -93,4 +93,5 @@ def test_damage_is_named_and_never_stops_the_picture(small):
             damaged[(4096 * generator.choice([0, 1, *pages]) + generator.randrange(64)) % len(damaged)] = generator.choice([0, 1, 255, *pages])
         database.write_bytes(damaged)
         storage(database, "--format=dot")
+    assert storage(log).startswith("This is no database") and "What takes" not in storage(log)
     assert "neither a snapshot nor a data directory" in storage(directory / "member", code=1)

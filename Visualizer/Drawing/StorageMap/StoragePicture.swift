@@ -24,12 +24,14 @@ extension StorageMap {
     private func headline(_ space: SpaceUse?) -> String {
         if log?.isDamaged == true { return "The log cannot be read to its end" }
         guard let tree, let space else { return "There is a log, but no database" }
+        guard tree.current != nil else { return "This is no database, or both meta pages are damaged" }
         guard tree.problems.isEmpty else { return "The database is damaged" }
         return
             "The database has \(size(tree.sizeBytes)), and its current revisions take \(percent(space.parts[0].bytes, of: tree)) of that"
     }
 
     private func title(of tree: TreeMap) -> String {
+        guard tree.current != nil else { return "The database" }
         let file =
             size(tree.fileBytes) == size(tree.sizeBytes)
             ? "" : ". Its file has \(size(tree.fileBytes)), with room to grow"
@@ -87,6 +89,7 @@ extension StorageMap {
         page.paragraph(title(of: tree), .bold)
         for meta in 0...1 { write(shape(ofMeta: meta, in: tree), depth: 1, to: &page) }
         for problem in problems(of: tree) { page.paragraph(problem, .failure, indent: 2, start: "  ") }
+        guard tree.current != nil else { return page }
         page.line()
         page.paragraph("What takes the space", .bold)
         for (name, bytes) in space.parts where bytes > 0 {
@@ -145,6 +148,7 @@ extension StorageMap {
         sheet.heading(title(of: tree))
         sheet.draw(metas: (0...1).map { shape(ofMeta: $0, in: tree) })
         for problem in problems(of: tree) { sheet.write(problem, isFailure: true) }
+        guard tree.current != nil else { return sheet.canvas }
         sheet.heading("What takes the space")
         for (number, (name, bytes)) in space.parts.enumerated() where bytes > 0 {
             sheet.row(
@@ -235,7 +239,7 @@ private struct StorageSheet {
             let room = step * Double(child.leaves)
             let below = Point(left + room / 2, middle.y + 72)
             let (from, to) = (
-                canvas.pin(at: Point(middle.x, middle.y + 20)), canvas.pin(at: Point(below.x, below.y - 20))
+                canvas.pin(at: Point(middle.x, middle.y + 23)), canvas.pin(at: Point(below.x, below.y - 23))
             )
             canvas.arrow(from: from, to: to, ArrowLook(color: Palette.line(ofTerm: 2), width: 1, head: .none))
             bottom = max(bottom, draw(child, at: below, childrenAround: below.x, step: step, width: min(160, room)))
