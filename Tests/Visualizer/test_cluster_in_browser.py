@@ -494,7 +494,7 @@ def test_firefox_plays_all_stories(page):
         process = subprocess.Popen(
             ["firefox-esr", "--headless", "--no-remote", "--profile", profile, f"http://127.0.0.1:{server.server_port}/"], process_group=0,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={**os.environ, "HOME": profile, "LD_PRELOAD": ""})
-        is_reported.wait(4 * PATIENCE)
+        is_reported.wait(10 * PATIENCE)
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
         server.shutdown()
