@@ -2,7 +2,7 @@
 //
 //     member/wal/*.wal --LogReader---> LogMap ---+--> StoragePicture.swift    `visualizer storage`
 //     member/snap/db ---LoosePages---> TreeMap --+--> DiskFilm.swift          the open disk in the browser
-//                                                        '--> Fields.swift    the bytes of one record or page
+//                                                        '--> NamedBytes.swift  the bytes of one record or page
 //
 // The readers are those of the server and of `etcdutl`, and so are the words for damage. They accept any bytes, so a
 // damaged file has a map, too. It ends where a server would stop reading.

@@ -6,7 +6,7 @@
 // The walk skips a page that cannot be read, so the pages below it look like free pages.
 //
 // COST     Reads every page of the tree twice. Needs about 60 bytes for each revision.
-// READ NEXT  Fields.swift
+// READ NEXT  NamedBytes.swift
 
 import BoltFile
 package import Bytes

@@ -118,7 +118,7 @@ struct DiskFilm {
 
     /// Returns the piece with these bytes. `describe` writes what a new one needs, except for its bytes.
     private mutating func piece(
-        _ kind: String, _ range: Range<Int>, of file: File, describe: (inout JSONWriter) -> Fields?
+        _ kind: String, _ range: Range<Int>, of file: File, describe: (inout JSONWriter) -> NamedBytes?
     ) -> Int {
         let (place, bytes) = ("\(kind) \(range.lowerBound)", file.bytes.view[range])
         var piece = pieces[place]
@@ -150,7 +150,7 @@ struct DiskFilm {
             piece(record.isEntry ? "entry" : "record", record.range, of: file) { json in
                 json.field("title", record.words.title)
                 json.field("kind", record.words.kind)
-                return Fields(record: file.bytes.view[record.range])
+                return NamedBytes(record: file.bytes.view[record.range])
             }
         }
         guard log.isTorn || log.isDamaged else { return ids }
@@ -165,7 +165,8 @@ struct DiskFilm {
         for (kind, range) in [(log.isTorn ? "torn" : "damaged", start..<end), ("unread", end..<max(end, written))]
         where !range.isEmpty {
             ids.append(
-                piece(kind, range, of: file) { _ in kind == "unread" ? nil : Fields(record: file.bytes.view[range]) })
+                piece(kind, range, of: file) { _ in kind == "unread" ? nil : NamedBytes(record: file.bytes.view[range])
+                })
         }
         return ids
     }
@@ -183,7 +184,7 @@ struct DiskFilm {
             let range = page * tree.pageSize..<min(end * tree.pageSize, file.bytes.count)
             let id = piece(page < 2 ? "meta" : node?.kind.rawValue ?? "unused", range, of: file) { json in
                 Self.describe(page: page, node, in: tree, to: &json)
-                return Fields(page: page, file.bytes.view[range], in: tree)
+                return NamedBytes(page: page, file.bytes.view[range], in: tree)
             }
             pages.append((id, page, node != nil))
             page = end

@@ -3,7 +3,7 @@
 // An OK promises that the write keeps its place in the log forever. The promise is broken as soon as any member commits
 // another entry in that place: this member will never apply the write, and a client that reads there will not find it.
 //
-// READ NEXT  Disks.swift
+// READ NEXT  DiskCommands.swift
 
 import Identifiers
 import Raft

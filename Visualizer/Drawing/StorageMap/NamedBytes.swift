@@ -1,4 +1,4 @@
-// Fields.swift: a name and a value for each part of a record or a page.
+// NamedBytes.swift: a name and a value for each part of a record or a page.
 //
 //     10 02        18 05         0a 01 78      12 01 31
 //     term 2       index 5       key x         value 1
@@ -17,7 +17,7 @@ import Protobuf
 import RaftMessages
 import WriteAheadLog
 
-package struct Fields {
+package struct NamedBytes {
     package typealias Field = (range: Range<Int>, name: String, value: String)
 
     private let whole: ByteView

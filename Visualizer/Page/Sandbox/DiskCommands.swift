@@ -1,4 +1,4 @@
-// Disks.swift: the commands that cut the power of a member, or damage its files.
+// DiskCommands.swift: the commands that cut the power of a member, or damage its files.
 //
 // READ NEXT  DiskFilm.swift
 
