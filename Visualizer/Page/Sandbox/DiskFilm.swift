@@ -164,9 +164,8 @@ struct DiskFilm {
                 LogMap.frameBytes(of: rest) ?? min(written - start, LogMap.sectorBytes - start % LogMap.sectorBytes))
         for (kind, range) in [(log.isTorn ? "torn" : "damaged", start..<end), ("unread", end..<max(end, written))]
         where !range.isEmpty {
-            ids.append(
-                piece(kind, range, of: file) { _ in kind == "unread" ? nil : NamedBytes(record: file.bytes.view[range])
-                })
+            let fields = kind == "unread" ? nil : NamedBytes(record: file.bytes.view[range])
+            ids.append(piece(kind, range, of: file) { _ in fields })
         }
         return ids
     }
