@@ -105,8 +105,8 @@ let stateMachine: [Target] = [
     .target(
         name: "Salvage",
         dependencies: [
-            "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "Leases", "MVCC", "MemberStorage",
-            "Membership", "Protobuf", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
+            "Auth", "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "GoText", "Identifiers", "Leases", "MVCC",
+            "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages", "StateMachine", "Trace", "WriteAheadLog",
         ], path: "Sources/StateMachine/Salvage", swiftSettings: small),
 ]
 
@@ -241,8 +241,7 @@ let commands: [Target] = [
         dependencies: [
             "Backend", "BoltFile", "Bytes", "CommandTree", "Crypt", "Disk", "EtcdAPI", "Files", "GoText", "Identifiers",
             "Kubernetes", "MVCC", "Member", "MemberStorage", "Membership", "Protobuf", "Raft", "RaftMessages",
-            "Salvage",
-            "TLS", "Work", "WriteAheadLog",
+            "Salvage", "TLS", "Work", "WriteAheadLog",
         ], path: "Sources/Commands/OfflineData", swiftSettings: unoptimized),
 ]
 
@@ -294,6 +293,12 @@ let visualizer: [Target] = [
     .target(
         name: "Diagrams", dependencies: ["Bytes", "Identifiers", "Trace", "TraceModel"],
         path: "Visualizer/Drawing/Diagrams", swiftSettings: small),
+    .target(
+        name: "StorageMap",
+        dependencies: [
+            "BoltFile", "Bytes", "Diagrams", "Disk", "EtcdAPI", "GoText", "Identifiers", "MVCC", "Protobuf",
+            "RaftMessages", "WriteAheadLog",
+        ], path: "Visualizer/Drawing/StorageMap", swiftSettings: small),
     .target(name: "CEmbeddedFiles", path: "Visualizer/Page/CEmbeddedFiles"),
     .target(
         name: "EmbeddedFiles", dependencies: ["CEmbeddedFiles"], path: "Visualizer/Page/EmbeddedFiles",
@@ -308,8 +313,9 @@ let visualizer: [Target] = [
     .target(
         name: "Sandbox",
         dependencies: [
-            "Bytes", "Diagrams", "Disasters", "EtcdAPI", "Identifiers", "JSON", "Member", "Prompts", "Protobuf", "Raft",
-            "RaftMessages", "Replay", "Simulation", "Trace", "TraceModel", "Watch",
+            "Backend", "BoltFile", "Bytes", "Diagrams", "Disasters", "Disk", "EtcdAPI", "Identifiers", "JSON", "Member",
+            "MemberStorage", "Membership", "Prompts", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Replay",
+            "Salvage", "Simulation", "StorageMap", "Trace", "TraceModel", "Watch",
         ], path: "Visualizer/Page/Sandbox", swiftSettings: unoptimized),
     .target(
         name: "Catalogue", dependencies: ["Bytes", "EmbeddedFiles"], path: "Visualizer/Incidents/Catalogue",
@@ -335,8 +341,8 @@ let visualizer: [Target] = [
         name: "visualizer",
         dependencies: [
             "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "TLAExport", "TLS",
-            "Trace", "TraceModel",
+            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "StorageMap",
+            "TLAExport", "TLS", "Trace", "TraceModel",
         ], path: "Visualizer/Tools/visualizer", swiftSettings: unoptimized),
 ]
 
@@ -575,7 +581,7 @@ let tests: [Target] = [
         name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
     .testTarget(
         name: "OfflineDataTests",
-        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData"],
+        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage"],
         path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
     .testTarget(
@@ -615,9 +621,8 @@ let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", d
 let hasTestPrograms = fuzzing != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
 
 let layers = [
-    base, wire, consensus, storage, stateMachine, member, simulation,
-    system, net, client, server, commands, compatibility, visualizer, tools,
-    hasTestPrograms ? testPrograms : [], tests,
+    base, wire, consensus, storage, stateMachine, member, simulation, system, net, client, server, commands,
+    compatibility, visualizer, tools, hasTestPrograms ? testPrograms : [], tests,
 ]
 // Swift's `InlineArray`, and the `span` of an array, need macOS 26.
 let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })

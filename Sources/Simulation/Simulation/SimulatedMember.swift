@@ -26,7 +26,7 @@ import EtcdAPI
 package import Identifiers
 import MVCC
 package import Member
-import MemberStorage
+package import MemberStorage
 import Membership
 package import Raft
 import RaftMessages
@@ -98,7 +98,7 @@ package final class SimulatedMember {
     /// Whether the last crash was a kill, after which the operating system still has the unsynced writes in memory.
     var wasKilled = false
     /// The data that must survive any crash.
-    private(set) var synced = SyncedState()
+    var synced = SyncedState()
     private(set) var lastSyncs = LastSyncs()
     /// The time of the next planned turn, if there is one.
     var turnPlannedFor: Int?
@@ -112,6 +112,10 @@ package final class SimulatedMember {
     var connected: Set<MemberID> = []
     /// Whether the member was removed from the cluster. It never starts again.
     package internal(set) var wasRemoved = false
+    /// Why the last process has refused to start, or has stopped by itself.
+    package internal(set) var failure: String?
+    /// What the last start has reported about a torn write, as in the server's log.
+    package private(set) var repair: String?
     /// The last entry after which the state was compared with that of other members (ClusterChecks.swift).
     var checkedState = LogIndex.zero
 
@@ -138,7 +142,12 @@ package final class SimulatedMember {
     private var steps = CommitStep.allCases[...]
     var isWritingPages = false
 
-    private let bootstrap: Bootstrap
+    /// What it starts with if it has no log.
+    var bootstrap: Bootstrap
+    /// The address of its machine, unless that follows from its ID.
+    var host: String?
+    /// Whether the next start has the flag `--force-new-cluster`.
+    package var forcesNewCluster = false
     private let flaws: Flaws
 
     init(_ id: MemberID, bootstrap: Bootstrap, disk: SimulatedDisk, flaws: Flaws) {
@@ -162,12 +171,13 @@ package final class SimulatedMember {
         (member?.storedWrites ?? []).reduce(into: [:]) { $0[$1.key] = $1.value }
     }
     /// The revision of this member's keys; 0 while the process is down.
-    var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
+    package var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
 
     // MARK: Starting and stopping
 
     /// Opens the files on the disk, as the server does. Then the member can be started.
     func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(StorageStop) {
+        (failure, repair) = (nil, nil)
         var options = options
         if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 28, 1 << 28) }
         let own = bootstrap.membership
@@ -179,13 +189,17 @@ package final class SimulatedMember {
             try onDisk(directory.prepare())
             var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
             let backend = try storage.database.backend(Self.limits)
+            if exchange(&forcesNewCluster, with: false) { try Self.force(&storage, at: backend.applied) }
             let applied = backend.applied
             let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
             do throws(StopReason) { try Member.checkFit(storage.memory, applied) } catch {
                 throw StorageError(error.description)
             }
             // A member begins its trace when it is created, and a crash before that must not appear in it.
-            log = try storage.beginWriting()
+            log = try storage.beginWriting {
+                guard case .removedTornWrite(let offset, let reason, _) = $0 else { return }
+                repair = "repaired WAL, removed from byte \(offset). \(reason)"
+            }
             database = storage.database
             do throws(StopReason) {
                 member = try Member(
@@ -196,6 +210,16 @@ package final class SimulatedMember {
         }
         try synced.recover(found.memory, applied: found.applied)
         generation += 1
+    }
+
+    private static func force(
+        _ storage: inout MemberStorage<SimulatedDisk>, at applied: AppliedState
+    ) throws(StorageError) {
+        let members = try membership(in: storage, announces: true)
+        guard let forced = ForcedCluster(storage.memory, members, peerURLs: [], database: applied) else {
+            throw StorageError("--force-new-cluster cannot be used, because this member was removed from its cluster")
+        }
+        storage.append(forced.snapshot, forced.entries, leadingTo: forced.memory)
     }
 
     private static func membership(
@@ -226,8 +250,13 @@ package final class SimulatedMember {
         disk = disk.afterCrash(survival, random: &random)
     }
 
-    private var directory: DataDirectory<SimulatedDisk> {
-        DataDirectory("/data", on: disk, reserving: 8 << 20, segmentBytes: 16 * 4096)
+    /// The path of the data directory on the member's disk.
+    package static let dataPath = "/data"
+
+    var directory: DataDirectory<SimulatedDisk> { Self.directory(on: disk) }
+
+    package static func directory(on disk: SimulatedDisk) -> DataDirectory<SimulatedDisk> {
+        DataDirectory(Self.dataPath, on: disk, reserving: 8 << 20, segmentBytes: 16 * 4096)
     }
 
     private static var limits: Backend.Limits {
@@ -243,7 +272,9 @@ package final class SimulatedMember {
     ) throws(StorageStop) -> Result {
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
-        do { return try body() } catch { throw StorageStop(reason: "\(error)") }
+        do { return try body() } catch {
+            throw StorageStop(reason: (error.isInDatabase ? "member/snap/db: " : "") + error.description)
+        }
     }
 
     // MARK: The log
@@ -336,15 +367,8 @@ package final class SimulatedMember {
 extension Member {
     /// The writes in the database, oldest first. A deletion has no value.
     package var storedWrites: [(key: String, value: String?)] {
-        var writes: [(key: String, value: String?)] = []
-        do {
-            var history = try History(of: state.backend, from: KeyRevision(main: .zero, sub: 0))
-            while history.isValid {
-                let pair = try history.pair()
-                writes.append((pair.key.lossyText, history.stored.isTombstone ? nil : pair.value.lossyText))
-                try history.next()
-            }
-        } catch { preconditionFailure("the keys of member \(id) cannot be read: \(error)") }
-        return writes
+        do { return try state.backend.storedWrites() } catch {
+            preconditionFailure("the keys of member \(id) cannot be read: \(error)")
+        }
     }
 }

@@ -34,9 +34,10 @@ struct Syntax: Sendable {
     /// The arguments that are numbers. `Int` has 32 bits in a browser.
     static let numbers: [String: ClosedRange<Int64>] = [
         "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
+        "SIZE": 1...4000, "BYTE": 0...100_000_000, "SECTOR": 0...200_000,
     ]
 
-    static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Operate", operate)]
+    static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Disks", disks), ("Operate", operate)]
 
     private static let look = [
         Syntax("status", "show all members", "status"),
@@ -88,13 +89,37 @@ struct Syntax: Sendable {
         Syntax("heal", "end all these faults, except `kill`", "heal"),
     ]
 
+    private static let disks = [
+        Syntax("disk MEMBER|close", "show the log and the database of a member", "disk n1", only: .sandbox),
+        Syntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: "", only: .sandbox),
+        Syntax("defrag", "give the free pages of a database back", "defrag", flags: "", only: .sandbox),
+        Syntax(
+            "power-cut MEMBER [log|db] [BYTE]", "lose unsynced data: at random, or from a byte on", "power-cut n1",
+            only: .sandbox),
+        Syntax("flip MEMBER log|db BYTE", "stop a member, and flip a bit", "flip n1 log 100", only: .sandbox),
+        Syntax("zero MEMBER log|db SECTOR", "stop a member, and zero a sector", "zero n1 db 0", only: .sandbox),
+        Syntax("wipe MEMBER", "end a member, and delete all its files", "wipe n3", only: .sandbox),
+    ]
+
     private static let operate = [
-        Syntax("start [MEMBER]", "start a member, or all that are not running", "start n1"),
+        Syntax("start [MEMBER]", "start a member, or all that are not running", "start n1", only: .playground),
+        Syntax(
+            "start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1",
+            only: .sandbox),
         Syntax("stop [MEMBER]", "end a member normally, or all of them", "stop n1"),
         Syntax("restart MEMBER", "stop a member and start it again", "restart n1"),
         Syntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
         Syntax("add", "add a member: first a learner, then a voter", "add"),
         Syntax("remove MEMBER", "remove a member from the cluster", "remove n3"),
+        Syntax(
+            "member add|promote|remove|list [NAME|ID]", "change the members step by step, as with etcdctl",
+            "member list",
+            flags: "--learner --peer-urls=URL", only: .sandbox),
+        Syntax(
+            "snapshot save|status|restore FILE", "save, check or restore a backup; $CLUSTER lists all machines",
+            "snapshot save backup.db",
+            flags: "--name=NAME --initial-cluster=LIST --initial-cluster-token=WORD --data-dir=DIRECTORY "
+                + "--bump-revision=NUMBER --mark-compacted", only: .sandbox),
         Syntax("exit", "leave the prompt", "exit"),
     ]
 }

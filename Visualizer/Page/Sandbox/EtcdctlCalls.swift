@@ -21,8 +21,10 @@ struct Call {
     let label: String
     /// What etcdctl prints for a response.
     let printout: (ByteSlice) throws(WireError) -> String
+}
 
-    private init<Response: WireMessage>(
+extension Call {
+    init<Response: WireMessage>(
         _ method: Member.Method, _ request: some WireMessage, _ label: String, _ lines: @escaping (Response) -> [String]
     ) {
         self.method = method
@@ -36,6 +38,12 @@ struct Call {
         case "put":
             let put = try command.put(lastLease)
             self.init(.put, put, "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
+        case "fill":
+            let value = String(repeating: "z", count: Int(command.words[1])!)
+            let put = PutRequest(key: ByteSlice(utf8: command.words[0]), value: ByteSlice(utf8: value))
+            self.init(.put, put, command.words[0]) { (reply: PutResponse) in reply.lines }
+        case "defrag":
+            self.init(.defragment, DefragmentRequest(), "") { (_: DefragmentResponse) in ["Finished defragmenting"] }
         case "get": self.init(.range, command.get, "") { (reply: RangeResponse) in reply.lines }
         case "del":
             let delete = command.delete

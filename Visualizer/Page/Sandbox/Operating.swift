@@ -15,6 +15,7 @@ extension Sandbox {
         switch command.name {
         case "help": print(grammar.help(words.first))
         case "status": print((present.map(status) + (load.map { [$0.report.line] } ?? [])).joined(separator: "\n"))
+        case "start" where words.count > 1: try forceNewCluster(on: ids[0])
         case "start": for id in ids.isEmpty ? present : ids { start(id) }
         case "stop": for id in ids.isEmpty ? present : ids { cluster.stop(id) }
         case "kill": cluster.crash(ids[0])
@@ -28,6 +29,9 @@ extension Sandbox {
         case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
         case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.hangs)
         case "mend-disk": mendDisk(of: ids[0])
+        case "disk": diskFilm.member = ids.first
+        case "power-cut": try cutPower(of: ids[0], words)
+        case "flip", "zero", "wipe": try damageDisk(of: ids[0], command)
         case "cut", "mend": setLink(ids[0], ids[1], isCut: command.name == "cut")
         case "isolate": for other in present where other != ids[0] { setLink(ids[0], other, isCut: true) }
         case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
@@ -37,6 +41,7 @@ extension Sandbox {
         case "transfer": try transfer(to: ids.first)
         case "add": try add()
         case "remove": try remove(ids[0])
+        case "snapshot" where words[0] != "save": try useBackup(command)
         case "load": try changeLoad(words.first)
         case "data": try writeExamples(words[0])
         case "draw": try draw(words)
@@ -57,10 +62,13 @@ extension Sandbox {
     }
 
     /// Cut links and a slow disk outlast a process, so the new one records them again.
-    private func start(_ id: MemberID) {
+    func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
-        cluster.start(id)
-        guard cluster.member(id).isUp else { return print("\(cluster.name(of: id)) cannot start", isError: true) }
+        let (member, name) = (cluster.member(id), cluster.name(of: id))
+        cluster.startUnlessDataIsLost(id)
+        diskFilm.refresh()
+        guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", isError: true) }
+        if let repair = member.repair { print("\(name): \(repair)") }
         cluster.noteTimeout(of: id)
         cluster.noteLinks()
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, cluster.member(id).syncTime) }
