@@ -67,6 +67,18 @@ struct DefragmentationTests {
         #expect((250...270).contains(pages), "\(pages) pages contain 500 values")
     }
 
+    @Test("values of a page and a half share their pages, also after deletions", arguments: [1, 2, 3])
+    func sharing(step: Int) throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        _ = try fill(&file, on: disk, 600, keeping: step, valueBytes: 6000)
+        // Alone, each value would need two pages.
+        let pages = file.usedByteCount / 4096
+        #expect(pages < 600 / step * 17 / 10, "\(pages) pages contain \(600 / step) values")
+        #expect(step > 1 || file.freePageCount < 10, "growing leaves have left holes")
+        #expect(file.check() == [])
+    }
+
     @Test("random files keep their content and have almost no free pages afterwards")
     func content() throws {
         var (free, all) = (0, 0)
@@ -163,7 +175,7 @@ struct DefragmentationTests {
         let bucket = try file.createBucket(name.view)
         func put(_ number: Int, byte: UInt8, in file: inout BoltFile) throws {
             let key = key(number)
-            let value = ByteSlice([UInt8](repeating: byte, count: random.pick([16, 200, 200, 9000])))
+            let value = ByteSlice([UInt8](repeating: byte, count: random.pick([16, 200, 200, 5000, 9000])))
             try file.put(key.view, value.view, in: bucket)
         }
         func hasSecret() -> Bool {

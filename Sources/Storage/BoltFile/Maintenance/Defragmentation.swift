@@ -309,8 +309,8 @@ extension BoltFile {
         return old - new > old / 8 && separators <= branch.bytes.count
     }
 
-    /// Copies the elements of a branch's leaves to new leaves, which become full. A leaf of several pages contains a
-    /// large value and stays as it is.
+    /// Copies the elements of a branch's leaves to new leaves, which become full. A leaf of several pages contains
+    /// large values and stays as it is.
     private mutating func pack(_ branch: DirtyNode) throws(BoltError) {
         let children = (0..<branch.count).map { branch.node.child($0) }
         branch.reset()

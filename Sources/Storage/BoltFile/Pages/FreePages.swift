@@ -37,19 +37,21 @@ struct FreePages {
     private(set) var pendingCount = 0
     /// Where the search for the next single page begins.
     private var nextSingle: UInt64 = 0
-    /// The shortest run that was searched for and not found since pages were last released. Longer runs need no
-    /// search, which saves time in a fragmented file.
-    private var missingRun = Int.max
+    /// For each length up to `longRun`, a page before which no free run of that length begins. Without it, each search
+    /// in a fragmented file would visit all the holes that are too short.
+    private var runStarts = [UInt64](repeating: 0, count: longRun + 1)
+    private static let longRun = 8
     /// Breaks BoltFile-F1: freed pages are reused immediately. Only for the test which shows that the crash tests can
     /// detect this bug.
     var reusesAtOnce = false
 
     /// The consecutive pages that `take` would allocate. Returns nil if there are not enough in a row.
     mutating func find(_ length: Int) -> UInt64? {
-        guard free.count >= length, length < missingRun else { return nil }
-        let found = length == 1 ? free.next(from: nextSingle) ?? free.next(from: 0) : free.run(of: length, from: 0)
-        if found == nil { missingRun = length }
-        return found
+        guard free.count >= length else { return nil }
+        if length == 1 { return free.next(from: nextSingle) ?? free.next(from: 0) }
+        let known = min(length, Self.longRun)
+        runStarts[known] = free.run(of: known, from: runStarts[known]) ?? UInt64(UInt32.max)
+        return free.run(of: length, from: runStarts[known])
     }
 
     /// Allocates `length` consecutive pages. Returns nil if there are not enough in a row.
@@ -70,10 +72,14 @@ struct FreePages {
         return end
     }
 
-    /// Frees pages that the current transaction allocated itself (BoltFile-F2).
+    /// Frees pages that no version uses, such as those that the current transaction allocated itself (BoltFile-F2).
     mutating func reuse(_ page: UInt64, count: Int) {
         free.insert(page, count: count)
-        missingRun = .max
+        // With their free neighbours, they may form a longer run.
+        var (start, length) = (page, count)
+        while length < count + Self.longRun, free.contains(start - 1) { (start, length) = (start - 1, length + 1) }
+        while length < Self.longRun, free.contains(start + UInt64(length)) { length += 1 }
+        for known in 0...min(length, Self.longRun) { runStarts[known] = min(runStarts[known], start) }
     }
 
     /// Records that `transaction` and later ones no longer use these pages.
@@ -89,11 +95,10 @@ struct FreePages {
     mutating func release(upTo transaction: UInt64) {
         while let oldest = pending.first, oldest.transaction <= transaction {
             for run in oldest.runs {
-                free.insert(run.page, count: run.count)
+                reuse(run.page, count: run.count)
                 pendingCount -= run.count
             }
             pending.removeFirst()
-            missingRun = .max
         }
     }
 

@@ -67,6 +67,8 @@ extension BoltFile {
     /// Allocates `count` consecutive pages: free ones if possible, else new ones at the end of the file.
     mutating func allocate(_ count: Int) throws(BoltError) -> UInt64 {
         if let page = freePages.take(count) { return page }
+        // The last pages may be free, although they are too few.
+        highWater = freePages.trim(highWater)
         guard (Int(highWater) + count) * pageSize <= mapping.count else { throw BoltError(.fileFull) }
         defer { highWater += UInt64(count) }
         return highWater
@@ -74,6 +76,20 @@ extension BoltFile {
 
     /// The number of pages that `bytes` bytes need.
     func pages(for bytes: Int) -> Int { (bytes + pageSize - 1) / pageSize }
+
+    /// Whether two nodes with these numbers of bytes need fewer pages as one node.
+    ///
+    /// The rest of a node's last page is unused, which matters for values a little larger than a page. A Kubernetes pod
+    /// with 5.5 KB needs two pages, and two of them need three:
+    ///
+    ///     apart       |aaaaaaaa|aaa.....|    |bbbbbbbb|bbb.....|
+    ///     together    |aaaaaaaa|aaabbbbb|bbbbbb..|
+    ///
+    /// The price is that deleting one of them copies the other. Beyond eight pages, that is not worth one page.
+    func savesPage(joining left: Int, with right: Int) -> Bool {
+        let together = pages(for: left + right - Node.headerBytes)
+        return together < pages(for: left) + pages(for: right) && together <= 8
+    }
 
     /// Creates an empty node of at least `bytes` bytes.
     mutating func makeNode(_ bytes: Int, isLeaf: Bool) throws(BoltError) -> DirtyNode {
@@ -172,11 +188,13 @@ extension BoltFile {
 
     /// Copies the node at `level` to a new node with enough pages for `bytes` bytes.
     mutating func resize(_ level: Int, to bytes: Int, in bucket: Int) throws(BoltError) {
-        let old = path[level].node
+        let node = path[level].node
+        let old = Node(checked: scratch.copy(node.node.bytes), page: node.page)
+        // Its pages are freed first, so that the new node can begin at the same place and leaves no hole.
+        discard(old.page, bytes: old.bytes.count)
         let fresh = try makeNode(bytes, isLeaf: old.isLeaf)
-        for index in 0..<old.count { try fresh.append(old.node, index, scratch: &scratch) }
+        for index in 0..<old.count { try fresh.append(old, index, scratch: &scratch) }
         relink(level, to: fresh, in: bucket)
-        discard(old.page, bytes: old.capacity)
     }
 
     /// Frees pages of a leaf that was larger than one page and now needs fewer.

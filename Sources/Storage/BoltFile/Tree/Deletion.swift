@@ -2,7 +2,7 @@
 //
 // etcd deletes old revisions when it compacts its history. Without merging, this would leave many pages with one
 // key each. After a deletion, a leaf that uses a quarter of a page or less, or has only one key left, is merged with a
-// neighbour if both fit on one page. The same applies to a branch that has lost a child. A root with a single child is
+// neighbour if that saves a page. The same applies to a branch that has lost a child. A root with a single child is
 // removed, and the child becomes the root:
 //
 //     [ a | g | m ]                  [ a | m ]
@@ -70,7 +70,7 @@ extension BoltFile {
         if index == 0 { try updateSeparators(at: first.view, in: bucket) }
     }
 
-    /// Merges the node at `level` with a neighbour if both fit on one page, or if the node is a branch with a single
+    /// Merges the node at `level` with a neighbour if that saves a page, or if the node is a branch with a single
     /// child (BoltFile-X1). Returns true if the node was merged into its left neighbour and no longer exists.
     private mutating func merge(_ level: Int, in bucket: Int) throws(BoltError) -> Bool {
         let node = path[level].node
@@ -79,8 +79,9 @@ extension BoltFile {
         let isRight = index > 0
         let neighbour = try source.node(parent.node.child(isRight ? index - 1 : index + 1))
         guard neighbour.isLeaf == node.isLeaf else { throw BoltError(.wrongPageType, page: neighbour.page, at: 8) }
-        let total = node.used + neighbour.packedSize - Node.headerBytes
-        guard total <= pageSize || (!node.isLeaf && node.count < 2) else { return false }
+        let other = neighbour.packedSize
+        guard savesPage(joining: node.used, with: other) || (!node.isLeaf && node.count < 2) else { return false }
+        let total = node.used + other - Node.headerBytes
 
         let leftIndex = isRight ? index - 1 : index
         let left = isRight ? try touch(neighbour.page) : node

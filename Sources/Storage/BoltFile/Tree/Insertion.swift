@@ -99,13 +99,16 @@ extension BoltFile {
 
     /// Splits the current leaf and inserts the new element. Returns false if the parent was full. In that case
     /// nothing was inserted, and the parent or a node above it now has more space.
+    ///
+    /// The leaf gets more pages instead if it is empty, or if it is the last one and that saves a page.
     private mutating func splitLeaf(
         at index: Int, flags: UInt32, key: ByteView, value: ByteView, in bucket: Int
     ) throws(BoltError) -> Bool {
         let size = Node.elementBytes + key.count + value.count
-        if path.leaf.count == 0 {
-            try resize(path.depth, to: Node.headerBytes + size, in: bucket)
-            path.leaf.insert(at: 0, flags: flags, key: key, value: value, scratch: &scratch)
+        let isLast = index == path.leaf.count && path.isRightmost
+        if path.leaf.count == 0 || isLast && savesPage(joining: path.leaf.used, with: Node.headerBytes + size) {
+            try resize(path.depth, to: path.leaf.used + size, in: bucket)
+            path.leaf.insert(at: index, flags: flags, key: key, value: value, scratch: &scratch)
             return true
         }
         if path.depth == 0 { try growRoot(in: bucket) }
