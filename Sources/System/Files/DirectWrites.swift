@@ -6,10 +6,11 @@
 // that were never written, it takes 256 KiB of zeroes along, so that the next hundreds of syncs need no journal:
 //
 //     | records ...... | this write | zeroes, written ............ | zeroes, only reserved ............ |
-//                                                                  writtenEnd
+//                                                                  zeroesDueAt
 //
 // Large writes use the cache and add no zeroes, because many requests share the cost of their sync. So do all writes
-// if the file system refuses O_DIRECT.
+// if the file system refuses O_DIRECT. Zeroes double the bytes that the disk has to write, so a small write adds none
+// either if it follows a large one within 256 KiB.
 //
 // NOTHING ACKNOWLEDGED CAN BE LOST, because a crash leaves only what it could leave after ordinary writes (Disk.swift):
 //
@@ -42,7 +43,8 @@ struct DirectWrites: ~Copyable {
     /// Whether the descriptor has the flag O_DIRECT.
     private var isDirect = false
     private var isRefused = false
-    private var writtenEnd = 0
+    /// A write that ends after this offset adds zeroes.
+    private var zeroesDueAt = 0
     /// Provides the aligned memory for a write. After its first `smallBytes`, that memory always contains zeroes.
     private var block: UnsafeMutableRawPointer?
 
@@ -58,6 +60,7 @@ struct DirectWrites: ~Copyable {
             _ = try retrying(.write, file.path) { files_set_direct(file.descriptor, false) }
             isDirect = false
         }
+        zeroesDueAt = offset + pages.count + Self.zeroBytes
         try file.write(pages, at: offset)
     }
 
@@ -67,9 +70,9 @@ struct DirectWrites: ~Copyable {
         guard isDirect || files_set_direct(file.descriptor, true) == 0 else { return false }
         isDirect = true
         var end = offset + pages.count
-        if end > writtenEnd {
+        if end > zeroesDueAt {
             end = max(end, min(end + Self.zeroBytes, try file.size() / Self.alignment * Self.alignment))
-            writtenEnd = end
+            zeroesDueAt = end
         }
         let memory = unsafe alignedMemory()
         // SAFETY: `pages` has at most `smallBytes`, and at most `zeroBytes` follow it.

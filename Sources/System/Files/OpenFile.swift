@@ -103,13 +103,21 @@ package final class OpenFile: DiskFile, Sendable {
 
     /// `pwritev(2)`: several pieces of memory with one call. If the system writes only a part, the rest is written
     /// piece by piece.
+    ///
+    /// A call ends with the piece that reaches 32 KiB. Linux caches a longer write in larger units (folios), of up to
+    /// 2 MiB. When one page of such a unit is reused, the kernel examines the whole unit and counts it as written.
     package func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
         precondition(offset >= 0, "Files-S3: writing at \(offset)")
-        var position = offset
-        // The system accepts at most 1024 pieces per call (IOV_MAX).
-        for first in stride(from: 0, to: pieces.count, by: 1024) {
-            let group = pieces[first..<min(first + 1024, pieces.count)]
-            let total = group.reduce(0) { $0 + $1.count }
+        var (position, next) = (offset, 0)
+        while next < pieces.count {
+            let first = next
+            var total = 0
+            // The system accepts at most 1024 pieces per call (IOV_MAX).
+            while next < min(first + 1024, pieces.count), total < 32 << 10 {
+                total += pieces[next].count
+                next += 1
+            }
+            let group = pieces[first..<next]
             var done = total == 0 ? 0 : try gather(group, at: position)
             // Usually everything has been written. Otherwise, write the incomplete pieces one by one.
             for piece in group {
