@@ -1,7 +1,7 @@
 // Log.swift: the entries of one member, and how far each has come.
 //
-// A member keeps at least every entry since its last snapshot in memory. (They are on disk too, but a leader sends them
-// to followers from memory.) Six indexes divide the log:
+// A member keeps its newest entries in memory. (They are on disk too, but a leader sends them to followers from
+// memory.) Six indexes divide the log:
 //
 //        base            applied  applying      committed       last
 //         |                 |        |             |              |
@@ -21,7 +21,7 @@
 // the log is durable.
 //
 // COST     Appending an entry and reading one take constant time. Deleting entries at the beginning copies the
-//          remaining ones, and these are few after a snapshot.
+//          remaining ones, but not their data.
 // IN ETCD    log.go in the library raft: raftLog. Entries that are not on disk yet are called unstable.
 // READ NEXT  Progress.swift
 
@@ -50,6 +50,8 @@ extension Raft {
     /// The replicated log of one member.
     package struct Log: Sendable {
         package private(set) var entries: [Entry] = []
+        /// The size of the data of all entries.
+        package private(set) var sizeBytes = 0
         /// The last deleted entry; the log begins after it.
         package private(set) var base: Position
         package private(set) var last: Position
@@ -91,7 +93,7 @@ extension Raft {
         }
 
         /// The size of the data of an entry from `first` to `last`. The subscript would copy the whole entry.
-        func size(at index: LogIndex) -> Int { entries[index - first].data.count }
+        package func size(at index: LogIndex) -> Int { entries[index - first].data.count }
 
         /// The term of the entry at an index from `base` to `last`; nil for any other index.
         @inline(__always)
@@ -129,6 +131,7 @@ extension Raft {
                     "Raft-L2: entry \(entry.index) of term \(entry.term) cannot follow \(last.index) of \(last.term)"
                 )
                 entries.append(entry)
+                sizeBytes += entry.data.count
                 last = Position(index: entry.index, term: entry.term)
             }
         }
@@ -137,7 +140,7 @@ extension Raft {
         package mutating func truncate(from index: LogIndex) {
             precondition(index > committed, "Raft-L3: entry \(index) cannot be replaced, \(committed) is committed")
             let end = Position(index: index.previous, term: term(at: index.previous)!)
-            entries.removeLast(last.index - end.index)
+            remove(entries.count - (last.index - end.index)..<entries.count)
             last = end
             durable = min(durable, last.index)
         }
@@ -147,8 +150,13 @@ extension Raft {
             guard index > base.index else { return }
             precondition(index <= applied, "Raft-L1: cannot delete entry \(index), only \(applied) is applied")
             let end = Position(index: index, term: term(at: index)!)
-            entries.removeFirst(index - base.index)
+            remove(0..<index - base.index)
             base = end
+        }
+
+        private mutating func remove(_ places: Range<Int>) {
+            for place in places { sizeBytes -= entries[place].data.count }
+            entries.removeSubrange(places)
         }
 
         /// Replaces all entries by a snapshot, which is committed but neither durable nor applied yet.
@@ -156,7 +164,7 @@ extension Raft {
             precondition(
                 snapshot.index > committed,
                 "Raft-L3: a snapshot at \(snapshot.index) would replace committed entries up to \(committed)")
-            entries = []
+            (entries, sizeBytes) = ([], 0)
             durable = min(durable, committed)
             base = snapshot
             last = snapshot

@@ -228,6 +228,19 @@ struct ConsensusHalf {
     func match(of peer: MemberID) -> LogIndex { raft.tracker.match(of: peer) }
     var isTransferringLeadership: Bool { raft.transferee != .none }
 
+    /// The last entry to delete so that the log has at most this size. It stops at `limit`, and on a leader before the
+    /// first entry that a follower lacks.
+    func lastEntry(beyond bytes: Int, upTo limit: LogIndex) -> LogIndex {
+        var limit = min(limit, raft.log.applied)
+        if status.isLeader { limit = raft.tracker.progress.reduce(limit) { min($0, $1.match) } }
+        var (index, excess) = (raft.log.base.index, raft.log.sizeBytes - bytes)
+        while excess > 0, index < limit {
+            index = index.next
+            excess -= raft.log.size(at: index)
+        }
+        return index
+    }
+
     /// What a snapshot at an applied index has to say about Raft.
     func metadata(at index: LogIndex) -> SnapshotMetadata {
         SnapshotMetadata(confState: raft.configuration.confState, index: index, term: raft.log.term(at: index) ?? .zero)

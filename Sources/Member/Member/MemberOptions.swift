@@ -29,6 +29,8 @@ extension Member {
         package var snapshotCount = 100_000
         /// How many entries before a snapshot stay in memory.
         package var keptEntries = 5_000
+        /// Beyond this size, entries leave memory earlier, unless a leader knows that a follower lacks them.
+        package var keptBytes = threshold(16 << 20, atLeast: 0)
         /// How many committed entries may wait to be applied before new writes are rejected.
         package var backlogEntries = threshold(5_000, atLeast: 4)
         /// Whether twice as many may wait before the revocation of a lease is rejected.

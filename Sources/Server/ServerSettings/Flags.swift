@@ -209,7 +209,8 @@ enum FlagTable {
             "Do not wait for the disk. A power failure can then destroy the data. Only for tests."),
         Flag(
             "snapshot-catchup-entries", .unsigned(\.keptEntries), "5000",
-            "The number of log entries to keep after a snapshot for followers that lag behind."),
+            "The number of log entries to keep after a snapshot for followers that lag behind. Beyond 16 MiB, only a "
+                + "leader keeps them, and only those that a follower lacks."),
         Flag(
             "watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
             "The interval between progress notifications to idle watchers."),

@@ -336,6 +336,27 @@ struct PlumbingTests {
         #expect(shell.member.raft.log.entries.isEmpty)
     }
 
+    @Test("large entries leave memory before a snapshot, but a leader keeps those that a follower lacks")
+    func largeEntries() throws {
+        var options = TestShell.options
+        options.keptBytes = 10_000
+        let (group, leader, follower) = try ReadTests.three(options)
+        func write() {
+            for _ in 0..<30 { leader.put("a", String(repeating: "v", count: 1000)) }
+            group.wait(milliseconds: 300)
+        }
+        write()
+        for shell in group.shells.values { #expect(8_000...10_000 ~= shell.member.raft.log.sizeBytes) }
+        group.isolated = [follower.member.id.rawValue]
+        write()
+        #expect(leader.member.raft.log.base.index == follower.member.raft.log.last.index)
+        group.isolated = []
+        write()
+        #expect(follower.member.revision == leader.member.revision)
+        let log = leader.member.raft.log
+        #expect(log.sizeBytes <= 10_000 && log.sizeBytes == log.entries.reduce(0) { $0 + $1.data.count })
+    }
+
     @Test("while clients write, a long compaction is slow; otherwise it is fast", .needsOptimizer)
     func compactionPace() throws {
         let shell = try FirstStepsTests.ready()

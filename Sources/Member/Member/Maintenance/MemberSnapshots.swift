@@ -38,6 +38,8 @@ struct MemberSnapshots {
     private(set) var offersInFlight = 0
     /// Entries up to this index can be removed from memory once no snapshot is being sent.
     private var mayCompact = LogIndex.zero
+    /// The last entry that the database file contained when the size of the log was examined.
+    private var examined = LogIndex.zero
 
     init(last: LogIndex) {
         self.last = last
@@ -64,7 +66,7 @@ struct MemberSnapshots {
         stored = max(stored, index)
         if shared.versions.noteSnapshot(at: index) { output.effects.append(.membership) }
         let kept = UInt64(shared.options.keptEntries)
-        mayCompact = LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1)
+        mayCompact = max(mayCompact, LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1))
         output.effects.append(.releaseLog(upTo: index))
     }
 
@@ -78,7 +80,17 @@ struct MemberSnapshots {
     }
 
     /// Removes the next entries from memory. Freeing ten of them is about one unit of work.
-    func compactLog(_ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output) {
+    ///
+    /// With Kubernetes, the entries between two snapshots are most of a member's memory. They need not wait for the
+    /// next one, because a start reads the log from the disk, and a follower's snapshot is made of the database file.
+    /// After each page batch, a log of more than `keptBytes` therefore loses its oldest entries.
+    mutating func compactLog(
+        _ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
+    ) {
+        if examined != shared.state.backend.durableApplied.index {
+            examined = shared.state.backend.durableApplied.index
+            mayCompact = max(mayCompact, consensus.lastEntry(beyond: shared.options.keptBytes, upTo: examined))
+        }
         guard mayCompactLog(shared) else { return }
         let sliceEnd = shared.raft.compacted + 10 * shared.options.work.slice
         consensus.step(.compact(through: min(lastToCompact(shared), sliceEnd)), into: &output)
