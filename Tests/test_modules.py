@@ -11,4 +11,6 @@ pytestmark = [pytest.mark.essential, pytest.mark.benchmark, pytest.mark.slow]
 
 @pytest.mark.parametrize("module", MODULES)
 def test_the_swift_tests_pass(module):
-    run_swift_tests(rf"^{module}\.", *(["--skip", rf"^{module}\.{LONG[module]}"] if module in LONG else []))
+    # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is noticed.
+    variables = {"MALLOC_PERTURB_": "165"} if module == "BoltFileTests" else {}
+    run_swift_tests(rf"^{module}\.", *(["--skip", rf"^{module}\.{LONG[module]}"] if module in LONG else []), **variables)

@@ -212,7 +212,7 @@ extension Raft {
         case snapshotReported(to: MemberID, delivered: Bool)
         /// Messages to this follower were probably lost.
         case unreachable(MemberID)
-        /// The state machine has saved a snapshot at this index, so earlier entries can be deleted.
+        /// The state machine has saved its state up to this index, so earlier entries can be deleted.
         case compact(through: LogIndex)
     }
 

@@ -38,7 +38,7 @@ extension Raft {
         var index: LogIndex { snapshot.metadata.index }
     }
 
-    /// Deletes the entries up to an index of which the state machine has saved a snapshot.
+    /// Deletes the entries up to an index. The state machine must have saved their results.
     mutating func compact(through index: LogIndex) {
         log.compact(through: index)
         trace.emit(LogCompacted(first: log.first, baseTerm: log.base.term))

@@ -7,6 +7,8 @@
 //     snapshotCount (100,000)   entries between two snapshots                       --snapshot-count
 //     keptEntries (5,000)       entries before a snapshot that stay in memory, for followers that lag a little
 //
+// Unlike etcd, we also limit the size of the entries in memory (`keptBytes`).
+//
 // READ NEXT  MemberInvariants.swift
 
 package import Bytes

@@ -76,6 +76,8 @@ struct DefragmentationTests {
         let pages = file.usedByteCount / 4096
         #expect(pages < 600 / step * 17 / 10, "\(pages) pages contain \(600 / step) values")
         #expect(step > 1 || file.freePageCount < 10, "growing leaves have left holes")
+        try defragment(&file, on: disk)
+        #expect(file.freePageCount < pages / 4, "\(file.freePageCount) pages stay free beside \(pages)")
         #expect(file.check() == [])
     }
 

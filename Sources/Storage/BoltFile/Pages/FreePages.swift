@@ -41,17 +41,21 @@ struct FreePages {
     /// in a fragmented file would visit all the holes that are too short.
     private var runStarts = [UInt64](repeating: 0, count: longRun + 1)
     private static let longRun = 8
+    /// The shortest run that was not found since pages were last freed. Longer ones need no search.
+    private var missingRun = Int.max
     /// Breaks BoltFile-F1: freed pages are reused immediately. Only for the test which shows that the crash tests can
     /// detect this bug.
     var reusesAtOnce = false
 
     /// The consecutive pages that `take` would allocate. Returns nil if there are not enough in a row.
     mutating func find(_ length: Int) -> UInt64? {
-        guard free.count >= length else { return nil }
+        guard free.count >= length, length < missingRun else { return nil }
         if length == 1 { return free.next(from: nextSingle) ?? free.next(from: 0) }
         let known = min(length, Self.longRun)
         runStarts[known] = free.run(of: known, from: runStarts[known]) ?? UInt64(UInt32.max)
-        return free.run(of: length, from: runStarts[known])
+        let found = free.run(of: length, from: runStarts[known])
+        if found == nil { missingRun = length }
+        return found
     }
 
     /// Allocates `length` consecutive pages. Returns nil if there are not enough in a row.
@@ -75,6 +79,7 @@ struct FreePages {
     /// Frees pages that no version uses, such as those that the current transaction allocated itself (BoltFile-F2).
     mutating func reuse(_ page: UInt64, count: Int) {
         free.insert(page, count: count)
+        missingRun = .max
         // With their free neighbours, they may form a longer run.
         var (start, length) = (page, count)
         while length < count + Self.longRun, free.contains(start - 1) { (start, length) = (start - 1, length + 1) }

@@ -69,10 +69,12 @@ extension BoltFile {
         if let page = freePages.take(count) { return page }
         // The last pages may be free, although they are too few.
         highWater = freePages.trim(highWater)
-        guard (Int(highWater) + count) * pageSize <= mapping.count else { throw BoltError(.fileFull) }
+        guard canGrow(by: count) else { throw BoltError(.fileFull) }
         defer { highWater += UInt64(count) }
         return highWater
     }
+
+    private func canGrow(by count: Int) -> Bool { (Int(highWater) + count) * pageSize <= mapping.count }
 
     /// The number of pages that `bytes` bytes need.
     func pages(for bytes: Int) -> Int { (bytes + pageSize - 1) / pageSize }
@@ -190,7 +192,10 @@ extension BoltFile {
     mutating func resize(_ level: Int, to bytes: Int, in bucket: Int) throws(BoltError) {
         let node = path[level].node
         let old = Node(checked: scratch.copy(node.node.bytes), page: node.page)
-        // Its pages are freed first, so that the new node can begin at the same place and leaves no hole.
+        // Its pages are freed first, so that the new node can begin at the same place and leaves no hole. Readers still
+        // use the tree after an error, so the allocation must not fail then.
+        let count = pages(for: bytes)
+        guard canGrow(by: count) || freePages.find(count) != nil else { throw BoltError(.fileFull) }
         discard(old.page, bytes: old.bytes.count)
         let fresh = try makeNode(bytes, isLeaf: old.isLeaf)
         for index in 0..<old.count { try fresh.append(old, index, scratch: &scratch) }

@@ -52,8 +52,10 @@ extension BoltFile {
         try shrinkLeaf(in: bucket)
         guard path.depth > 0 else { return }
         let isSmall = path.leaf.used <= pageSize / 4 || path.leaf.count == 1
+        // A merge may move the leaf to more pages, so its new first key is copied.
+        let first = index == 0 ? ByteSlice(copying: try path.leaf.node.key(0)) : ByteSlice()
         let wasMerged = isSmall ? try merge(path.depth, in: bucket) : false
-        if index == 0, !wasMerged { try updateSeparators(at: try path.leaf.node.key(0), in: bucket) }
+        if index == 0, !wasMerged { try updateSeparators(at: first.view, in: bucket) }
     }
 
     /// Removes the current leaf, which is empty, from the tree.

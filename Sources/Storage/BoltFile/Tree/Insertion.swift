@@ -177,7 +177,7 @@ extension BoltFile {
     ///
     ///     a key after all others      The old leaf keeps everything, and the new key starts a new leaf.
     ///                                 Pages fill up completely, which suits etcd's ever-growing revisions.
-    ///     a value larger than a page  It gets pages of its own, so that changing its neighbours does not copy it.
+    ///     a value larger than a page  It starts a leaf of its own, because a split would not make it fit.
     ///     otherwise                   In the middle, counted in bytes.
     private func cuts(of leaf: Node, with size: Int, at index: Int) -> (Int, Int) {
         let count = leaf.count
