@@ -10,7 +10,7 @@
 //     replaced    only in the tree of the older meta page, until the next commit begins to write
 //     free        all others
 //
-// READ NEXT  MemberCommands.swift
+// READ NEXT  MachineCommands.swift
 
 import Bytes
 import Diagrams

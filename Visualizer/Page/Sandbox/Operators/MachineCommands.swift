@@ -1,4 +1,4 @@
-// MemberCommands.swift: `etcdctl member`, and the machines that its changes lead to.
+// MachineCommands.swift: `etcdctl member`, and the machines that its changes lead to.
 //
 // Each machine has a name and an address, such as n4 and 10.0.0.4. `member add` only tells the cluster about it. The
 // machine then waits with an empty disk until the command `start` runs a member there.
