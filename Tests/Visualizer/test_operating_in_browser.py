@@ -74,7 +74,8 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
              ("start n1 --force-new-cluster", "n1 is running"), ("member add n2", "Peer URLs already exists"), ("member add x", "the machines here"),
              ("wipe n3", ""), ("start n3", "has already been bootstrapped"), (restores("--bump-revision=5")[2], "--mark-compacted required"),
              (restores("")[2].replace("$CLUSTER", LIST[:23]), "couldn't find local name"), (restores("")[2], "same ID"),
-             ("start n3", "n3 has stopped: member")]
+             ("start n3 --initial-cluster-state=existing", "n3 has stopped: member"), ("stop n2", ""), ("member add n4", "voters for 5 s"),
+             (restores()[1], "deleted the old files of n2"), ("etcdctl endpoint health", "`status` shows")]
     for (line, words), output in zip(cases, printed(browser, [line for line, _ in cases])[0]):
         assert words in output, f"{line}: {output}"
     refused = browser.run(["stop n3", "start n3 --force-new-cluster"], style="manual")["lines"][-1]["outputs"]

@@ -115,9 +115,11 @@ function chip({ key, revision, isTombstone }, index, words) {
   return element("i", { class: `chip ${isTombstone ? "is-tombstone" : isOld ? "is-old" : ""}`, title: `${key}, revision ${revision}` }, words, isTombstone ? "†" : "");
 }
 
-export function indexPart({ index }) {
+export function indexPart({ index, pages, problem }) {
   const rows = [...index].map(([key, versions]) => element("div", {}, element("code", {}, key), element("span", { class: "rows" }, versions.map((row) => chip(row, index, row.revision)))));
-  return part("index", "The index", "the revisions of each key in the database", element("div", { class: "keys", tabindex: 0 }, rows.length > 0 ? rows : element("small", {}, "no keys")));
+  const isLost = problem && !pages.some(({ role }) => role === "current") || pages.some(({ role, type }) => role === "damaged" && type !== "meta");
+  const note = isLost ? "damaged pages may have more keys" : rows.length === 0 && "no keys";
+  return part("index", "The index", "the revisions of each key in the database", element("div", { class: "keys", tabindex: 0 }, rows, note && element("small", {}, note)));
 }
 
 /** Each field with its first bytes. `pick` returns the listener that chooses a byte of the file. */

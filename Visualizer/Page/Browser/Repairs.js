@@ -28,7 +28,7 @@ export const repairs = [
   {
     name: "replace", title: "Replace a dead member", about: "A disk has died. Get back to three members without an outage.",
     goal: "The disk of n3 is dead, although n3 still answers. Replace it by the spare machine n4. The cluster must be able to write at every moment.",
-    lesson: "A learner does not count for the majority, and a dead member is no loss.",
+    lesson: "Removing a dead member costs no working vote. Adding a voter raises the majority at once, and adding a learner does not.",
     setup: operated("put x 1", settled, "hang-disk n3"), commands: changing,
     wins: isWhole((machine, first) => has(machine, "x=1") && machine.id !== first.machines[2].id),
     blunders: [

@@ -166,7 +166,7 @@ export function summary({ text, isError }) {
   if (isError && text.includes("deadline exceeded")) return "no answer";
   if (text.startsWith("watch was canceled")) return `canceled: ${text.split(" ").at(-1).slice(0, -1)}`;
   if (/^(Member|Snapshot) /.test(text)) return /\w+ed(?= (to|in|from|at) )/.exec(text)[0];
-  if (isError) return text.replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "").replace("has been ", "");
+  if (isError) return text.split("\n")[0].replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "").replace("has been ", "");
   const lines = text.replace(/^lease [0-9a-f]{16} /, "").split("\n");
   if (lines[0] === "PUT") return `PUT ${lines.slice(-2).join("=")}`;
   return text === "" ? "no such key" : lines.length === 2 && lines[0] !== "DELETE" ? lines.join("=") : lines.join(" ");

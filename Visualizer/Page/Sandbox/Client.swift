@@ -63,7 +63,9 @@ extension Sandbox {
 
     private func receive(_ reply: VisitorReply, to call: Call, for line: Int) {
         switch reply {
-        case .error(let why): print("Error: \(why)", isError: true, for: line)
+        case .error(let why):
+            let rule = why == APIError.unhealthy.text ? "\n" + Self.healthRule : ""
+            print("Error: \(why)\(rule)", isError: true, for: line)
         case .response(let bytes):
             notePromise(for: line)
             defer { survey() }

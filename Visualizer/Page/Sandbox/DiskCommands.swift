@@ -27,7 +27,7 @@ extension Sandbox {
 
     /// A challenge promises that no write is lost while all rules of Raft are on.
     func checkRaftMayBeBypassed() throws(Mistake) {
-        guard setup.style != .manual else { throw Mistake("here, a disk keeps what it has synced, as Raft assumes") }
+        guard setup.style != .manual else { throw Mistake("here, synced data stay on a disk, as Raft assumes") }
     }
 
     /// `flip`, `zero` and `wipe`.
@@ -54,7 +54,9 @@ extension Sandbox {
         let newest = (try? disk.list(folder))?.last { $0.hasSuffix(".wal") } ?? ""
         let path = file == "log" ? joinPath(folder, newest) : SimulatedMember.databasePath
         let bytes = (try? disk.contents(of: path, limit: .max)) ?? ByteSlice()
-        guard range.upperBound <= bytes.count else { throw Mistake("this file has only \(bytes.count) bytes") }
+        guard range.upperBound <= bytes.count else {
+            throw Mistake("this file has only \(bytes.count) bytes, or \(bytes.count / LogMap.sectorBytes) sectors")
+        }
         return (path, bytes[range])
     }
 

@@ -57,6 +57,7 @@ extension Sandbox {
 
     /// For how many seconds `add` repeats a request that is rejected as unhealthy.
     private static let additionSeconds = 10
+    static let healthRule = "The leader must have been connected to enough voters for 5 s."
 
     private var nextName: String? { Machine.names.first { !cluster.ids.map(cluster.name).contains($0) } }
 
@@ -81,8 +82,8 @@ extension Sandbox {
             case .response(let bytes):
                 if let new = try? MemberAddResponse(decoding: bytes).member { startLearner(new.id, for: line) }
             case .error(let why) where why == APIError.unhealthy.text && attempt < Self.additionSeconds:
-                let rule = "The leader must have been connected to enough voters for 5 s."
-                if attempt == 0 { print("\(why). \(rule) Trying again for \(Self.additionSeconds) s.", for: line) }
+                let words = "\(why). \(Self.healthRule) Trying again for \(Self.additionSeconds) s."
+                if attempt == 0 { print(words, for: line) }
                 cluster.plan(after: 1000) { [unowned self] in addLearner(for: line, attempt: attempt + 1) }
             case .error(let why): print("Error: \(why)", isError: true, for: line)
             }

@@ -44,6 +44,12 @@ package final class Sandbox {
     static let syncTime = 60
     /// The default of etcdctl's `--command-timeout`.
     static let patience = 5000
+    /// What operators type, or the server recommends, and what to use instead.
+    private static let missingCommands = [
+        "etcd": "use `start n1`, or `start n1 --force-new-cluster`", "endpoint": "`status` shows all members",
+        "recover": "use `member remove` and `member add`, or `snapshot restore`",
+        "salvage": "lesson 10 runs it on real files",
+    ]
 
     let setup: Setup
     let trace = ClusterTrace()
@@ -92,7 +98,13 @@ package final class Sandbox {
             let line = TypedLine(text)
             guard text.utf8.count <= 200 else { throw Mistake("a line has at most 200 bytes here") }
             if line.hasOpenQuote { throw Mistake("a quote is not closed") }
-            try operate(grammar.parse(Array(line.words.drop { $0 == "etcdctl" || $0 == "etcdutl" })))
+            // `start` does by itself what the server's advice asks for with this flag.
+            let words = line.words.drop { $0 == "etcdctl" || $0 == "etcdutl" }
+                .filter { $0 != "--initial-cluster-state=existing" }
+            if let name = words.first, let advice = Self.missingCommands[name] {
+                throw Mistake("this page has no `\(name)`; \(advice)")
+            }
+            try operate(grammar.parse(words))
         } catch { print(error.description, isError: true) }
         cluster.noteLinks()
         cluster.reportConnections()

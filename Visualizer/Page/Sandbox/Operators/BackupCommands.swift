@@ -66,9 +66,12 @@ extension Sandbox {
         }
         let founder = try founder(name, of: list, token: flags["--initial-cluster-token"])
         if cluster.occupant(of: name)?.isUp == true { throw Mistake("\(name) is running; stop it first") }
+        let hadData = cluster.occupant(of: name)?.hasData == true
         let restored = try install(backup, for: founder, on: name, bump: bump)
         let directory = flags["--data-dir"] ?? "\(name).etcd"
-        print(restored.report(directory: directory, start: "start \(name)").joined(separator: "\n"))
+        let loss = "This page has deleted the old files of \(name). The real etcdutl only writes to an empty directory."
+        let report = restored.report(directory: directory, start: "start \(name)") + (hadData ? [loss] : [])
+        print(report.joined(separator: "\n"))
     }
 
     private func founder(_ name: String, of list: String, token: String?) throws(Mistake) -> Founder {
