@@ -2,10 +2,8 @@
 //
 //	crowd ADDRESSES puts|gets CLIENTS MILLISECONDS KEYS    each client has one request at a time, for a random key
 //	crowd ADDRESSES fill FIRST END BYTES                   puts these keys, 100 in each transaction
-//	crowd ADDRESSES create CLIENTS KEYS BYTES              creates each key by a transaction, as Kubernetes does
-//	crowd ADDRESSES pages MILLISECONDS KEYS WRITERS        lists all keys in pages of 500, until the end or the time is over
-//	crowd ADDRESSES counts TIMES KEYS
-//	crowd ADDRESSES lists CLIENTS KEYS                     each client lists the first keys in one response
+//	crowd ADDRESSES pages MILLISECONDS KEYS                lists all keys in pages of 500, until the end or the time is over
+//	crowd ADDRESSES kubernetes NODES SPEED                 see apiservers.go
 //	crowd ADDRESSES own-puts|own-gets|own-events CLIENTS CONNECTIONS REQUESTS
 //	                                                       each client has a key of 700 bytes, which it puts, gets, or puts and watches
 //	crowd ADDRESSES grants LEASES                          grants the leases 1 to LEASES for an hour
@@ -57,8 +55,8 @@ func expect(found, wanted int, what string) {
 	}
 }
 
-func connect() *etcd.Client {
-	config := etcd.Config{Endpoints: strings.Split(os.Args[1], ",")}
+func connect(addresses string) *etcd.Client {
+	config := etcd.Config{Endpoints: strings.Split(addresses, ",")}
 	if file := os.Getenv("CROWD_CA"); file != "" {
 		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
 		config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file)))
@@ -72,7 +70,7 @@ func connect() *etcd.Client {
 func prepared(clients, connectionCount int, prepare func(*etcd.Client, int) func() bool) []time.Duration {
 	connections := make([]*etcd.Client, connectionCount)
 	for place := range connections {
-		connections[place] = connect()
+		connections[place] = connect(os.Args[1])
 	}
 	times := make([][]time.Duration, clients)
 	var running sync.WaitGroup
@@ -115,13 +113,6 @@ func counted(clients, connections, count int, prepare func(*etcd.Client, int) fu
 			}
 			return number < count
 		}
-	})
-}
-
-// numbered does the same with equal clients on up to 50 connections.
-func numbered(clients, count int, request func(*etcd.Client, int)) []time.Duration {
-	return counted(clients, min(clients, 50), count, func(client *etcd.Client, _ int) func(int) {
-		return func(number int) { request(client, number) }
 	})
 }
 
@@ -180,55 +171,33 @@ func single(isPut bool, clients, milliseconds, keys int) []time.Duration {
 }
 
 func fill(first, end int, value string) []time.Duration {
-	return numbered(16, (end-first+99)/100, func(client *etcd.Client, batch int) {
-		var puts []etcd.Op
-		for number := first + 100*batch; number < min(end, first+100*batch+100); number++ {
-			puts = append(puts, etcd.OpPut(key(number), value))
-		}
-		must(client.Txn(forever).Then(puts...).Commit())
-	})
-}
-
-func create(clients, keys int, value string) []time.Duration {
-	return numbered(clients, keys, func(client *etcd.Client, number int) {
-		isNew := etcd.Compare(etcd.ModRevision(key(number)), "=", 0)
-		if !must(client.Txn(forever).If(isNew).Then(etcd.OpPut(key(number), value)).Commit()).Succeeded {
-			log.Fatalf("%s exists", key(number))
+	return counted(16, 16, (end-first+99)/100, func(client *etcd.Client, _ int) func(int) {
+		return func(batch int) {
+			var puts []etcd.Op
+			for number := first + 100*batch; number < min(end, first+100*batch+100); number++ {
+				puts = append(puts, etcd.OpPut(key(number), value))
+			}
+			must(client.Txn(forever).Then(puts...).Commit())
 		}
 	})
 }
 
-// pages lists at the revision of the first page. From then on, each writer creates and deletes 100 keys per second in the list.
-func pages(milliseconds, keys, writers int) []time.Duration {
-	hasTime, next, revision, isOver := lasting(milliseconds), "key-", int64(0), atomic.Bool{}
-	var writing sync.WaitGroup
-	times := run(1, func(client *etcd.Client) bool {
+// pages lists at the revision of the first page.
+func pages(milliseconds, keys int) []time.Duration {
+	hasTime, next, revision := lasting(milliseconds), "key-", int64(0)
+	return run(1, func(client *etcd.Client) bool {
 		if keys == 0 || !hasTime() {
 			return false
 		}
 		page := must(client.Get(forever, next, etcd.WithRange("key."), etcd.WithLimit(500), etcd.WithRev(revision)))
 		expect(int(page.Count), keys, "count")
 		expect(len(page.Kvs), min(keys, 500), "pairs")
-		for ; writers > 0; writers-- {
-			writing.Add(1)
-			go func() {
-				defer writing.Done()
-				for ; !isOver.Load(); time.Sleep(10 * time.Millisecond) {
-					extra := key(rand.Intn(int(page.Count))) + "+"
-					must(client.Put(forever, extra, ""))
-					must(client.Delete(forever, extra))
-				}
-			}()
-		}
 		if revision == 0 {
 			revision = page.Header.Revision
 		}
 		keys, next = keys-len(page.Kvs), string(page.Kvs[len(page.Kvs)-1].Key)+"\x00"
 		return true
 	})
-	isOver.Store(true)
-	writing.Wait()
-	return times
 }
 
 func main() {
@@ -238,18 +207,10 @@ func main() {
 		times = single(load == "puts", number(3), number(4), number(5))
 	case "fill":
 		times = fill(number(3), number(4), strings.Repeat("v", number(5)))
-	case "create":
-		times = create(number(3), number(4), strings.Repeat("v", number(5)))
 	case "pages":
-		times = pages(number(3), number(4), number(5))
-	case "counts":
-		times = numbered(1, number(3), func(client *etcd.Client, _ int) {
-			expect(int(must(client.Get(forever, "key-", etcd.WithPrefix(), etcd.WithCountOnly())).Count), number(4), "count")
-		})
-	case "lists":
-		times = numbered(number(3), number(3), func(client *etcd.Client, _ int) {
-			expect(len(must(client.Get(forever, key(0), etcd.WithRange(key(number(4))))).Kvs), number(4), "pairs")
-		})
+		times = pages(number(3), number(4))
+	case "kubernetes":
+		apiServers(number(3), number(4))
 	case "own-puts", "own-gets", "own-events":
 		times = counted(number(3), number(4), number(5), ownKey)
 	case "grants":

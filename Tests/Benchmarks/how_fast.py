@@ -1,36 +1,50 @@
 """how_fast.py: measures this server beside etcd, and writes Tutorials/reference/how-fast.md, its plots, and the table in README.md.
 
-    PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py               it needs a quiet machine and 3 GB of disk
-    PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py kubernetes    only prints what the calls of Kubernetes cost
+    PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py kubernetes small    it needs a quiet machine and 6 GB of disk
 
-    section     servers                              loads (crowd.go), for each point
-    one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
-    three       three members with TLS, the same     the same, sent to all members in turn
-    store       one member, growing to 5 million     fill; kill -9 and start; gets by 16 clients; a list in pages
+The results are recorded in how_fast.json, and a part that is not named keeps its old ones. ETCD_NEWEST chooses another etcd.
 
-Loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
+    part         section     servers                              loads (crowd.go), for each point
+    kubernetes   nodes       three members with TLS               the phases of large_cluster.py
+    small        one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
+                 three       three members with TLS, the same     the same, sent to all members in turn
+                 store       one member, growing to 5 million     fill; kill -9 and start; gets by 16 clients; a list in pages
+
+Most loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
 """
 import argparse
 import collections
+import datetime
+import json
 import os
+import re
 import resource
 import subprocess
 import time
 from pathlib import Path
 
 from how_fast_page import OURS, THEIRS, with_table, write_page
+from large_cluster import phases
 
 from harness.bench import Side
 from harness.servers import CHECKOUT, PROGRAMS, scope
 
 KINDS = {THEIRS: "newest", OURS: "ours"}
 FLAGS = ["--quota-backend-bytes=8000000000"]
-Sizes = collections.namedtuple("Sizes", "clients keys milliseconds")
-PAGE = Sizes(clients=(1, 10, 100, 1_000), keys=(10_000, 100_000, 1_000_000, 5_000_000), milliseconds=2_000)
+Sizes = collections.namedtuple("Sizes", "nodes clients keys milliseconds")
+PAGE = Sizes(nodes=(200, 1_000, 5_000), clients=(1, 10, 100, 1_000), keys=(10_000, 100_000, 1_000_000, 5_000_000), milliseconds=2_000)
+RECORD = Path(__file__).with_suffix(".json")
+
+
+def nodes(kind, sizes):
+    """Like all sections, it yields the name of a plot, and the two coordinates of a point."""
+    for count in sizes.nodes:
+        with scope():
+            for phase, figures in phases(kind, count):
+                yield from ((f"{phase}-{name}", count, figure) for name, figure in figures.items())
 
 
 def crowds(side, sizes):
-    """Yields the name of a plot, and the two coordinates of a point."""
     side.crowd("fill", 0, sizes.keys[0], 100)
     for clients in sizes.clients:
         costs = {load: side.crowd(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
@@ -58,7 +72,10 @@ def store(kind, sizes):
         gets = side.crowd("gets", 16, sizes.milliseconds, keys)
         yield "gets-latency", keys, gets.percentile(99)
         yield "memory", keys, gets.megabytes
-        yield "pages-cpu", keys, side.crowd("pages", 2 * sizes.milliseconds, keys, 0).cpu_per_request / 1000
+        yield "pages-cpu", keys, side.crowd("pages", 2 * sizes.milliseconds, keys).cpu_per_request / 1000
+
+
+PARTS = {"kubernetes": [nodes], "small": [one, three, store]}
 
 
 def foreign_seconds():
@@ -69,48 +86,42 @@ def foreign_seconds():
     return (user + nice + system + interrupts + soft + stolen) / os.sysconf("SC_CLK_TCK") - own
 
 
-def measure(sizes):
-    """Returns the result for each plot, server, and number of clients or keys; and the largest share of the machine that others used."""
-    points, busiest = collections.defaultdict(lambda: collections.defaultdict(dict)), 0
-    for section in one, three, store:
+def measure(part, sizes):
+    """Returns the conditions, and the result for each plot, server, and number of nodes, clients or keys."""
+    points, busiest, began = collections.defaultdict(lambda: collections.defaultdict(dict)), 0, time.monotonic()
+    for section in PARTS[part]:
         for name, kind in KINDS.items():
             since, foreign = time.monotonic(), foreign_seconds()
             with scope():
                 for plot, x, y in section(kind, sizes):
-                    points[f"{section.__name__}-{plot}"][name][x] = y
+                    points[plot if section is nodes else f"{section.__name__}-{plot}"][name][x] = float(f"{y:.4g}")
             seconds = time.monotonic() - since
             busy = (foreign_seconds() - foreign) / seconds / os.cpu_count()
             busiest = max(busiest, busy)
             print(f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True)
-    return points, busiest
+    processor = re.search(r"model name\s*: (.*)|$", Path("/proc/cpuinfo").read_text())[1] or "unknown processor"
+    conditions = {"date": str(datetime.date.today()), "minutes": round((time.monotonic() - began) / 60), "cores": os.cpu_count(),
+                  "processor": processor, "busy": round(busiest, 2), "seconds": sizes.milliseconds / 1000,
+                  "version": subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2]}
+    return {part: conditions} | points
 
 
-def publish(checkout, points, busy, sizes, duration):
-    version = subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2]
-    write_page(Path(checkout, "Tutorials/reference"), points, version, busy, sizes.milliseconds / 1000, duration)
+def recorded():
+    return json.loads(RECORD.read_text(), object_hook=lambda fields: {int(name) if name.isdigit() else name: fields[name] for name in fields})
+
+
+def publish(checkout, results):
+    write_page(Path(checkout, "Tutorials/reference"), results)
     readme = Path(checkout, "README.md")
-    readme.write_text(with_table(readme.read_text("utf-8"), points, version), "utf-8")
-
-
-def kubernetes(keys=300_000):
-    for name, kind in KINDS.items():
-        side = Side(kind, flags=FLAGS).start()
-        for what, words in (("create them by transactions, 256 writers", ("create", 256, keys, 1000)),
-                            ("list them in pages of 500, while others write", ("pages", 10**9, keys, 2)),
-                            ("count them 20 times", ("counts", 20, keys)), ("40 clients each list 15 MB", ("lists", 40, 15_000))):
-            cost = side.crowd(*words)
-            print(f"{name:12} {what:48} {cost.cpu:6.2f} s of CPU, {cost.megabytes:5.0f} MB", flush=True)
-        side.server.kill()
-        side.timed_start()
-        print(f"{name:12} {'start after kill -9':48} {side.cpu_seconds():6.2f} s of CPU", flush=True)
-        side.close()
+    readme.write_text(with_table(readme.read_text("utf-8"), results), "utf-8")
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", nargs="?", choices=["page", "kubernetes"], default="page")
-    if parser.parse_args().what == "kubernetes":
-        kubernetes()
-    else:
-        began = time.monotonic()
-        publish(CHECKOUT, *measure(PAGE), PAGE, time.monotonic() - began)
+    parser.add_argument("parts", nargs="*", help=" or ".join(PARTS))
+    parser.add_argument("--nodes", nargs="+", type=int, default=PAGE.nodes, help="at least two sizes of the cluster, in ascending order")
+    arguments = parser.parse_args()
+    for part in arguments.parts:
+        results = recorded() | measure(part, PAGE._replace(nodes=arguments.nodes))
+        RECORD.write_text("{\n" + ",\n".join(f'"{name}": {json.dumps(result)}' for name, result in results.items()) + "\n}\n")
+    publish(CHECKOUT, recorded())

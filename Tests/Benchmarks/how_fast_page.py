@@ -2,14 +2,13 @@
 
 The numbers decide which sentences appear. Each plot has a reason for the points at which this server is better, and one for those at
 which etcd is. Where we know no reason, the page says so. Times of a clock mean nothing on a busy machine, so their plots are then
-left out.
+left out. The prose is in how_fast_page.txt.
 """
-import datetime
 import math
-import os
 import re
 import shutil
 import textwrap
+from pathlib import Path
 
 OURS, THEIRS = "this server", "etcd"
 COLORS = {OURS: "#d9480f", THEIRS: "#1c63b7"}
@@ -25,7 +24,14 @@ WAITING = ("Most of this time is spent waiting for syncs or for a processor, whi
            "in such a short run.")
 HEAP = "Go lets its heap grow to twice the live data before it collects, and each connection and call has goroutines with stacks."
 
-#: For each section: its title, what the x axis counts, and its plots as (name, title, unit, why this server wins, why etcd wins).
+#: Plots are (name, title, unit, why this server wins, why etcd wins).
+KUBERNETES = [
+    ("day-cpu", "CPU time for 20 s of an ordinary day, all members", "s", GOROUTINES, None),
+    ("day-memory", "Peak of anonymous memory on that day, all members", "MB", "Both keep their newest log entries in memory: etcd "
+     "5,000 of them, and this server at most 16 MiB. " + HEAP, None),
+    ("compaction-database", "Database of one member at the end", "MB", None, None),
+    ("day-latency", "Time of a write on that day, 99th percentile", "ms", QUEUEING, WAITING)]
+#: For each section: its title, what the x axis counts, and its plots.
 SECTIONS = [
     ("One member", "clients", [
         ("one-puts-cpu", "CPU time per put", "µs", GOROUTINES, None),
@@ -54,34 +60,28 @@ SECTIONS = [
          "sorts them once, and etcd inserts each into its tree. etcd also waits for a part of an election timeout.", None)]),
 ]
 
-#: The plot, which of its points, the unit, and the words.
-README_ROWS = [
-    ("one-puts-cpu", min, "µs", "CPU time for a put, {:,} client"),
-    ("one-puts-cpu", max, "µs", "the same with {:,} clients"),
-    ("three-puts-cpu", max, "µs", "the same on three members together, with TLS"),
-    ("one-gets-cpu", max, "µs", "CPU time for a linearizable get, {:,} clients"),
-    ("store-memory", max, "MB", "memory for {:,} keys, without the mapped file"),
+#: The figures of the cluster with 1,000 nodes: name, words, unit, our goal as a share of etcd's figure, and what limits it.
+GOALS = [
+    ("day-cpu", "CPU time, ordinary day", "s", 1 / 4, "At this rate, most writes travel alone. Each wakes several threads on every "
+     "member, which sync the log and send TLS records. About a third of the time is in the kernel, and no function has more than 4 %."),
+    ("pods-cpu", "CPU time, flood of pods", "s", 1 / 8, "A sixth of the time is for copies. An event is copied five times on its "
+     "way from the page to the socket, but each copy takes only 1 to 2 %. Encryption and the kernel take another third."),
+    ("day-memory", "anonymous memory, ordinary day", "MB", 1 / 2, "Half of it is the 16 MiB of log entries on each member."),
+    ("compaction-database", "database at the end", "MB", 1, None),
+    ("create-disk", "bytes written, creating", "MB", 1, None),
+    ("day-disk", "bytes written, ordinary day", "MB", 1, "The server that syncs sooner puts fewer writes into each block of its log. "
+     "This one also writes zeros ahead of its log, which is a pure loss on a file system without a journal."),
+    ("compaction-disk", "bytes written with a compaction", "MB", 1, "A compaction copies the values that share a leaf with deleted ones."),
+    ("compaction-latency", "time of a write during a compaction, 99th percentile", "ms", 1 / 10, WAITING),
 ]
+README_ROWS = ["day-cpu", "pods-cpu", "day-memory", "compaction-database", "day-disk"]
+FILE_PARTS = {"pairs": "keys and values", "tree": "headers and branches", "padding": "padding", "gaps": "gaps", "free": "free pages",
+              "database": "**the database**", "reserved": "reserved beyond it"}
+PHASES = {"create": "creating", "day": "ordinary day", "list": "with a list", "leases": "flood of leases", "pods": "flood of pods",
+          "compaction": "with a compaction"}
 
-INTRODUCTION = """# How fast is it?
-
-`PYTHONPATH=Tests .venv/bin/python Tests/Benchmarks/how_fast.py` has measured the numbers on this page and written it. In every plot,
-lower is better, and both axes are logarithmic.
-
-## The conditions
-
-- **When and where:** {date}, in {minutes:.0f} minutes, on {cores} cores ({processor}). Clients and all members share these cores and
-  one disk, and talk over loopback. Every write is synced.
-- **Other programs** used up to {busy:.0%} of the machine during a section. {verdict}
-- **The other server** is etcd {version}. Both have a quota of 8 GB, and an election timeout of 3 s with three members.
-- **The clients** use etcd's Go library. Each has one request at a time, and they share at most 50 connections. Keys have 16 bytes and
-  values 100. Gets are linearizable.
-- **Each point is one run** of {seconds:g} s. A list runs for twice as long, or until it is complete. Differences of less than a fifth
-  count as none. CPU time includes opening the connections. Anonymous memory leaves out the mapped database file.
-- **The reasons** below the tables come from reading both programs. They were not measured.
-- **What this cannot show:** etcd serves clients on all cores, and this server on one. With many cores and more requests than one of them
-  can serve, etcd may be faster although it uses more CPU time.
-"""
+CONDITIONS = """Measured on {date} beside etcd {version}, in {minutes} minutes, on {cores} cores ({processor}). Other programs used up to
+{busy:.0%} of the machine. """
 BUSY = ("**That is too much to measure latencies and starts, so their plots are missing.** CPU time and memory depend less on it, "
         "but a busy machine lets more requests arrive together, which makes each of them cheaper.")
 
@@ -120,6 +120,14 @@ def svg(title, unit, counted, series):
     return "\n".join(parts + ["</svg>\n"])
 
 
+def filled(sentence):
+    return textwrap.fill(sentence, 130, break_long_words=False, break_on_hyphens=False)
+
+
+def table(head, rows):
+    return "\n".join(f"| {' | '.join(row)} |" for row in [head, ["---", *["---:"] * (len(head) - 1)], *rows])
+
+
 def verdicts(counted, series, why_ours, why_theirs):
     """Says at which points each server is better, and why."""
     xs, sentences = sorted(series[OURS]), []
@@ -127,41 +135,88 @@ def verdicts(counted, series, why_ours, why_theirs):
         if won := [x for x in xs if series[loser][x] > NOISE * series[winner][x]]:
             where = "at every point" if won == xs else f"with {' and '.join(f'{x:,}' for x in won)} {counted if won != [1] else 'client'}"
             sentences.append(f"**{'This server' if winner == OURS else winner} is better {where}.** {why or 'We have not found out why.'}")
-    sentences = sentences or ["There is no clear difference."]
-    return [textwrap.fill(sentence, 130, break_long_words=False, break_on_hyphens=False) for sentence in sentences]
+    return map(filled, sentences or ["There is no clear difference."])
 
 
-def write_page(folder, points, version, busy, seconds, duration):
-    """`busy` is the share of the machine that others have used."""
-    with open("/proc/cpuinfo") as file:
-        processor = re.search(r"model name\s*: (.*)|$", file.read())[1] or "unknown processor"
-    blocks = [INTRODUCTION.format(date=datetime.date.today(), minutes=duration / 60, cores=os.cpu_count(), processor=processor, busy=busy,
-                                  verdict=BUSY if busy > QUIET else "That counts as quiet.", version=version, seconds=seconds).rstrip()]
-    plots = os.path.join(folder, "how-fast")
-    shutil.rmtree(plots, ignore_errors=True)
-    os.makedirs(plots)
-    for heading, counted, rows in SECTIONS:
-        blocks.append(f"## {heading}")
-        for name, title, unit, why_ours, why_theirs in rows:
-            if busy > QUIET and name.endswith(("-latency", "-start")):
-                continue
-            series, xs = points[name], sorted(points[name][OURS])
-            with open(os.path.join(plots, name + ".svg"), "w", encoding="utf-8") as file:
-                file.write(svg(title, unit, counted, series))
-            table = [[counted, *(f"{x:,}" for x in xs)], ["---", *["---:"] * len(xs)]]
-            table += [[f"{server}, {unit}", *(short(series[server][x]) for x in xs)] for server in (OURS, THEIRS)]
-            blocks += [f"![{title}](how-fast/{name}.svg)", "\n".join(f"| {' | '.join(row)} |" for row in table),
-                       *verdicts(counted, series, why_ours, why_theirs)]
-    with open(os.path.join(folder, "how-fast.md"), "w", encoding="utf-8") as file:
-        file.write("\n\n".join(blocks) + "\n")
+def is_shown(name, conditions):
+    return conditions["busy"] <= QUIET or not name.endswith(("-latency", "-start"))
 
 
-def with_table(readme, points, version):
+def plots(folder, results, part, counted, rows):
+    """Draws the plots, and yields their paragraphs."""
+    for name, title, unit, why_ours, why_theirs in rows:
+        if is_shown(name, results[part]):
+            series, xs = results[name], sorted(results[name][OURS])
+            Path(folder, name + ".svg").write_text(svg(title, unit, counted, series), "utf-8")
+            yield f"![{title}](how-fast/{name}.svg)"
+            yield table([counted, *(f"{x:,}" for x in xs)], [[f"{who}, {unit}", *(short(series[who][x]) for x in xs)] for who in (OURS, THEIRS)])
+            yield from verdicts(counted, series, why_ours, why_theirs)
+
+
+def usual_size(results):
+    return min(results["day-cpu"][OURS], key=lambda nodes: abs(nodes - 1000))
+
+
+def goals(results):
+    """The row of each goal that was measured, and the sentences about those that this server misses."""
+    nodes, rows, misses = usual_size(results), {}, []
+    for name, words, unit, share, limit in GOALS:
+        if name in results and is_shown(name, results["kubernetes"]):
+            theirs, ours = (results[name][who][nodes] for who in (THEIRS, OURS))
+            rows[name] = [words, f"{short(theirs)} {unit}", f"{short(ours)} {unit}", f"{ours / theirs:.0%}", f"{share:.1%}".replace(".0", "")]
+            if ours > share * theirs:
+                misses.append(f"**Not reached: {words}.** {limit or 'We have not found out why.'}")
+    if is_shown("day-latency", results["kubernetes"]):
+        nodes, latency = max(results["day-latency"][OURS].items())
+        misses.append(f"With {nodes:,} nodes, 99 % of the writes of an ordinary day should take at most 50 ms. They take up to {short(latency)} ms. "
+                      + (WAITING if latency > 50 else ""))
+    return rows, misses
+
+
+def figures_of_kubernetes(results):
+    """What the prose of the first section refers to."""
+    nodes, (rows, misses) = usual_size(results), goals(results)
+    largest = max(results["day-cpu"][OURS])
+
+    def figure(name, who=OURS, nodes=nodes):
+        return results[name][who][nodes]
+
+    def written(phase, name, who=OURS):
+        return short(figure(f"{phase}-{name}", who)) if f"{phase}-{name}" in results else "?"
+
+    lease, pod = (figure(f"{flood}-loop", nodes=largest) / figure(f"{flood}-writes", nodes=largest) for flood in ("leases", "pods"))
+    share = figure("day-loop", nodes=largest) / figure("day-seconds", nodes=largest)
+    files = [(phase, who) for phase in ("create", "compaction") for who in (THEIRS, OURS)]
+    return {
+        "nodes": nodes, "largest": largest, "share": share, "lease": 1e6 * lease, "pod": 1e6 * pod,
+        "at_least": float(f"{largest / share:.2g}"), "at_most": float(f"{1 / (0.17 * lease + 0.065 * pod):.2g}"),
+        "quota": float(f"{8000 * largest / figure('create-database', nodes=largest):.2g}"),
+        "goals": "\n\n".join([table(["", THEIRS, OURS, "share", "goal"], rows.values()), *map(filled, misses)]),
+        "file": table(["MB", "created: etcd", OURS, "at the end: etcd", OURS],
+                      [[words, *(f"{figure(f'{phase}-{name}', who):,.1f}" for phase, who in files)] for name, words in FILE_PARTS.items()]),
+        "written": table(["MB, all members", "payload × 3", "our log", "our pages", "our disk", "etcd's disk", "charged to us", "to etcd"],
+                         [[words, short(3 * figure(f"{phase}-payload")), written(phase, "log"), written(phase, "pages"),
+                           *(written(phase, name, who) for name in ("disk", "charged") for who in (OURS, THEIRS))]
+                          for phase, words in PHASES.items()])}
+
+
+def write_page(folder, results):
+    pictures = Path(folder, "how-fast")
+    shutil.rmtree(pictures, ignore_errors=True)
+    pictures.mkdir(parents=True)
+    fields = {part: filled(CONDITIONS.format(**results[part]) + (BUSY if results[part]["busy"] > QUIET else "That counts as quiet."))
+              for part in ("kubernetes", "small")}
+    fields["kubernetes_plots"] = "\n\n".join(plots(pictures, results, "kubernetes", "nodes", KUBERNETES))
+    fields["small_plots"] = "\n\n".join(block for heading, counted, rows in SECTIONS
+                                        for block in (f"### {heading}", *plots(pictures, results, "small", counted, rows)))
+    prose = Path(__file__).with_suffix(".txt").read_text("utf-8")
+    Path(folder, "how-fast.md").write_text(prose.format(seconds=results["small"]["seconds"], **fields, **figures_of_kubernetes(results)), "utf-8")
+
+
+def with_table(readme, results):
     """The text of the README, with new figures in its table."""
-    rows = [f"| | etcd {version} | this server |", "|---|--:|--:|"]
-    for name, choose, unit, words in README_ROWS:
-        x = choose(points[name][OURS])
-        rows.append(f"| {words.format(x)} | {short(points[name][THEIRS][x])} {unit} | {short(points[name][OURS][x])} {unit} |")
-    text, count = re.subn(r"(?m)^\| \| etcd .*\n(\|.*\n)+", "\n".join(rows) + "\n", readme)
+    head = [f"Kubernetes with {usual_size(results):,} nodes", f"etcd {results['kubernetes']['version']}", OURS]
+    rows = [row[:3] for name, row in goals(results)[0].items() if name in README_ROWS]
+    text, count = re.subn(r"(?m)^\|.*\| etcd \S+ \| this server \|\n(\|.*\n)+", table(head, rows) + "\n", readme)
     assert count == 1, "the README has no table of figures"
     return text

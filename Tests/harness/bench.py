@@ -65,7 +65,7 @@ def folder_on_disk():
 def crowd_program():
     """It stays beside Go's cache, so that `go` links it only after a change."""
     path = os.path.join(RELEASE, "crowd")
-    go("build", "-o", path, os.path.join(CHECKOUT, "Tests/Benchmarks/crowd.go"))
+    go("build", "-o", path, *sorted(Path(CHECKOUT, "Tests/Benchmarks").glob("*.go")))
     return path
 
 
@@ -222,11 +222,14 @@ class Side:
         assert load.process.poll() is None, "h2load has ended early"
         load.kill()
 
+    def crowd_command(self, *words):
+        return ["env", f"CROWD_CA={self.authority}", crowd_program(), ",".join(member.address for member in self.members), *map(str, words)]
+
     def crowd(self, *words):
         """Runs a load of crowd.go against all members. That program checks each response."""
-        command = [crowd_program(), ",".join(member.address for member in self.members), *map(str, words)]
+        command = self.crowd_command(*words)
         with self.measuring() as cost:
-            output = subprocess.check_output(command, env=os.environ | {"CROWD_CA": self.authority})
+            output = subprocess.check_output(command)
         cost.times = [int(word) / 1e9 for word in output.split()]
         cost.requests = len(cost.times)
         return cost

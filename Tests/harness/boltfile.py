@@ -32,14 +32,43 @@ def hash_of_all(entries):
     return crc
 
 
-def contents(data):
-    """All keys and values of a file, by (bucket, key)."""
+def newest_meta(data):
+    """The size of a page, the page of the root, and the number of pages."""
     size = struct.unpack_from("<I", data, 16 + 8)[0]
     metas = []
     for page in (0, 1):
-        magic, _, _, _, root, _, _, _, transaction, _ = struct.unpack_from("<IIIIQQQQQQ", data, page * size + 16)
+        magic, _, _, _, root, _, _, pages, transaction, _ = struct.unpack_from("<IIIIQQQQQQ", data, page * size + 16)
         if magic == 0xED0CDAED:
-            metas.append((transaction, root))
+            metas.append((transaction, root, pages))
+    return size, *max(metas)[1:]
+
+
+def account(data):
+    """What the bytes of a file are used for. `padding` ends a leaf of several pages, and `gaps` are unused in a leaf of one page."""
+    size, root, pages = newest_meta(data)
+    parts, waiting = {"pairs": 0, "tree": 2 * size, "padding": 0, "gaps": 0}, [root]
+    while waiting:
+        start = waiting.pop() * size
+        _, flags, count, overflow = struct.unpack_from("<QHHI", data, start)
+        elements, unused = range(start + 16, start + 16 + 16 * count, 16), (overflow + 1) * size
+        if flags & 1:
+            waiting += [struct.unpack_from("<IIQ", data, element)[2] for element in elements]
+            parts["tree"] += unused
+            continue
+        for element in elements:
+            kind, position, key_size, value_size = struct.unpack_from("<IIII", data, element)
+            parts["pairs"] += key_size + value_size
+            unused -= key_size + value_size
+            if kind & 1 and (bucket := struct.unpack_from("<Q", data, element + position + key_size)[0]):
+                waiting.append(bucket)
+        parts["tree"] += 16 + 16 * count
+        parts["padding" if overflow else "gaps"] += unused - 16 - 16 * count
+    return parts | {"free": pages * size - sum(parts.values()), "reserved": len(data) - pages * size}
+
+
+def contents(data):
+    """All keys and values of a file, by (bucket, key)."""
+    size, root, _ = newest_meta(data)
     found = {}
 
     def walk(page, path):
@@ -60,5 +89,5 @@ def contents(data):
             walk(memoryview(value)[16:] if root == 0 else data[root * size:], path + (key,))
 
     data = memoryview(data)
-    walk(data[max(metas)[1] * size:], ())
+    walk(data[root * size:], ())
     return found

@@ -1,0 +1,305 @@
+// apiservers.go: what the API servers of a Kubernetes cluster with N nodes ask of etcd. It is a load of crowd.go.
+//
+//	objects          size      on an ordinary day, per second
+//	N leases         0.5 KB    N/10 updates
+//	N nodes          10 KB     N/300 updates
+//	30 N pods        6 KB      N/100 new pods, each written five times and deleted; N/50 gets
+//	events           0.7 KB    five for each new pod. Those of one minute share a lease of an hour
+//
+// Sizes vary by a quarter, so that no server is lucky with its pages. There is one client for each member, and it watches
+// 63 prefixes. The program reads one phase from each line of its input, and answers with a line of JSON:
+//
+//	create                          creates all objects, as fast as possible
+//	day SECONDS
+//	list SECONDS                    a day on which one client lists all pods once, in pages of 10,000
+//	compaction SECONDS REVISION     a day that begins with a compaction
+//	leases COUNT, pods COUNT        floods: updates of random objects, as fast as possible
+//
+// On a day, no request waits for another one, and its time counts from the moment when it was due. A slow server therefore gets
+// the same load as a fast one. With a SPEED of 60, a minute of that day passes in a second.
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/etcdserverpb"
+	etcd "go.etcd.io/etcd/client/v3"
+)
+
+const leaseBytes, nodeBytes, podBytes, eventBytes = 500, 10_000, 6_000, 700
+
+type object struct {
+	sync.Mutex
+	key              []byte
+	size, writes     int
+	revision, leased int64
+}
+
+func objects(format string, first, count, size int) (all []*object) {
+	for number := first; number < first+count; number++ {
+		all = append(all, &object{key: fmt.Appendf(nil, "/registry/"+format, number), size: size})
+	}
+	return all
+}
+
+type controlPlane struct {
+	clients              []*etcd.Client
+	stores               []pb.KVClient
+	speed                float64
+	noise                []byte
+	leases, nodes, pods  []*object
+	newPods              []*object
+	podSteps, eventCount int
+	eventLease           int64
+	eventLeaseEnd        time.Time
+
+	running sync.WaitGroup
+	// What the current phase has done. The lock protects `times`, which are those of the writes.
+	sync.Mutex
+	times                                         []time.Duration
+	payload, gets, listed, retries, sent, watched atomic.Int64
+}
+
+func (plane *controlPlane) watch(client *etcd.Client, resource string) {
+	responses := client.Watch(forever, "/registry/"+resource+"/",
+		etcd.WithPrefix(), etcd.WithPrevKV(), etcd.WithProgressNotify(), etcd.WithCreatedNotify())
+	<-responses
+	go func() {
+		for response := range responses {
+			must(0, response.Err())
+			for _, event := range response.Events {
+				if event.IsCreate() != (event.PrevKv == nil) {
+					log.Fatalf("the previous value of %s is wrong", event.Kv.Key)
+				}
+			}
+			plane.watched.Add(int64(len(response.Events)))
+		}
+	}()
+}
+
+// write puts a new value, or deletes the object, if nobody else has changed it. The caller has locked the object.
+func (plane *controlPlane) write(it *object, isDelete bool, due time.Time) {
+	operation := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: it.key}}}
+	if !isDelete {
+		value := plane.noise[rand.Intn(nodeBytes):][:it.size*3/4+rand.Intn(it.size/2)]
+		operation.Request = &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: it.key, Value: value, Lease: it.leased}}
+		plane.payload.Add(int64(len(it.key) + len(value)))
+	}
+	request := &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: it.key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: it.revision}}},
+		Success: []*pb.RequestOp{operation},
+		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: it.key}}}}}
+	response, wasRepeated := patiently(plane, func(store pb.KVClient) (*pb.TxnResponse, error) { return store.Txn(forever, request) })
+	if response.Succeeded {
+		it.revision = response.Header.Revision
+	} else if !wasRepeated {
+		log.Fatalf("%s no longer has the revision %d", it.key, it.revision)
+	} else if !isDelete {
+		it.revision = response.Responses[0].GetResponseRange().Kvs[0].ModRevision
+	}
+	it.writes++
+	if it.leased == 0 {
+		plane.sent.Add(int64(len(plane.clients)))
+	}
+	plane.Lock()
+	plane.times = append(plane.times, time.Since(due))
+	plane.Unlock()
+}
+
+// patiently calls any member, and repeats the call if an overloaded server lets it fail.
+func patiently[T any](plane *controlPlane, call func(pb.KVClient) (T, error)) (result T, wasRepeated bool) {
+	for attempt := 0; ; attempt++ {
+		result, err := call(plane.stores[rand.Intn(len(plane.stores))])
+		if err == nil || attempt == 100 {
+			return must(result, err), attempt > 0
+		}
+		plane.retries.Add(1)
+		time.Sleep(time.Second)
+	}
+}
+
+func (plane *controlPlane) update(it *object, due time.Time) {
+	it.Lock()
+	defer it.Unlock()
+	plane.write(it, false, due)
+}
+
+func (plane *controlPlane) start(work func()) {
+	plane.running.Add(1)
+	go func() {
+		defer plane.running.Done()
+		work()
+	}()
+}
+
+func (plane *controlPlane) flood(count int, choose func(int) *object) {
+	var next atomic.Int64
+	for writer := 0; writer < 96; writer++ {
+		plane.start(func() {
+			for number := int(next.Add(1)); number <= count; number = int(next.Add(1)) {
+				plane.update(choose(number-1), time.Now())
+			}
+		})
+	}
+}
+
+// regularly starts `count` requests within some seconds, each at a random moment of its own interval. `next` is never called by two
+// goroutines at once, and returns the request.
+func (plane *controlPlane) regularly(count, seconds int, next func(number int, due time.Time) func()) {
+	since := time.Now()
+	plane.start(func() {
+		for number := 0; number < count; number++ {
+			due := since.Add(plane.duration(float64(seconds) * (float64(number) + rand.Float64()) / float64(count)))
+			time.Sleep(time.Until(due))
+			plane.start(next(number, due))
+		}
+	})
+}
+
+func (plane *controlPlane) duration(seconds float64) time.Duration {
+	return time.Duration(seconds / plane.speed * float64(time.Second))
+}
+
+// podStep advances the life of one new pod. The pods of one second take turns.
+func (plane *controlPlane) podStep(_ int, due time.Time) func() {
+	together := max(1, len(plane.nodes)/100)
+	if plane.podSteps%(6*together) == 0 {
+		plane.newPods = objects("pods/jobs/job-%08d", plane.podSteps/6, together, podBytes)
+	}
+	pod := plane.newPods[plane.podSteps%together]
+	plane.podSteps++
+	return func() {
+		pod.Lock()
+		defer pod.Unlock()
+		plane.write(pod, pod.writes == 5, due)
+	}
+}
+
+func (plane *controlPlane) event(_ int, due time.Time) func() {
+	if due.After(plane.eventLeaseEnd) {
+		plane.eventLease = int64(must(plane.clients[0].Grant(forever, int64(plane.duration(3660).Seconds()))).ID)
+		plane.eventLeaseEnd = due.Add(plane.duration(60))
+	}
+	event := objects("events/jobs/job.%016x", plane.eventCount, 1, eventBytes)[0]
+	event.leased = plane.eventLease
+	plane.eventCount++
+	return func() { plane.update(event, due) }
+}
+
+func (plane *controlPlane) get(int, time.Time) func() {
+	request := &pb.RangeRequest{Key: plane.pods[rand.Intn(len(plane.pods))].key}
+	return func() {
+		response, _ := patiently(plane, func(store pb.KVClient) (*pb.RangeResponse, error) { return store.Range(forever, request) })
+		plane.gets.Add(int64(len(response.Kvs)))
+	}
+}
+
+func (plane *controlPlane) day(seconds int) {
+	inTurn := func(all []*object) func(int, time.Time) func() {
+		first := rand.Intn(len(all))
+		return func(number int, due time.Time) func() {
+			return func() { plane.update(all[(first+number)%len(all)], due) }
+		}
+	}
+	nodeSeconds := len(plane.nodes) * seconds
+	plane.regularly(nodeSeconds/10, seconds, inTurn(plane.leases))
+	plane.regularly(nodeSeconds/300, seconds, inTurn(plane.nodes))
+	plane.regularly(nodeSeconds*6/100, seconds, plane.podStep)
+	plane.regularly(nodeSeconds*5/100, seconds, plane.event)
+	plane.regularly(nodeSeconds/50, seconds, plane.get)
+}
+
+func (plane *controlPlane) list() {
+	for next, revision := "/registry/pods/", int64(0); ; {
+		page := must(plane.clients[0].Get(forever, next, etcd.WithRange("/registry/pods0"), etcd.WithLimit(10_000), etcd.WithRev(revision)))
+		plane.listed.Add(int64(len(page.Kvs)))
+		if !page.More {
+			return
+		}
+		if next = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"; revision == 0 {
+			revision = page.Header.Revision
+		}
+	}
+}
+
+func (plane *controlPlane) compact(revision int64) {
+	patiently(plane, func(store pb.KVClient) (*pb.CompactionResponse, error) {
+		response, err := store.Compact(forever, &pb.CompactionRequest{Revision: revision, Physical: true})
+		if err != nil && strings.Contains(err.Error(), "compacted") {
+			// An attempt that timed out has succeeded.
+			err = nil
+		}
+		return response, err
+	})
+}
+
+func (plane *controlPlane) begin(phase string, amount int, revision int64) {
+	switch phase {
+	case "create":
+		all := slices.Concat(plane.nodes, plane.leases, plane.pods)
+		plane.flood(len(all), func(number int) *object { return all[number] })
+	case "leases", "pods":
+		all := map[string][]*object{"leases": plane.leases, "pods": plane.pods}[phase]
+		plane.flood(amount, func(int) *object { return all[rand.Intn(len(all))] })
+	case "day":
+		plane.day(amount)
+	case "list":
+		plane.day(amount)
+		plane.list()
+	case "compaction":
+		plane.day(amount)
+		plane.compact(revision)
+	default:
+		log.Fatalf("there is no phase %s", phase)
+	}
+}
+
+// finish waits for all responses and events of a phase, and returns its figures.
+func (plane *controlPlane) finish() map[string]any {
+	plane.running.Wait()
+	for hasTime := lasting(300_000); plane.watched.Load() < plane.sent.Load() && hasTime(); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	expect(int(plane.watched.Load()), int(plane.sent.Swap(0)), "watch events")
+	times := plane.times
+	plane.times = nil
+	slices.Sort(times)
+	return map[string]any{"writes": len(times), "latency": 1000 * times[len(times)*99/100].Seconds(), "payload": float64(plane.payload.Swap(0)) / 1e6,
+		"gets": plane.gets.Swap(0), "listed": plane.listed.Swap(0), "watched": plane.watched.Swap(0), "retries": plane.retries.Swap(0)}
+}
+
+func apiServers(nodes, speed int) {
+	// The clients share the processors with the servers, and nearly all their work is garbage.
+	debug.SetGCPercent(400)
+	plane := &controlPlane{speed: float64(speed), noise: make([]byte, 3*nodeBytes), nodes: objects("minions/node-%05d", 0, nodes, nodeBytes),
+		leases: objects("leases/kube-node-lease/node-%05d", 0, nodes, leaseBytes), pods: objects("pods/default/web-%08d", 0, 30*nodes, podBytes)}
+	rand.Read(plane.noise)
+	resources := []string{"leases", "minions", "pods"}
+	for len(resources) < 63 {
+		resources = append(resources, fmt.Sprint("quiet-", len(resources)))
+	}
+	for _, address := range strings.Split(os.Args[1], ",") {
+		client := connect(address)
+		plane.clients, plane.stores = append(plane.clients, client), append(plane.stores, etcd.RetryKVClient(client))
+		for _, resource := range resources {
+			plane.watch(client, resource)
+		}
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		phase, amount, revision := "", 0, int64(0)
+		fmt.Sscan(lines.Text(), &phase, &amount, &revision)
+		plane.begin(phase, amount, revision)
+		must(0, json.NewEncoder(os.Stdout).Encode(plane.finish()))
+	}
+}
