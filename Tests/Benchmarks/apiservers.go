@@ -88,7 +88,7 @@ func (plane *controlPlane) watch(client *etcd.Client, resource string) {
 	}()
 }
 
-// write puts a new value, or deletes the object, if nobody else has changed it. The caller has locked the object.
+// write puts a new value, or deletes the object, if it still has the known revision. The caller has locked the object.
 func (plane *controlPlane) write(it *object, isDelete bool, due time.Time) {
 	operation := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: it.key}}}
 	if !isDelete {

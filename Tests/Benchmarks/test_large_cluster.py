@@ -11,7 +11,7 @@ def test_all_phases_make_their_requests_and_pods_leave_little_padding():
     """The clients also check that each of them gets every event, with the previous value."""
     results = dict(phases("ours", nodes=20, seconds=30, speed=30))
     counts = {phase: (figures["writes"], figures["watched"] // 3, figures["gets"], figures["listed"]) for phase, figures in results.items()}
-    # A day of 30 s has 60 updates of leases, 2 of nodes, 36 writes of pods, and 30 events, which nobody watches.
+    # A day of 30 s has 60 updates of leases, 2 of nodes, 36 writes of pods, and 30 events, which no client watches.
     # The list may see new pods.
     assert counts["list"][3] >= 600
     assert counts == {"create": (640, 640, 0, 0), "day": (128, 98, 12, 0), "list": (64, 49, 6, counts["list"][3]),
