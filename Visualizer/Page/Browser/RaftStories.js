@@ -92,7 +92,7 @@ const farBehind = [
   { until: both(stores("n3", "a=1 b=2 c=3 d=4"), quiet), claim: both(snapshot("n3", 8), logLength("n3", 0), stores("all", "a=1 b=2 c=3 d=4")),
     say: "n3 replaces its data and its log with it. It has all four keys, although it has never seen the entries for three of them." },
   { enter: ["put a 5"], until: both(printed("OK"), logs("all", "a=5", "committed"), quiet),
-    say: "From here on, entries are enough again. A database can have gigabytes, so a server keeps 5,000 old entries for followers that lag only a little." },
+    say: "From here on, entries are enough again. A database can have gigabytes, so a server keeps up to 5,000 old entries for followers that lag only a little." },
 ];
 
 export const raftStories = [
