@@ -131,6 +131,13 @@ struct SalvageTests {
         _ = try run(trial, of: history, named: "\(trial)")
     }
 
+    @Test("a leaf that has taken the place of an old tree does not pass for the whole store", .needsOptimizer)
+    func reusedRoot() throws {
+        let history = try KnownHistory(seed: 597, size: 3)
+        let trial = Trial(of: history, seed: 597_016)
+        _ = try run(trial, of: history, named: "\(trial)")
+    }
+
     @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
     func hiddenDoubts() throws {
         let history = try KnownHistory(seed: 1, size: 1)

@@ -63,6 +63,10 @@ extension StoreImage {
     mutating func checkExtent(against others: some Collection<Row>, isNewestRoot: Bool) {
         let first = rows.first?.revision ?? .end
         let last = rows.last?.revision ?? .end
+        // The first page below an old root may be any leaf by now. A whole tree rarely ends before its compaction.
+        if !isNewestRoot, last.main.rawValue < compacted, gaps.last?.upperBound != .end {
+            return add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
+        }
         func isOutside(_ row: Row) -> Bool {
             row.isPut && row.main <= compacted && (row.revision < first || row.revision > last)
                 && gap(at: row.revision) == nil
