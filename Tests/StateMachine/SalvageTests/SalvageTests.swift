@@ -138,6 +138,13 @@ struct SalvageTests {
         _ = try run(trial, of: history, named: "\(trial)")
     }
 
+    @Test("a value from a free page is called damaged if one of its pages is zeros", .needsOptimizer)
+    func damagedStray() throws {
+        let history = try KnownHistory(seed: 601, size: 1)
+        let trial = Trial(of: history, seed: 601_023)
+        _ = try run(trial, of: history, named: "\(trial)")
+    }
+
     @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
     func hiddenDoubts() throws {
         let history = try KnownHistory(seed: 1, size: 1)

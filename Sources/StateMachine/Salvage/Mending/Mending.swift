@@ -112,7 +112,7 @@ extension Salvage {
             let all = database.strays + database.images.map(\.rows)
             later.add(rows: all.flatMap { $0.reversed().prefix { $0.main > revision } })
         }
-        for row in later.rows { image.doubts.add(.stray, row.key) }
+        for row in later.rows { image.doubts.add(row.isSuspect ? .damaged : .stray, row.key) }
         // A saved snapshot has free pages from after its revision, which a restored cluster does not continue.
         guard image.doubts.renumberedAfter == nil, !log.mayBeRestored else { return }
         let end = later.missingRevisions().first?.lowerBound ?? .end
