@@ -10,6 +10,8 @@
 // A start uses the newest record whose snapshot file exists, and reads only the log after it. If step 3 came before
 // step 1, a crash could leave a database that lacks some entries before S, and the member could not start.
 //
+// A large log loses entries from memory even before the next snapshot (`compactLog`). They stay on the disk.
+//
 // A FOLLOWER THAT LAGS FAR needs entries that are deleted. It gets the whole database file, together with a snapshot of
 // the same index. Both must match exactly, so if a later batch is durable by then, the snapshot waits for another
 // batch.

@@ -7,6 +7,7 @@
 //     a deletion has no put before it                        the put is missing, or the deletion is for another key
 //     a key has version 5, but no earlier row                a page before the compaction is missing
 //     free pages have many keys outside of the tree's range  the "root" is only a branch or a leaf of the real tree
+//     an old root's tree ends before its compaction          probably the same, because its first page was reused
 //
 // A stale page that shows none of this, and whose rows are older than the log, cannot be found. Its keys are among
 // those that the findings call unverified.

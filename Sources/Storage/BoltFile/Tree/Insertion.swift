@@ -8,6 +8,8 @@
 //               |                   ==>             |   |
 //     leaf    [ a c e g i k ] + h         leaf    [ a c e ]  [ g h i k ]
 //
+// The last leaf grows by more pages instead, if large values need fewer pages that way (`savesPage`).
+//
 // PARENT FIRST, THEN RETRY. Splitting a leaf needs space in its parent for one or two more elements. If there is
 // not enough, the leaf is not split yet. Instead, one step makes space in the parent or above it, the path is
 // discarded, and the insertion starts again from the root. The tree is valid after each round, and each round makes
