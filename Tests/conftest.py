@@ -73,9 +73,21 @@ def leftovers():
     found = {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            if f"STARTED_BY_PYTEST={os.getpid()}".encode() in (process / "environ").read_bytes().split(b"\0"):
-                found[int(process.name)] = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
+            command, environment = command_and_environment(process)
+            if f"STARTED_BY_PYTEST={os.getpid()}".encode() in environment.split(b"\0"):
+                found[int(process.name)] = command.replace(b"\0", b" ").decode(errors="replace")
     return found
+
+
+def command_and_environment(process):
+    """Looks several times, because both are empty for a moment while a process replaces its program. Zombies and kernel threads have no program."""
+    for _ in range(100):
+        command, environment = (process / "cmdline").read_bytes(), (process / "environ").read_bytes()
+        if environment or not (process / "exe").exists():
+            break
+        if not command:
+            time.sleep(0.005)
+    return command, environment
 
 
 def move_to_own_network(item):

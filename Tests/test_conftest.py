@@ -31,6 +31,22 @@ def test_a_leftover_process_is_an_error_and_is_killed():
     assert not subprocess.run(["cat", f"/proc/{number}/cmdline"], capture_output=True).stdout
 
 
+def test_a_process_is_found_while_it_replaces_its_program():
+    done = second_pytest("""
+        import subprocess
+
+        from conftest import leftovers
+
+        def test_looks_often():
+            again = 'exec sh -c "$0" "$0"'
+            with subprocess.Popen(["sh", "-c", again, again]) as process:
+                found = sum(process.pid in leftovers() for _ in range(100))
+                process.kill()
+            assert found == 100
+    """)
+    assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
+
+
 def test_own_network_is_another_network_and_reports_a_failure_inside_it():
     outside = os.readlink("/proc/self/ns/net")
     done = second_pytest(f"""
