@@ -2,6 +2,7 @@
 
 test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator.
 """
+import os
 import re
 import shutil
 import struct
@@ -11,6 +12,7 @@ from pathlib import Path
 import grpc
 import pytest
 
+from harness import boltfile
 from harness.api import pb
 from harness.members import PATIENCE
 from harness.salvage import DOUBTS, PAGE, WRITERS, Salvaged, ask, backup, database_of, etcdutl, flip, keys_of, logs_of, overwrite, pages_with
@@ -49,6 +51,8 @@ def runs_with(salvaged, truth, kind="ours"):
 
 
 # ---- The reports of etcd's users, by their kind of damage
+#
+# Few reports show the damage itself, so each test makes one that leads to the same error. etcd 9214 has the damage, but no error.
 
 def lose_writes_to_the_database(directory, old):
     database_of(directory).write_bytes(old)
@@ -70,15 +74,45 @@ def zero_both_meta_pages(directory, _):
     overwrite(database_of(directory), 0, bytes(2 * PAGE))
 
 
-def break_the_list_of_free_pages(directory, _):
+def zero_the_database(directory, _):
+    overwrite(database_of(directory), 0, bytes(database_of(directory).stat().st_size))
+
+
+def cut_the_database(directory, _):
+    os.truncate(database_of(directory), 4 * PAGE)
+
+
+def root_of_the_keys(directory):
+    """The offset of this branch, and that of its number in the list of buckets."""
+    data = database_of(directory).read_bytes()
+    place = data.index(b"key", boltfile.newest_meta(data)[1] * PAGE) + 3
+    return struct.unpack_from("<Q", data, place)[0] * PAGE, place
+
+
+def make_a_cycle_of_pages(directory, _):
+    branch, _ = root_of_the_keys(directory)
+    overwrite(database_of(directory), branch + 40, struct.pack("<Q", branch // PAGE))
+
+
+def zero_the_start_of_a_row(directory, _):
+    for found in re.finditer(b"\n\6key020", database_of(directory).read_bytes()):
+        overwrite(database_of(directory), found.start(), bytes(64))
+
+
+def store_a_list_of_free_pages(directory, page, page_count):
     """etcd stores such a list if it is older than 3.3, or if a tool has opened the file."""
     for start in 0, PAGE:
         meta = bytearray(database_of(directory).read_bytes()[start + 16:start + 72])
-        meta[32:40] = meta[16:24]
+        meta[32:48] = struct.pack("<QQ", page, page_count)
         checksum = 0xCBF29CE484222325
         for byte in meta:
             checksum = (checksum ^ byte) * 0x100000001B3 % 2 ** 64
         overwrite(database_of(directory), start + 16, bytes(meta) + struct.pack("<Q", checksum))
+
+
+def break_the_list_of_free_pages(directory, _):
+    _, root, end = boltfile.newest_meta(database_of(directory).read_bytes())
+    store_a_list_of_free_pages(directory, root, end)
 
 
 def flip_a_bit_in_the_log(directory, _):
@@ -91,11 +125,15 @@ def lose_the_log(directory, _):
 
 
 REPORTS = {
-    "etcd 11949, first member; etcd 12492; Kubernetes 88574": (lose_writes_to_the_database, "failed to find database snapshot file"),
+    "etcd 11949, first member; etcd 12237 and 12492; Kubernetes 88574": (lose_writes_to_the_database, "failed to find database snapshot file"),
     "etcd 11949, other members; bbolt 335": (refer_to_a_page_twice, "freepages: failed to get all reachable pages"),
     "etcd 18096": (zero_a_leaf, "self identifies as 0|failed to get all reachable pages|invalid page type"),
     "etcd 11220": (flip_a_bit_in_the_log, "crc mismatch"),
-    "both meta pages": (zero_both_meta_pages, "invalid database"),
+    "etcd 15834": (zero_both_meta_pages, "invalid database"),
+    "etcd 9214": (zero_the_database, "invalid database"),
+    "etcd 13406": (cut_the_database, "SIGBUS"),
+    "bbolt 701": (make_a_cycle_of_pages, "multiple references"),
+    "etcd 13067": (zero_the_start_of_a_row, "KeyValue: illegal tag 0|invalid wire-format data"),
     "the list of free pages": (break_the_list_of_free_pages, "invalid freelist page"),
 }
 
@@ -118,15 +156,60 @@ def copy_of(directory):
     return copy
 
 
+def refuses(kind, directory, error):
+    broken = Server(kind, directory).spawn()
+    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
+
+
 @pytest.mark.parametrize("report", REPORTS)
 def test_what_etcd_refuses_comes_back(written, report):
     kind, directory, truth, old = written
     damage, error = REPORTS[report]
     directory = copy_of(directory)
     damage(directory, old)
-    broken = Server(kind, directory).spawn()
-    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
+    refuses(kind, directory, error)
     runs_with(Salvaged(directory), truth, kind)
+
+
+def test_a_log_without_its_first_file_needs_no_snapshot():
+    """etcd 19601. Without a snapshot, etcd looks for the first file of the log, which it deletes as the log grows."""
+    server = filled("real", 3, ["--snapshot-count=15"])
+    while len(logs_of(server.directory)) == 1:
+        ask(server, "Txn", failure=[{"request_put": {"key": b"never", "value": bytes(1_400_000)}}])
+    ask(server, "Put", key=b"last", value=b"1")
+    truth = keys_of(server)
+    server.stop()
+    for path in logs_of(server.directory)[0], *Path(server.directory).glob("member/snap/*.snap"):
+        path.unlink()
+    refuses("real", server.directory, "(?s)Recovering WAL from scratch.*failed to open WAL.*wal: file not found")
+    runs_with(Salvaged(server.directory), truth, "real")
+
+
+def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
+    """bbolt 1033. There is no error: etcd serves the few keys that its tree still reaches, and reuses the pages of the others."""
+    kind, directory, truth, _ = written
+    directory = copy_of(directory)
+    data, (branch, place) = database_of(directory).read_bytes(), root_of_the_keys(directory)
+    last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
+    overwrite(database_of(directory), place, data[last_child + 8:last_child + 16])
+    server = Server(kind, directory).start()
+    ask(server, "Put", key=b"new", value=b"1")
+    left = keys_of(server)
+    server.stop()
+    assert len(left) < len(truth) / 2
+    runs_with(Salvaged(directory), truth | left, kind)
+
+
+def test_a_free_page_after_the_end_of_the_file_loses_nothing():
+    """etcd 10466. The error comes with the first write, so etcd 3.4, which writes nothing at its start, would run."""
+    server = filled("real", 3)
+    truth = keys_of(server)
+    server.stop()
+    _, _, end = boltfile.newest_meta(database_of(server.directory).read_bytes())
+    overwrite(database_of(server.directory), end * PAGE, struct.pack("<QHHIQ", end, 0x10, 1, 0, end + 1).ljust(PAGE, b"\0"))
+    store_a_list_of_free_pages(server.directory, end, end + 1)
+    refuses("real", server.directory, "above high water mark")
+    runs_with(Salvaged(server.directory), truth, "real")
 
 
 # ---- What comes back, and what the report says
