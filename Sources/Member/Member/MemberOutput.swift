@@ -4,12 +4,12 @@
 // shell executes the effects one after the other and then empties the output, which keeps its memory: a turn with only
 // frequent effects allocates nothing here.
 //
-//     effects   persist 0 | send 0 | reply #7,  0..<28 | pages 0 | watch 3, 28..<91
-//                  |          |         |                   |         |
-//     raft.writes [0]         |      bytes [ response to #7 | response of watch 3 | ]
-//     raft.messages          [0]                           batches [0]
+//     effects   persist 0 | send 0 | reply #7, 0..<28 | reply #9, 28..<91 | pages 0
+//                  |          |         |                  |                   |
+//     raft.writes [0]         |      bytes [ response to #7 | response to #9 ]  |
+//     raft.messages          [0]                                      batches [0]
 //
-// RESPONSES ARE ENCODED into one buffer, from which the shell sends them in the same turn.
+// RESPONSES TO CALLS ARE ENCODED into one buffer, from which the shell sends them in the same turn.
 //
 // HELD-BACK MESSAGES do not appear here. If a message must wait for a log write (Raft/Durability.swift), the member
 // keeps it until the write is durable. The shell may send every message that it sees.
@@ -73,10 +73,8 @@ extension Member {
             case malformedWatch(WatchStreamID, Int)
             /// End a watch stream with this error.
             case rejectWatch(WatchStreamID, APIError)
-            /// Send this part of `bytes`, which is one whole message, on a watch stream.
-            case watch(WatchStreamID, from: Int, count: Int)
-            /// Send one message on a watch stream, whose parts are in `longEvents[_]`.
-            case watchLong(WatchStreamID, Int)
+            /// Send `watchMessages[_]` on a watch stream.
+            case watch(WatchStreamID, Int)
             /// Write `snapshots[_]` to a file, then its record to the log. Sync both and call `snapshotStored`.
             case saveSnapshot(Int)
             /// Log files that contain only entries up to this index may be deleted: a durable snapshot replaces them.
@@ -156,10 +154,9 @@ extension Member {
         /// Contains the log writes and the messages for peers.
         package var raft = Raft.Output()
         package internal(set) var batches: [PageBatch] = []
-        /// Encoded responses and watch events.
+        /// Encoded responses to calls.
         package internal(set) var bytes = ByteBuffer(capacity: 4096)
-        /// Messages of more than 1 MiB for watchers. They are not copied into `bytes`.
-        package internal(set) var longEvents: [ReplyParts] = []
+        package internal(set) var watchMessages: [WatchReply.Message] = []
         /// Snapshots to save, and received ones to restore from.
         package internal(set) var snapshots: [Snapshot] = []
         /// Pinned versions of the database, for `pinned`.
@@ -191,7 +188,7 @@ extension Member {
             (seen, job, hasCompacted) = (0, nil, false)
             bytes.removeAll()
             bytes.shrink(to: Self.keptBytes)
-            if !longEvents.isEmpty { longEvents.removeAll() }
+            if !watchMessages.isEmpty { watchMessages.removeAll(keepingCapacity: true) }
             if !batches.isEmpty { batches.removeAll(keepingCapacity: true) }
             if !snapshots.isEmpty { snapshots.removeAll() }
             if !versions.isEmpty { versions.removeAll() }

@@ -85,15 +85,7 @@ extension EtcdServer: TurnParticipant {
             longReplies.receive(inFlight.bytes.view[from..<(from + count)], of: id, isLast: isLast)
         case .persist(let position): disks.logWrites.add(inFlight.raft.writes[position])
         case .reject(let id, let error): fail(id, status(of: error))
-        case .watch(let stream, let from, let count):
-            let message = inFlight.bytes.view[from..<(from + count)]
-            metrics.watchResponses.count(message)
-            handlers.watches[stream.rawValue]?.send(message)
-            oldAPI?.receive(.whole(ByteSlice(copying: message)), on: stream)
-        case .watchLong(let stream, let position):
-            metrics.watchResponses.countLong()
-            handlers.watches[stream.rawValue]?.send(inFlight.longEvents[position])
-            oldAPI?.receive(.parts(Handover(inFlight.longEvents[position])), on: stream)
+        case .watch(let stream, let position): send(inFlight.watchMessages[position], on: stream)
         case .pages(let position): disks.pageThread.submit(.commit(inFlight.batches[position]))
         case .send(let position):
             let name = peers.send(inFlight.raft.messages[position])
@@ -161,8 +153,20 @@ extension EtcdServer: TurnParticipant {
             peerMessages.forwardLease(id, isRenewal, ByteSlice(copying: inFlight.bytes.view[from..<(from + count)]))
         case .warn(let position): log.warn(inFlight.warnings[position])
         case .removed: shutdown.exitAfterRemoval()
-        case .reply, .streamMessage, .measured, .piece, .persist, .reject, .watch, .watchLong, .pages, .send:
-            break
+        case .reply, .streamMessage, .measured, .piece, .persist, .reject, .watch, .pages, .send: break
+        }
+    }
+
+    private func send(_ message: WatchReply.Message, on stream: WatchStreamID) {
+        switch message {
+        case .short(let bytes):
+            metrics.watchResponses.count(bytes.view)
+            handlers.watches[stream.rawValue]?.send(bytes)
+            oldAPI?.receive(.whole(bytes), on: stream)
+        case .long(let parts):
+            metrics.watchResponses.countLong()
+            handlers.watches[stream.rawValue]?.send(parts)
+            oldAPI?.receive(.parts(Handover(parts)), on: stream)
         }
     }
 

@@ -17,6 +17,7 @@ import RaftMessages
 import Simulation
 import StateMachine
 import Trace
+import Watch
 
 /// A message in flight.
 struct Envelope {
@@ -132,8 +133,7 @@ final class BareMember {
             case .sendSnapshot(let position): offers.append(shell.output.offers[position])
             case .reply(let request, let from, let count):
                 client.receive(shell.output.bytes.view[from..<(from + count)], for: request)
-            case .watch(_, let from, let count):
-                client.receiveEvents(shell.output.bytes.view[from..<(from + count)], of: id)
+            case .watch(_, let position): client.receiveEvents(shell.output.watchMessages[position].takeWhole(), of: id)
             case .removed: wasRemoved = true
             // An error promises nothing, and the other effects are for operators.
             default: break

@@ -147,7 +147,7 @@ final class TrustingClient {
         }
     }
 
-    func receiveEvents(_ bytes: ByteView, of member: MemberID) {
+    func receiveEvents(_ bytes: ByteSlice, of member: MemberID) {
         guard let response = try? WatchResponse(decoding: bytes) else { return }
         var current = watch ?? (revision: response.header?.revision ?? .zero, since: step)
         for pair in response.events.compactMap(\.kv) {

@@ -307,12 +307,8 @@ package final class Cluster {
             withExtendedLifetime(whole) { receive(whole.view, for: id.number) }
         case .reject(let id, let error): reject(id.number, "\(error.text)")
         case .malformed(let id, _), .unimplemented(let id): reject(id.number, "the request cannot be served")
-        case .watch(let stream, let from, let count):
-            receive(output.bytes.view[from..<(from + count)], on: stream, of: member)
-        case .watchLong(let stream, let position):
-            var whole = ByteBuffer()
-            output.longEvents[position].takeAll(into: &whole)
-            receive(whole.view, on: stream, of: member)
+        case .watch(let stream, let position):
+            receive(output.watchMessages[position].takeWhole(), on: stream, of: member)
         case .saveSnapshot(let position):
             counts[.snapshots] += 1
             member.writes.saveSnapshot(output.snapshots[position])

@@ -54,6 +54,17 @@ package struct WatchReply {
     package enum Message {
         case short(ByteSlice)
         case long(ReplyParts)
+
+        /// The message in one piece. A long one is empty afterwards.
+        package func takeWhole() -> ByteSlice {
+            switch self {
+            case .short(let message): return message
+            case .long(let parts):
+                var whole = ByteBuffer()
+                parts.takeAll(into: &whole)
+                return whole.slice()
+            }
+        }
     }
 
     package let stream: WatchStreamID

@@ -410,7 +410,7 @@ private final class Searched {
             case .pages(let place):
                 shell.disks.write(shell.output.batches[place])
                 pages.append(shell.output.batches[place].transaction)
-            case .watch(let stream, _, _), .watchLong(let stream, _): shell.member.watchDrained(stream)
+            case .watch(let stream, _): shell.member.watchDrained(stream)
             case .reply, .piece(_, _, _, isLast: true), .reject, .malformed: isWaiting = false
             case .streamMessage(let id, _, _), .measured(let id, _, _), .piece(let id, _, _, _):
                 shell.member.continueStream(id)

@@ -149,12 +149,7 @@ final class TestShell {
         case .malformedWatch(let stream, let place):
             collected.append("watch \(stream.rawValue) malformed: \(output.wireErrors[place])")
         case .rejectWatch(let stream, let error): collected.append("watch \(stream.rawValue) rejected: \(error.text)")
-        case .watch(let stream, let from, let count):
-            collected.append(words(stream, output.bytes.view[from..<from + count]))
-        case .watchLong(let stream, let place):
-            var whole = ByteBuffer()
-            output.longEvents[place].takeAll(into: &whole)
-            collected.append(words(stream, whole.view))
+        case .watch(let stream, let place): collected.append(words(stream, output.watchMessages[place].takeWhole()))
         case .releaseLog(let index): collected.append("release log up to \(index)")
         case .pinned(let id, let place): pinned.append((id, output.versions[place]))
         case .sendSnapshot(let place): offers.append(output.offers[place])
@@ -394,7 +389,7 @@ final class TestShell {
         return "[\(kvs)] at \(range.header?.revision ?? 0)"
     }
 
-    private func words(_ stream: WatchStreamID, _ bytes: ByteView) -> String {
+    private func words(_ stream: WatchStreamID, _ bytes: ByteSlice) -> String {
         guard let response = try? WatchResponse(decoding: bytes) else { return "watch cannot be decoded" }
         var words = "watch \(stream.rawValue)/\(response.watchID)"
         if response.created { words += " created" }

@@ -223,14 +223,8 @@ final class WatchRig {
     }
 
     private func bytes(of reply: WatchReply) -> ByteSlice {
-        switch reply.message {
-        case .short(let message): return message
-        case .long(let parts):
-            longReplies += 1
-            var message = ByteBuffer()
-            parts.takeAll(into: &message)
-            return message.slice()
-        }
+        if case .long = reply.message { longReplies += 1 }
+        return reply.message.takeWhole()
     }
 }
 

@@ -178,15 +178,11 @@ struct Watchers: ~Copyable {
     private mutating func sendReplies(_ budget: Budget, _ shared: inout SharedState, into output: inout Output) {
         var budget = budget
         while !budget.isSpent, let reply = hub.replies.popFirst() {
+            output.effects.append(.watch(reply.stream, output.watchMessages.count))
+            output.watchMessages.append(reply.message)
             switch reply.message {
-            case .short(let message):
-                output.effects.append(.watch(reply.stream, from: output.bytes.count, count: message.count))
-                output.bytes.append(message)
-                budget.spend(Store.costOfChange, bytes: message.count)
-            case .long(let parts):
-                output.effects.append(.watchLong(reply.stream, output.longEvents.count))
-                output.longEvents.append(parts)
-                budget.spend(shared.options.work.slice)
+            case .short(let message): budget.spend(Store.costOfChange, bytes: message.count)
+            case .long: budget.spend(shared.options.work.slice)
             }
         }
         shared.turn.count(budget)

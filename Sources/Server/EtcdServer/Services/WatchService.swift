@@ -90,10 +90,10 @@ final class WatchCall: GRPCCallHandler {
         server.member.closeWatch(stream)
     }
 
-    func send(_ message: ByteView) {
+    func send(_ message: ByteSlice) {
         undrainedBytes += message.count
         guard !waiting.isEmpty else { return call.send { $0.append(message) } }
-        waiting.append(.short(ByteSlice(copying: message)))
+        waiting.append(.short(message))
         waitingBytes += message.count
     }
 

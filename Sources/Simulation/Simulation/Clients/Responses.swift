@@ -99,8 +99,8 @@ extension Cluster {
         }
     }
 
-    func receive(_ bytes: ByteView, on stream: WatchStreamID, of member: SimulatedMember) {
-        if let visitor = visitors.watches[stream] { return visitor(ByteSlice(copying: bytes)) }
+    func receive(_ bytes: ByteSlice, on stream: WatchStreamID, of member: SimulatedMember) {
+        if let visitor = visitors.watches[stream] { return visitor(bytes) }
         guard let watcher = watchers.first(where: { $0.stream == stream }) else { return }
         if settings.flaws.contains(.losesWatchMessage), random.happens(perMille: 20) { return }
         do {
