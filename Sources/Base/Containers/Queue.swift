@@ -14,16 +14,17 @@
 /// A list that grows at its end and shrinks at its beginning.
 public struct Queue<Element> {
     /// Removed elements are nil, so that nothing they refer to stays in memory.
-    private var elements: [Element?] = []
-    private var head = 0
+    @usableFromInline var elements: [Element?] = []
+    @usableFromInline var head = 0
 
     public init() {}
 
-    public var isEmpty: Bool { head == elements.count }
-    public var count: Int { elements.count - head }
+    @inlinable public var isEmpty: Bool { head == elements.count }
+    @inlinable public var count: Int { elements.count - head }
 
-    public mutating func append(_ element: Element) { elements.append(element) }
+    @inlinable public mutating func append(_ element: Element) { elements.append(element) }
 
+    @inlinable
     public mutating func popFirst() -> Element? {
         guard head < elements.count, let first = elements[head].take() else { return nil }
         head += 1
@@ -40,19 +41,21 @@ public struct Queue<Element> {
 
 /// A queue whose owners take turns.
 public struct FairQueue<Owner: Hashable, Element> {
-    private var lists: [Owner: Queue<Element>] = [:]
+    @usableFromInline var lists: [Owner: Queue<Element>] = [:]
     /// The owners that have elements. The first one is served next.
-    private var owners = Queue<Owner>()
+    @usableFromInline var owners = Queue<Owner>()
 
     public init() {}
 
-    public var isEmpty: Bool { owners.isEmpty }
+    @inlinable public var isEmpty: Bool { owners.isEmpty }
 
+    @inlinable
     public mutating func append(_ element: Element, of owner: Owner) {
         if lists[owner] == nil { owners.append(owner) }
         lists[owner, default: Queue()].append(element)
     }
 
+    @inlinable
     public mutating func popFirst() -> (owner: Owner, element: Element)? {
         guard let owner = owners.popFirst(), let element = lists[owner]?.popFirst() else { return nil }
         if lists[owner]?.isEmpty ?? true { lists[owner] = nil } else { owners.append(owner) }
