@@ -1,12 +1,11 @@
 """test_salvage.py: `etcdutl salvage` and `--until-revision`, with the files of real servers.
 
-test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator.
+test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator. test_salvage_auth.py adds users.
 """
 import os
 import re
 import shutil
 import struct
-import subprocess
 from pathlib import Path
 
 import grpc
@@ -15,7 +14,23 @@ import pytest
 from harness import boltfile
 from harness.api import pb
 from harness.members import PATIENCE
-from harness.salvage import DOUBTS, PAGE, WRITERS, Salvaged, ask, backup, database_of, etcdutl, flip, keys_of, logs_of, overwrite, pages_with
+from harness.salvage import (
+    DOUBTS,
+    PAGE,
+    WRITERS,
+    Salvaged,
+    ask,
+    backup,
+    copy_of,
+    database_of,
+    etcdutl,
+    flip,
+    keys_of,
+    logs_of,
+    overwrite,
+    pages_with,
+    restored,
+)
 from harness.servers import Server, work_directory
 
 pytestmark = pytest.mark.etcd
@@ -30,14 +45,6 @@ def filled(kind, count=40, flags=()):
     for number in range(count):
         ask(server, "Put", key=b"key%03d" % number, value=value(number))
     return server
-
-
-def restored(server):
-    """A new server with the keys of this one, which are therefore not in its log."""
-    directory = str(Path(work_directory(), "restored.etcd"))
-    assert etcdutl("snapshot", "restore", backup(server, "first.db"), "--data-dir", directory).returncode == 0
-    server.kill()
-    return Server("ours", directory).start()
 
 
 def runs_with(salvaged, truth, kind="ours"):
@@ -150,12 +157,6 @@ def written(request):
     return request.param, server.directory, truth, old
 
 
-def copy_of(directory):
-    copy = str(Path(work_directory(), "copy.etcd"))
-    subprocess.run(["cp", "-r", "--sparse=always", directory, copy], check=True)
-    return copy
-
-
 def refuses(kind, directory, error):
     broken = Server(kind, directory).spawn()
     assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
@@ -185,19 +186,40 @@ def test_a_log_without_its_first_file_needs_no_snapshot():
     runs_with(Salvaged(server.directory), truth, "real")
 
 
+def keep_only_the_last_leaf(directory):
+    data, (branch, place) = database_of(directory).read_bytes(), root_of_the_keys(directory)
+    last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
+    overwrite(database_of(directory), place, data[last_child + 8:last_child + 16])
+
+
 def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
     """bbolt 1033. There is no error: etcd serves the few keys that its tree still reaches, and reuses the pages of the others."""
     kind, directory, truth, _ = written
     directory = copy_of(directory)
-    data, (branch, place) = database_of(directory).read_bytes(), root_of_the_keys(directory)
-    last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
-    overwrite(database_of(directory), place, data[last_child + 8:last_child + 16])
+    keep_only_the_last_leaf(directory)
     server = Server(kind, directory).start()
     ask(server, "Put", key=b"new", value=b"1")
     left = keys_of(server)
     server.stop()
     assert len(left) < len(truth) / 2
     runs_with(Salvaged(directory), truth | left, kind)
+
+
+def test_keys_that_only_free_pages_have_come_back_if_the_operator_asks():
+    """bbolt 1033 without the log. After a compaction, the file looks as if the keys had been deleted."""
+    server = filled("real", 300)
+    truth = keys_of(server)
+    server.stop()
+    keep_only_the_last_leaf(server.directory)
+    ask(server.start(), "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
+    # The tree before the newest one must lack the keys, too.
+    for _ in range(3):
+        ask(server, "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
+    server.stop()
+    careful, bold = (Salvaged(database_of(server.directory), flags=flags) for flags in ([], ["--trust-free-pages"]))
+    assert len(careful.keys()) < 30 and "--trust-free-pages" in careful.report, careful
+    added = {key: pair for key, pair in bold.keys().items() if key not in careful.keys()}
+    assert len(added) > 100 and added.items() <= truth.items() and set(added) <= bold.doubted, bold
 
 
 def test_a_free_page_after_the_end_of_the_file_loses_nothing():
@@ -270,6 +292,17 @@ def test_a_restored_member_without_its_database_is_not_taken_for_an_empty_one():
     shutil.rmtree(database_of(server.directory).parent)
     salvaged = Salvaged(server.directory)
     assert salvaged.code == DOUBTS and "Lost: " in salvaged.report and set(salvaged.keys()) == {b"later"}, salvaged
+
+
+@pytest.mark.parametrize("damage", [keep_only_the_last_leaf, lambda directory: zero_both_meta_pages(directory, None)], ids=["tree", "meta"])
+def test_a_root_from_before_a_restore_does_not_hide_the_new_log(damage):
+    server = restored(filled("real", 60))
+    for number in range(4):
+        ask(server, "Put", key=b"new%d" % number, value=value(number))
+    server.stop()
+    damage(server.directory)
+    salvaged = Salvaged(server.directory)
+    assert b"new3" in salvaged.keys() and "No log reaches" not in salvaged.report, salvaged
 
 
 @pytest.mark.parametrize("kind", ["ours", pytest.param("old", marks=pytest.mark.releases)])

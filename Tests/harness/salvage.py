@@ -10,7 +10,7 @@ import pytest
 from harness import boltfile
 from harness.api import METHODS, pb
 from harness.members import PATIENCE
-from harness.servers import RELEASES, program, work_directory
+from harness.servers import RELEASES, Server, program, work_directory
 
 DOUBTS = 6
 PAGE = 4096
@@ -30,16 +30,31 @@ def keys_of(server, token=None):
     return {pair.key: pair for pair in ask(server, "Range", token, key=b"\0", range_end=b"\0").kvs}
 
 
-def backup(server, name="backup.db"):
+def backup(server, name="backup.db", token=None):
     path = Path(work_directory(), name)
     with server.direct_channel() as channel:
-        path.write_bytes(b"".join(pb.SnapshotResponse.FromString(part).blob for part in channel.unary_stream(METHODS["Snapshot"].path)(b"")))
+        parts = channel.unary_stream(METHODS["Snapshot"].path)(b"", metadata=[("token", token)] if token else None)
+        path.write_bytes(b"".join(pb.SnapshotResponse.FromString(part).blob for part in parts))
     return path
 
 
 def etcdutl(*words):
     return subprocess.run([program("etcdutl"), *map(str, words)], capture_output=True, text=True, errors="replace", timeout=10 * PATIENCE,
                           cwd=work_directory())
+
+
+def restored(server, flags=(), token=None):
+    """A new server with the keys of this one, which are therefore not in its log."""
+    directory = str(Path(work_directory(), "restored.etcd"))
+    assert etcdutl("snapshot", "restore", backup(server, "first.db", token), "--data-dir", directory).returncode == 0
+    server.kill()
+    return Server("ours", directory, flags).start()
+
+
+def copy_of(directory):
+    copy = str(Path(tempfile.mkdtemp(dir=work_directory()), "copy.etcd"))
+    subprocess.run(["cp", "-r", "--sparse=always", directory, copy], check=True)
+    return copy
 
 
 def fingerprints(*paths):
@@ -60,7 +75,7 @@ class Salvaged:
         assert fingerprints(*sources) == before, "a source has changed"
         assert self.report.startswith("Everything up to") == (self.code == 0) or "--history" in flags, self.report
 
-    def __str__(self):
+    def __repr__(self):
         return f"exit code {self.code}\n{self.report[:3000]}{self.errors}"
 
     @property
@@ -81,6 +96,10 @@ class Salvaged:
         content = boltfile.contents(Path(self.directory, "member/snap/db").read_bytes())
         pairs = [pb.KeyValue.FromString(value) for path, value in sorted(content.items()) if len(path) == 2 and path[0] == b"key"]
         return {pair.key: pair for pair in pairs if pair.key}
+
+    def accounts(self):
+        content = boltfile.contents(database_of(self.directory).read_bytes())
+        return {path: value for path, value in content.items() if path[0] in (b"auth", b"authUsers", b"authRoles", b"lease")}
 
 
 def database_of(directory):

@@ -26,6 +26,7 @@ extension Command {
         flags: restoreFlags + [
             Flag("dry-run", "only print what would come back"),
             Flag("list-all", "list all keys in the report, not only the first ones"),
+            Flag("trust-free-pages", "also take keys that were probably deleted, if the report offers that"),
             Flag("history", .text, "only print the changes of the keys with this prefix, to choose --until-revision"),
         ], formats: [.simple], example: "etcdutl salvage /var/lib/etcd backup.db --data-dir salvaged.etcd",
         details: """
@@ -45,7 +46,8 @@ extension Command {
         if writes { try restore.checkDirectories() }
         let files = try SalvageFiles(invocation.arguments, for: restore, isDryRun: !writes)
         defer { withExtendedLifetime(files) {} }
-        let salvaged = try files.salvage(until: restore.lastRevision)
+        let salvaged = try files.salvage(
+            until: restore.lastRevision, trustsFreePages: invocation.isOn("trust-free-pages"))
         var report = SalvageReport(salvaged.findings, files, listsAll: invocation.isOn("list-all"))
         if invocation.isGiven("history") {
             return Printout.write {
@@ -208,7 +210,9 @@ final class SalvageFiles {
     /// No database can be larger than this.
     private var roomBytes: Int { 8 * mappings.reduce(0) { $0 + $1.count } + 1 << 30 }
 
-    func salvage(until revision: Revision?) throws(CommandFailure) -> Salvaged {
+    func salvage(until revision: Revision?, trustsFreePages: Bool = false) throws(CommandFailure) -> Salvaged {
+        var sources = sources
+        for place in sources.indices { sources[place].trustsFreePages = trustsFreePages }
         var tools = Salvage.Tools { [unowned self] in
             try withTemporaryPath { try DatabaseFile.open($0, on: disk, reserving: roomBytes).get() }
         }

@@ -103,7 +103,8 @@ struct SalvageReport {
             lines.append("Users, roles and whether auth is on may be outdated. Check them before clients connect.")
         }
         if findings.hasDisabledAuth {
-            lines.append("AUTH IS OFF, because the user root is lost. Add it, and enable auth again.")
+            lines.append(
+                "AUTH IS OFF, although it was on. Make sure that the user root has the role root, and enable it.")
         }
         return lines
     }

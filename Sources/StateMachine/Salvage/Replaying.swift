@@ -13,6 +13,9 @@
 // Kubernetes makes each write in this way, so one lost entry would undo all later ones. We therefore leave out the
 // comparisons with revisions that we do not know, because a client expects its comparison to be true.
 //
+// A DISPUTED ENTRY is one that the replay rejects, although the cluster may have executed it. A replay stops there, as
+// at a hole, because a database may know the result. Only the last one, in step 3, goes on and doubts the entry's keys.
+//
 // READ NEXT  Doubts.swift
 
 internal import Auth
@@ -31,7 +34,7 @@ internal import Trace
 internal import WriteAheadLog
 
 extension Salvage {
-    /// Applies the entries after the image, up to the first hole or across all of them.
+    /// Applies the entries after the image, up to the first hole or disputed entry, or across all of them.
     func replay(_ start: StoreImage, crossingHoles: Bool = false, until limit: Int64? = nil) throws -> StoreImage {
         let first = start.position.index.next
         let slots = log.slots(from: first, to: crossingHoles ? log.lastIndex : log.run(at: first)?.upperBound ?? .zero)
@@ -45,7 +48,10 @@ extension Salvage {
         for (done, slot) in slots.enumerated() {
             guard replay.machine.store.revision.rawValue < limit ?? .max else { break }
             if done % 1024 == 0 { tools.progress("applying the log", done, slots.count) }
-            try replay.take(slot)
+            if let disputed = try replay.take(slot) {
+                guard crossingHoles else { break }
+                try replay.pass(disputed, in: slot)
+            }
             if replay.machine.backend.isWorthCommitting { try database.commit(&replay.machine.backend) }
         }
         try database.commit(&replay.machine.backend)
@@ -78,35 +84,81 @@ private struct Replay: ~Copyable {
 
     private var revision: Int64 { machine.store.revision.rawValue }
 
-    mutating func take(_ slot: LogSlot) throws {
+    /// Applies an entry. If it is disputed, returns its effects and stays before it.
+    mutating func take(_ slot: LogSlot) throws -> EntryEffects? {
         let (next, last) = (image.position.index.next, slot.trust == .intact ? slot.index.previous : slot.index)
         if next <= last { image.doubts.noteHole(next...last, at: revision) }
-        var entry = slot.entry
-        let kind = (try? Command(entry))?.kind ?? .unrecognized
+        let kind = (try? Command(slot.entry))?.kind ?? .unrecognized
         // A member that is alone is a majority.
         let isAlone = image[.members].count == 1 && !image.damagedBuckets.contains(.members)
         if !slot.isCommitted, !(isAlone && slot.term >= image.position.term), kind.changesData, slot.trust == .intact {
             image.doubts.noteUncommitted(slot.index, at: revision)
         }
+        if kind.changesData {
+            let error = image.doubts.isEmpty ? try apply(slot.entry) : try applyInDoubt(slot)
+            if let error, let effects = EntryEffects(slot.entry), try isDisputed(slot.entry, effects, error) {
+                return effects
+            }
+        } else if slot.trust == .intact {
+            readAboutCluster(slot.entry, slot.isCommitted)
+        }
+        move(to: slot)
+        return nil
+    }
+
+    /// Leaves a disputed entry rejected.
+    mutating func pass(_ effects: EntryEffects, in slot: LogSlot) throws {
+        _ = try spreadDoubts(effects, isUnchecked: true)
+        if effects.kind.changesUsers { image.doubts.hasLostUsers = true }
+        move(to: slot)
+    }
+
+    private mutating func move(to slot: LogSlot) {
         image.position = LogPosition(term: slot.trust == .intact ? slot.term : image.position.term, index: slot.index)
-        guard kind.changesData else { return slot.trust == .intact ? readAboutCluster(entry, slot.isCommitted) : () }
-        guard !image.doubts.isEmpty else { return _ = try apply(entry) }
-        guard let effects = EntryEffects(entry) else { return }
+    }
+
+    /// Like `apply`, for an image with doubts.
+    private mutating func applyInDoubt(_ slot: LogSlot) throws -> APIError? {
+        var entry = slot.entry
+        guard let effects = EntryEffects(entry) else { return nil }
         if slot.trust == .damaged {
             for write in effects.writes where write.keys.isOneKey { image.doubts.add(.lost, write.keys.key.view) }
-            return
+            return nil
         }
         let isDoubtful = try spreadDoubts(effects, isUnchecked: slot.trust != .intact)
-        if kind == .txn { leaveOutUnknownRevisions(in: &entry) }
-        if let error = try apply(entry) {
-            // A lost entry may have ended the alarm.
-            guard error == .noSpace || error == .corrupt, !image.doubts.losses.isEmpty else { return }
-            _ = try spreadDoubts(effects, isUnchecked: true)
-        } else if !isDoubtful, !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled {
+        if hasLackedUser(effects) { return nil }
+        if effects.kind == .txn { leaveOutUnknownRevisions(in: &entry) }
+        let error = try apply(entry)
+        if error == nil, !isDoubtful, !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled {
             for write in effects.writes where write.isInSuccess && write.keys.isOneKey {
                 image.doubts.noteOverwritten(write.keys.key, isDeleted: write.put == nil)
             }
         }
+        return error
+    }
+
+    private func isDisputed(_ entry: Entry, _ effects: EntryEffects, _ error: APIError) throws -> Bool {
+        // A lost entry may have ended the alarm.
+        if error == .noSpace || error == .corrupt { return !image.doubts.losses.isEmpty }
+        guard [.permissionDenied, .authOldRevision, .userEmpty].contains(error) else { return false }
+        // The permissions come from pages without a checksum, and no database shows what the entry has done.
+        if !image.isVerified, effects.index > salvage.lastInDatabase { return true }
+        // Older versions of etcd let a transaction write, even if its user may not read or use a lease (AuthRules.swift).
+        defer { withExtendedLifetime(entry) {} }
+        let caller = try Command(entry).caller
+        return effects.kind == .txn && effects.mayWrite
+            && effects.writes.allSatisfy {
+                machine.auth.rejection(of: caller, .write, $0.keys.key.view, $0.keys.end.view) == nil
+            }
+    }
+
+    /// Whether the cluster has rejected the entry because auth was on, which the image no longer knows.
+    private func hasLackedUser(_ effects: EntryEffects) -> Bool {
+        guard image.doubts.hasLostUsers, !effects.hasUser, let first = salvage.digest.firstWithAuth else {
+            return false
+        }
+        return (!effects.writes.isEmpty || effects.kind.changesUsers) && first < effects.index
+            && salvage.log.isWhole(from: first, to: effects.index)
     }
 
     /// Returns why the entry was rejected. The temporary database counts its own entries, as we skip some and add others.
@@ -143,7 +195,8 @@ private struct Replay: ~Copyable {
         if let lease = effects.revoked { revoked.insert(lease) }
         if image.doubts.hasLostLeases { try grantMissing(effects.leases) }
         let mayBeRejected =
-            (image.doubts.hasLostUsers && (effects.hasUser || machine.auth.isEnabled))
+            (image.doubts.hasLostUsers
+                && (effects.hasUser || machine.auth.isEnabled || salvage.digest.firstWithAuth != nil))
             || (image.doubts.hasLostLeases && !effects.leases.isEmpty)
         let mayDiffer =
             effects.isConditional

@@ -36,6 +36,8 @@ package struct SalvageSource {
     package var files: [(name: String, bytes: ByteView)] = []
     /// Whether this is a saved snapshot whose checksum is right.
     package var isVerified = false
+    /// Whether to take keys that only free pages have, although they were probably deleted.
+    package var trustsFreePages = false
 
     package init(_ name: String) { self.name = name }
 
@@ -73,6 +75,8 @@ package final class Salvage {
     let log: SalvagedLog
     let databases: [DatabasePieces]
     lazy var digest = LogDigest(log)
+    /// The last entry that any database contains.
+    lazy var lastInDatabase = databases.compactMap { $0.images.first?.position.index }.max() ?? .zero
     /// The owners of bytes that are in no source, and to which rows refer.
     var owners: [Any] = []
     /// The highest revision that any source shows. A client may have seen it.
@@ -84,7 +88,7 @@ package final class Salvage {
         for source in sources {
             var log = try MemberLog(source, tools)
             for file in source.files where !MemberLog.reads(file.name) {
-                let database = DatabasePieces(file.bytes, named: file.name, in: source, tools)
+                let database = DatabasePieces(file.bytes, named: file.name, in: source, beside: log, tools)
                 if let image = database.images.first { log.noteApplied(image.position) }
                 databases.append(database)
             }

@@ -16,6 +16,7 @@ internal import MVCC
 package import Membership
 internal import Protobuf
 internal import RaftMessages
+internal import WriteAheadLog
 
 package struct Findings {
     /// What is known about the writes after `revision`.
@@ -56,7 +57,7 @@ package struct Findings {
     package var hasUnverifiedAccounts = false
     /// The keys whose lease no longer existed, and was granted again.
     package var withRestoredLease: [Key] = []
-    /// Whether auth was turned off, because the user root is lost.
+    /// Whether auth is off although it was on, because this setting or the administrator is lost.
     package var hasDisabledAuth = false
     /// The backups for which nothing shows that the log after them is that of their own cluster.
     package var unmatched: [String] = []
@@ -90,7 +91,10 @@ package struct Salvaged {
         let rows = image.newestRows()
         (self.image, self.salvage, existing) = (image, salvage, rows.filter(\.isPut))
         salvage.restoreLeases(of: existing, in: &self.image)
-        if image.hasAuth, image[.authUsers]["root"] == nil {
+        if image.hasAuth
+            ? !image.user("root", has: "root")
+            : salvage.digest.showsAuth(at: image.position.index) && image.doubts.hasLostUsers
+        {
             self.image[.auth]["authEnabled"] = [0]
             findings.hasDisabledAuth = true
         }
@@ -233,7 +237,7 @@ extension Salvage {
 }
 
 extension StoreImage {
-    fileprivate func ttl(of lease: LeaseID) -> Int64? {
+    func ttl(of lease: LeaseID) -> Int64? {
         self[.lease][Self.key(of: lease)].flatMap { try? StoredLease(decoding: $0).ttl }
     }
 }

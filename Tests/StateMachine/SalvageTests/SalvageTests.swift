@@ -110,38 +110,34 @@ struct SalvageTests {
         let verdict = Judge(history: history, outcome: outcome, damages: trial.damages).verdict
         if case .wrong(let what) = verdict { Issue.record("\(name): \(what)") }
         if trial.cause == "database" || trial.damages.isEmpty, history.members.count == 1 {
-            #expect(verdict == .whole, "\(name)")
+            // A deletion does not repeat its revision, so with a flipped bit it can seem to be later than the log.
+            let seemsLater = trial.damages.contains(.databaseBit) && outcome.findings.firstDoubt == "stray"
+            #expect(
+                verdict == .whole || (verdict == .rightButInDoubt && seemsLater), "\(name): \(outcome.findings.damage)")
         }
         return verdict == .rightButInDoubt ? "\(verdict) (\(outcome.findings.firstDoubt))" : "\(verdict)"
     }
 
-    @Test("a borrowed row is in doubt if its key is written again only after the chosen revision", .needsOptimizer)
-    func borrowedRowAtLimit() throws {
-        let history = try KnownHistory(seed: 320, size: 1)
-        let trial = Trial(of: history, seed: 320_024)
-        _ = try run(trial, of: history, named: "\(trial)")
-    }
-
     @Test(
-        "a key is in doubt if it was deleted after the last anchor, and rows may be missing after that", .needsOptimizer
-    )
-    func createdAgainAfterLastRow() throws {
-        let history = try KnownHistory(seed: 13, size: 1)
-        let trial = Trial(of: history, seed: 13_000)
-        _ = try run(trial, of: history, named: "\(trial)")
-    }
-
-    @Test("a leaf that has taken the place of an old tree does not pass for the whole store", .needsOptimizer)
-    func reusedRoot() throws {
-        let history = try KnownHistory(seed: 597, size: 3)
-        let trial = Trial(of: history, seed: 597_016)
-        _ = try run(trial, of: history, named: "\(trial)")
-    }
-
-    @Test("a value from a free page is called damaged if one of its pages is zeros", .needsOptimizer)
-    func damagedStray() throws {
-        let history = try KnownHistory(seed: 601, size: 1)
-        let trial = Trial(of: history, seed: 601_023)
+        "the trials that longer campaigns have found", .needsOptimizer,
+        arguments: [
+            // A key was deleted after the last anchor, and rows may be missing after that.
+            13_000,
+            // The key of a borrowed row is written again only after the chosen revision.
+            320_024,
+            // A leaf has taken the place of an old tree, and must not pass for the whole store.
+            597_016,
+            // One page of a value on free pages is zeros.
+            601_023,
+            // An old root leads to a newer version of its last leaf.
+            1_235_015,
+            // The way back leads to a borrowed row of a key that was deleted and created again.
+            1_353_026,
+        ] as [UInt64])
+    func found(number: UInt64) throws {
+        let seed = number / 1000
+        let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
+        let trial = Trial(of: history, seed: number)
         _ = try run(trial, of: history, named: "\(trial)")
     }
 

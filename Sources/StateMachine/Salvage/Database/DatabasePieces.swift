@@ -28,7 +28,8 @@ struct DatabasePieces {
     private(set) var strays: [[Row]] = []
     private(set) var damage: [String] = []
 
-    init(_ file: ByteView, named name: String, in source: SalvageSource, _ tools: Salvage.Tools) {
+    init(_ file: ByteView, named name: String, in source: SalvageSource, beside log: MemberLog, _ tools: Salvage.Tools)
+    {
         let isVerified = source.isVerified
         (self.source, self.isVerified) = (source.name, isVerified)
         let pages = PageIndex(file, isVerified: isVerified) { tools.progress("reading \(name)", $0, $1) }
@@ -45,10 +46,12 @@ struct DatabasePieces {
         }
         let current = metas.first.flatMap(read)
         let index = current?.position.index ?? .zero
-        let newer = pages.newestRoots(after: index).filter { !metas.contains($0) }
+        // A restore begins a new log, and leaves roots with the higher indexes of the old one.
+        let last = log.mayBeRestored && !log.isTorn && !log.slots.isEmpty ? log.last.index : nil
+        let newer = pages.newestRoots(after: index, upTo: last).filter { !metas.contains($0) }
         let older = metas.dropFirst().filter { $0 != metas.first }
         let others = (newer + older).compactMap(read).filter { other in
-            // A restore begins a new log, and leaves roots with the higher indexes of the old one.
+            // Without the log, only the revision exposes such a root.
             guard let current, current.gaps.isEmpty, other.position.index > index else { return true }
             return other.revision > current.revision
         }
@@ -56,7 +59,13 @@ struct DatabasePieces {
         strays = pages.leaves.filter { !reached.contains($0) }.flatMap(pages.runsOfRows)
         let all = (strays + images.map(\.rows)).joined()
         for place in images.indices {
-            images[place].checkExtent(against: all, isNewestRoot: place == 0 && current != nil)
+            let count = images[place].checkExtent(
+                against: all, isNewestRoot: place == 0 && current != nil, trustsFreePages: source.trustsFreePages)
+            if count > 0 {
+                damage.append(
+                    "\(source.label(of: name)): only free pages have \(count) of the keys. "
+                        + "If they were not deleted, --trust-free-pages takes them")
+            }
         }
         images.sort { $0.position.index > $1.position.index }
         noteDamage(in: source.label(of: name), pages, current)
@@ -100,11 +109,13 @@ struct PageIndex {
         }
     }
 
-    /// The few roots with the highest entries after this one.
-    func newestRoots(after index: LogIndex) -> [UInt64] {
+    /// The few roots with the highest entries in this range.
+    func newestRoots(after index: LogIndex, upTo last: LogIndex?) -> [UInt64] {
         var found: [(root: UInt64, index: LogIndex)] = []
         for root in roots {
-            if let position = TreeWalk.position(of: root, in: self), position.index > index {
+            if let position = TreeWalk.position(of: root, in: self), position.index > index,
+                position.index <= last ?? position.index
+            {
                 found.append((root, position.index))
             }
         }

@@ -60,30 +60,32 @@ extension StoreImage {
         add(gaps: found)
     }
 
-    /// Checks that the tree is not merely a part of one. `others` are all other rows of the file.
-    mutating func checkExtent(against others: some Collection<Row>, isNewestRoot: Bool) {
+    /// Checks that the tree is not merely a part of one. `others` are all other rows of the file. Returns how many
+    /// of their keys it leaves out because they were probably deleted.
+    mutating func checkExtent(against others: some Collection<Row>, isNewestRoot: Bool, trustsFreePages: Bool) -> Int {
         let first = rows.first?.revision ?? .end
         let last = rows.last?.revision ?? .end
         // The first page below an old root may be any leaf by now. A whole tree rarely ends before its compaction.
         if !isNewestRoot, last.main.rawValue < compacted, gaps.last?.upperBound != .end {
-            return add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
+            add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
+            return 0
         }
         func isOutside(_ row: Row) -> Bool {
             row.isPut && row.main <= compacted && (row.revision < first || row.revision > last)
                 && gap(at: row.revision) == nil
         }
-        guard others.contains(where: isOutside) else { return }
+        guard others.contains(where: isOutside) else { return 0 }
         var all = StoreImage(source: source)
         all.add(rows: rows + others)
         let unexplained = all.newestRows().filter(isOutside)
-        guard 2 * unexplained.count > rows.count else { return }
-        if isNewestRoot {
-            // More probably, these keys were deleted.
+        guard 2 * unexplained.count > rows.count else { return 0 }
+        if isNewestRoot, !trustsFreePages {
             for row in unexplained { doubts.add(.outdated, row.key) }
             doubts.losses.append(Loss(after: 1, upTo: compacted))
-        } else {
-            let isEarly = rows.last.map { $0.main <= compacted } ?? false
-            add(gaps: [KeyRevision.start..<first] + (isEarly ? [last.successor..<KeyRevision.end] : []))
+            return unexplained.count
         }
+        let isEarly = rows.last.map { $0.main <= compacted } ?? false
+        add(gaps: [KeyRevision.start..<first] + (isEarly ? [last.successor..<KeyRevision.end] : []))
+        return 0
     }
 }

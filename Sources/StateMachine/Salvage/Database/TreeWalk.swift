@@ -228,7 +228,9 @@ extension BackendBucket {
         case .lease:
             return key.count == 8 && (try? StoredLease(decoding: value))?.id.rawValue == key.bigEndian(at: 0)
         case .alarm: return !key.isEmpty && (try? AlarmMember(decoding: key)) != nil
-        case .auth: return key == "authEnabled" ? value.count == 1 : key == "authRevision" && isNumber(bytes: 8)
+        case .auth:
+            return key == "authEnabled"
+                ? value.count == 1 && value[0] <= 1 : key == "authRevision" && isNumber(bytes: 8)
         case .authUsers: return !key.isEmpty && (try? AuthUser(decoding: value))?.name == ByteSlice(copying: key)
         case .authRoles: return !key.isEmpty && (try? AuthRole(decoding: value))?.name == ByteSlice(copying: key)
         case .key, .members, .membersRemoved, .cluster: return !key.isEmpty

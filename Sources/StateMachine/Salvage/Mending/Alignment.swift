@@ -21,6 +21,7 @@ internal import Identifiers
 internal import MVCC
 internal import Protobuf
 internal import RaftMessages
+internal import StateMachine
 internal import WriteAheadLog
 
 /// What one pass over the log finds.
@@ -34,8 +35,11 @@ struct LogDigest {
     /// Each grant and each revocation. The latter has no TTL.
     private(set) var leases: [LeaseID: [(index: LogIndex, ttl: Int64?)]] = [:]
     private(set) var ruleChanges: [LogIndex] = []
+    /// The first entry with a user after which the log never disables auth. Entries have users only while auth is on.
+    private(set) var firstWithAuth: LogIndex?
 
     init(_ log: SalvagedLog) {
+        var isAuthOff = false
         for slot in log.slots {
             guard let effects = EntryEffects(slot.entry) else { continue }
             noteReads(of: effects)
@@ -48,8 +52,13 @@ struct LogDigest {
             if let grant = effects.granted { leases[grant.id, default: []].append((index, grant.ttl)) }
             if let lease = effects.revoked { leases[lease, default: []].append((index, nil)) }
             if effects.changesRules { ruleChanges.append(index) }
+            if effects.kind == .authDisable { (isAuthOff, firstWithAuth) = (true, nil) }
+            if effects.kind == .authEnable { isAuthOff = false }
+            if effects.hasUser, !isAuthOff, firstWithAuth == nil { firstWithAuth = index }
         }
     }
+
+    func showsAuth(at index: LogIndex) -> Bool { firstWithAuth.map { $0 <= index } ?? false }
 
     private mutating func noteReads(of effects: EntryEffects) {
         for put in effects.puts where put.keepsSomething { partlyPut.insert(ByteSlice(copying: put.key.view)) }

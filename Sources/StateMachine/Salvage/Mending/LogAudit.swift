@@ -12,7 +12,7 @@
 // If the log has all entries between the anchors around a gap, this names every key that the gap can have changed.
 // Otherwise the gap is a LOSS: changes of unknown keys are missing.
 //
-// READ NEXT  Replaying.swift
+// READ NEXT  UserAudit.swift
 
 internal import Backend
 internal import Bytes
@@ -43,6 +43,7 @@ extension Salvage {
             let writers = log.effects(from: lastAnchor.index.next, to: end).count(where: \.mayWrite)
             if Int64(writers) > image.revision - lastAnchor.revision { audit.unexplainedAfter = lastAnchor.index }
         }
+        if checksEnd, !isCut { doubtPosition(of: &image, after: lastAnchor?.revision ?? 0) }
         end = min(end, image.position.index)
         audit.run(log, to: end)
         apply(audit, to: &image)
@@ -55,6 +56,15 @@ extension Salvage {
             }
         }
         image.gaps = []
+    }
+
+    /// An old root can lead to a newer version of its last leaf. The entries of these rows would be applied twice.
+    private func doubtPosition(of image: inout StoreImage, after revision: Int64) {
+        let first = max(revision, image.completeAfter)
+        let early = image.rows.first {
+            $0.main > first && digest.entries(thatPut: $0)?.lowerBound ?? .zero > image.position.index
+        }
+        if let early { image.doubts.renumber(after: early.main - 1) }
     }
 
     private func apply(_ audit: LogAudit, to image: inout StoreImage) {
@@ -84,6 +94,12 @@ extension Salvage {
             guard let last = events.last(where: { $0.index <= image.position.index }),
                 log.isWhole(from: last.index, to: image.position.index), last.ttl != nil || !mayReject
             else { continue }
+            // Another TTL may be right, because a second grant fails. But one that has lost a bit would end too early.
+            if events.count == 1, let logged = last.ttl, let stored = image.ttl(of: lease), stored < logged,
+                (logged ^ stored).nonzeroBitCount == 1
+            {
+                image.setLease(lease, ttl: nil)
+            }
             image.setLease(lease, ttl: last.ttl)
         }
     }

@@ -4,6 +4,7 @@
 //     Alignment.swift    its rows are matched with the puts in the log, which confirms or corrects their values
 //     this file          it goes back to before its gaps, and the state machine applies the log again from there
 //     LogAudit.swift     the older entries, which cannot be applied again, say which keys are in doubt
+//     UserAudit.swift    they also say whether its users and roles can be right
 //
 // GOING BACK is possible because the store keeps its history: without the rows after revision 70, it is the store of
 // revision 70. We go back by at least one revision even if nothing seems to be missing, because a page that has lost
@@ -28,6 +29,7 @@ extension Salvage {
         let others = [sure].compactMap { $0 } + databases.flatMap(\.images)
         image.borrowRows(from: others, strays: databases.flatMap(\.strays), until: limit)
         borrowBuckets(for: &image, from: others)
+        auditUsers(of: &image)
         var alignment = Alignment(image, digest)
         alignment.dropChanceMatches(in: image, log, digest)
         correctValues(of: &image, alignment)
@@ -42,7 +44,9 @@ extension Salvage {
             }
             let isPast = again.position.index >= image.position.index
             let isFurther = again.revision > image.revision || again.revision == limit
-            if !differs, isFurther || (isPast && again.revision == image.revision) { return again }
+            if !differs, isFurther || (isPast && again.revision == image.revision) {
+                return again.doubtingVersions(thatDifferIn: image, from: anchor.revision)
+            }
             if differs || isPast { contradicted = anchor }
         }
         let isCut = limit.map { $0 < image.revision } ?? false
@@ -117,6 +121,17 @@ extension Salvage {
         guard image.doubts.renumberedAfter == nil, !log.mayBeRestored else { return }
         let end = later.missingRevisions().first?.lowerBound ?? .end
         image.rows += later.rows.prefix { $0.revision < end }
+    }
+}
+
+extension StoreImage {
+    /// A version counts on from the row before it, which may be a borrowed one whose deletion a compaction has removed.
+    fileprivate func doubtingVersions(thatDifferIn original: StoreImage, from first: Int64) -> StoreImage {
+        var image = self
+        for row in original.rows where row.main >= first && !row.isSuspect {
+            if let own = place(of: row.revision), !rows[own].isSame(as: row) { image.doubts.add(.recounted, row.key) }
+        }
+        return image
     }
 }
 
