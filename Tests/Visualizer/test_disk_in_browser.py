@@ -15,7 +15,7 @@ import pytest
 from harness.cluster_page import SIZES, ClusterPage, built_page
 from harness.servers import ETCDUTL, IS_LONG, Server, program, work_directory
 
-pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
 
 WRITES = ["put x 1", "fill a 700", "fill b 2000", "del x", "put y 2"]
 

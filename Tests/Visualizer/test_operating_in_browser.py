@@ -11,7 +11,7 @@ import pytest
 from harness.cluster_page import ClusterPage, built_page
 from harness.servers import ETCDCTL, Server, work_directory
 
-pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
 
 NAMES = ["n1", "n2", "n3"]
 LIST = ",".join(f"{name}=http://10.0.0.{name[1]}:2380" for name in NAMES)
