@@ -14,7 +14,7 @@
 // comparisons with revisions that we do not know, because a client expects its comparison to be true.
 //
 // A DISPUTED ENTRY is one that the replay rejects, although the cluster may have executed it. A replay stops there, as
-// at a hole, because a database may know the result. Only the last one, in step 3, goes on and doubts the entry's keys.
+// at a hole, because a database may know the result. Only the replay of step 3 goes on, and doubts the entry's keys.
 //
 // READ NEXT  Doubts.swift
 
@@ -195,8 +195,7 @@ private struct Replay: ~Copyable {
         if let lease = effects.revoked { revoked.insert(lease) }
         if image.doubts.hasLostLeases { try grantMissing(effects.leases) }
         let mayBeRejected =
-            (image.doubts.hasLostUsers
-                && (effects.hasUser || machine.auth.isEnabled || salvage.digest.firstWithAuth != nil))
+            (image.doubts.hasLostUsers && (salvage.digest.hasUsers || effects.hasUser || machine.auth.isEnabled))
             || (image.doubts.hasLostLeases && !effects.leases.isEmpty)
         let mayDiffer =
             effects.isConditional

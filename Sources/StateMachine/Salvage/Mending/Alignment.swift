@@ -37,6 +37,7 @@ struct LogDigest {
     private(set) var ruleChanges: [LogIndex] = []
     /// The first entry with a user after which the log never disables auth. Entries have users only while auth is on.
     private(set) var firstWithAuth: LogIndex?
+    private(set) var hasUsers = false
 
     init(_ log: SalvagedLog) {
         var isAuthOff = false
@@ -52,6 +53,7 @@ struct LogDigest {
             if let grant = effects.granted { leases[grant.id, default: []].append((index, grant.ttl)) }
             if let lease = effects.revoked { leases[lease, default: []].append((index, nil)) }
             if effects.changesRules { ruleChanges.append(index) }
+            hasUsers = hasUsers || effects.hasUser
             if effects.kind == .authDisable { (isAuthOff, firstWithAuth) = (true, nil) }
             if effects.kind == .authEnable { isAuthOff = false }
             if effects.hasUser, !isAuthOff, firstWithAuth == nil { firstWithAuth = index }
