@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(36
 
 NAMES = ["n1", "n2", "n3"]
 LIST = ",".join(f"{name}=http://10.0.0.{name[1]}:2380" for name in NAMES)
+FORCED = ["stop n3", "start n3 --force-new-cluster"]
 
 
 def restores(flags="--initial-cluster-token=second"):
@@ -82,6 +83,22 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
     assert "as Raft assumes" in refused[0]["text"], "a challenge about a rule of Raft can be won without that rule"
 
 
+@pytest.mark.parametrize("style", ["etcd", "operated"])
+def test_the_advice_for_a_wiped_majority_works(browser, style):
+    advice = [*FORCED, "status", "member add n1 --peer-urls=http://10.0.0.1:2380", "start n1 --initial-cluster-state=existing"]
+    lines = ["status", "put x 1", "wipe n1", "wipe n2", "start n1", *advice, "status", "status", "get x --endpoints=n1"]
+    outputs = [line["outputs"] for line in browser.run(lines, style=style)["lines"]]
+    assert "--force-new-cluster" in outputs[5][0]["text"] and outputs[-1][0]["text"] == "x\n1", outputs
+
+
+def test_members_that_are_all_wiped_found_an_empty_cluster_also_if_one_starts_late(browser):
+    lines = ["put x 1", "wipe n1", "wipe n2", "wipe n3", "start n1", "start n2", "timeout n1", "status", "start n3",
+             "status", "put y 2", "get x z --endpoints=n3"]
+    film = browser.run(lines)
+    assert [output["text"] for output in film["lines"][-1]["outputs"]] == ["y\n2"], film["lines"]
+    assert film["reusesIndexes"], "the entries of the new log would get the labels of the old one"
+
+
 def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     def enter(click, wait):
         browser.click(click)
@@ -101,7 +118,6 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     assert browser.text("#goal").startswith("Hint 2 of 4") and browser.role("n4") == "not started", browser.text("#goal")
 
 
-FORCED = ["stop n3", "start n3 --force-new-cluster"]
 #: The verdict, and the lines that lead to it. They are 700 ms apart, plus the numbers between them.
 ATTEMPTS = {
     "replace": [("Solved", ["member remove n3", "member add n4", "start n4"]),

@@ -62,20 +62,23 @@ extension Cluster {
     /// Why a member stops at a message over this link: its log is new, but the sender has seen it run before. This is
     /// the check of FirstContact.swift.
     package func objection(toContact link: Link) -> String? {
-        guard let receiver = members[link.to], let known = receiver.membership, let own = known.own,
-            let last = receiver.raft?.log.last.index, last.rawValue <= UInt64(known.peers.count),
-            let peers = members[link.from]?.member?.announcedMembers.peers
+        guard let receiver = members[link.to], receiver.hasNewLog, let own = receiver.membership?.own,
+            let sender = members[link.from]
         else { return nil }
-        return RunningCluster(peers, of: known.clusterID)?.objection(toReturnOf: own)
+        return objection(of: sender, toReturnOf: own, allHaveRun: false)
     }
-}
 
-extension RunningCluster {
-    /// Reads the reply of a server that has these members.
-    init?(_ peers: [ClusterPeer], of cluster: ClusterID) {
+    /// What a member with a new log concludes from the reply of `asked` to GET /members. Unlike a server, the simulator
+    /// knows which other disks are lost. It lists their members as not started, so the advice does not count on them.
+    func objection(of asked: SimulatedMember, toReturnOf own: ClusterPeer, allHaveRun: Bool) -> String? {
+        let peers = (asked.member?.announcedMembers.peers ?? []).map {
+            ClusterPeer(
+                id: $0.id, name: members[$0.id]?.hasData == true ? $0.name : "", peerURLs: $0.peerURLs,
+                clientURLs: allHaveRun && !$0.name.isEmpty ? $0.peerURLs : $0.clientURLs, isLearner: $0.isLearner)
+        }
         let reply = ByteSlice(utf8: "[" + peers.map { $0.json.lossyText }.joined(separator: ",") + "]")
         defer { withExtendedLifetime(reply) {} }
-        self.init(members: reply.view, clusterID: "\(cluster)")
+        return RunningCluster(members: reply.view, clusterID: "\(asked.clusterID)")?.objection(toReturnOf: own)
     }
 }
 
@@ -85,6 +88,11 @@ extension SimulatedMember {
     package var membership: Membership? { member?.summary.membership }
     /// Whether it runs, or has a log from which it could start.
     package var hasData: Bool { isUp || (try? directory.hasLog()) == true }
+    /// Whether it runs, and its log has only the entries that name the first members.
+    var hasNewLog: Bool {
+        guard let known = membership, let last = raft?.log.last.index else { return false }
+        return last.rawValue <= UInt64(known.peers.count)
+    }
     /// Like `values`, but nil while the process is down, during a job, and if the database is damaged.
     package var readableValues: [String: String]? { member?.isAway == false ? member?.state.backend.values : nil }
 }

@@ -22,8 +22,8 @@ export class FilmOfMachines extends FilmWithDisk {
 
   member(name, own, step) { return { ...super.member(name, own, step), id: this.sandbox.columns[own.roles[0].member].id }; }
 
-  /** After a restore, a term and an index no longer name one entry. */
-  label(entry) { return this.sandbox.hasRestored && !["empty", "conf"].includes(entry.command) ? "entry" : super.label(entry); }
+  /** After a restore, or a start with a wiped disk, a term and an index no longer name one entry. */
+  label(entry) { return this.sandbox.reusesIndexes && !["empty", "conf"].includes(entry.command) ? "entry" : super.label(entry); }
 
   /** An operator often has to wait for seconds. */
   advance(time, seconds, hurry = this.sandbox.surveys.length > 0 ? 3 : 1) { return super.advance(time, seconds, hurry); }

@@ -65,9 +65,11 @@ extension Sandbox {
     func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
         let (member, name) = (cluster.member(id), cluster.name(of: id))
+        let isWiped = !member.hasData && !surveyor.unstarted.contains(id)
         cluster.startUnlessDataIsLost(id)
         diskFilm.refresh()
         guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", isError: true) }
+        if isWiped { surveyor.reusesIndexes = true }
         if let repair = member.repair { print("\(name): \(repair)") }
         cluster.noteTimeout(of: id)
         cluster.noteLinks()

@@ -7,7 +7,6 @@
 
 package import Disk
 package import Identifiers
-import Member
 import MemberStorage
 import Membership
 
@@ -23,17 +22,15 @@ extension Cluster {
     /// Like a server, a member without a log first asks the others whether it has run before (Joining.swift).
     package func startUnlessDataIsLost(_ id: MemberID) {
         let own = member(id)
-        let asked = ids.first { member($0).isRunning && !network.cutLinks.contains(Link(from: id, to: $0)) }
-        guard (try? own.directory.hasLog()) == false,
-            let peers = asked.flatMap({ member($0).member?.summary.membership.peers })
-        else { return start(id) }
-        // Every server publishes its client URLs when it starts. A scripted run leaves these entries out.
-        let published = peers.map {
-            ClusterPeer(
-                id: $0.id, name: $0.name, peerURLs: $0.peerURLs, clientURLs: $0.name.isEmpty ? [] : $0.peerURLs,
-                isLearner: $0.isLearner)
+        guard (try? own.directory.hasLog()) == false else { return start(id) }
+        // Once all data is lost, only the new log can tell who has run.
+        if !ids.contains(where: { member($0).hasData }) { settings.announces = true }
+        let asked = ids.filter { member($0).isRunning && !network.cutLinks.contains(Link(from: id, to: $0)) }
+        let objections = asked.compactMap {
+            // Every server publishes its client URLs after its first election. A scripted run leaves these entries out.
+            objection(of: member($0), toReturnOf: peer(id), allHaveRun: !settings.announces && !member($0).hasNewLog)
         }
-        own.failure = RunningCluster(published, of: own.clusterID)?.objection(toReturnOf: peer(id))
+        own.failure = objections.first
         if own.failure == nil { start(id) }
     }
 }

@@ -60,13 +60,14 @@ struct Surveyor {
     var isOn = false
     /// The members that were added or restored, and have not run since.
     var unstarted: Set<MemberID> = []
-    private var hasRestored = false
+    /// Whether a member has begun its log again, after a restore or with a wiped disk.
+    var reusesIndexes = false
     /// What each member had when it last ran.
     private var stores: [MemberID: Survey.Store] = [:]
     private var surveys: [(time: Int, survey: Survey)] = []
 
     mutating func noteRestore(of id: MemberID, _ store: Survey.Store) {
-        (stores[id], hasRestored) = (store, true)
+        (stores[id], reusesIndexes) = (store, true)
         unstarted.insert(id)
     }
 
@@ -114,7 +115,7 @@ struct Surveyor {
     }
 
     func write(to json: inout JSONWriter) {
-        json.field("hasRestored", hasRestored ? 1 : 0)
+        json.field("reusesIndexes", reusesIndexes ? 1 : 0)
         json.list("surveys", surveys) { json, row in
             json.field("time", row.time)
             json.list("machines", row.survey.machines) { json, machine in
