@@ -129,11 +129,13 @@ function serve() {
     }
   }
 
+  /** The first picture waits for this, so the program is compiled while it is unpacked. */
   async function compile(base64) {
     const text = atob(base64);
-    const bytes = new Uint8Array(text.length).map((_, place) => text.charCodeAt(place));
-    const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"));
-    return WebAssembly.compile(await new Response(stream).arrayBuffer());
+    const bytes = new Uint8Array(text.length);
+    for (let place = 0; place < bytes.length; place++) bytes[place] = text.charCodeAt(place);
+    const stream = new Response(bytes).body.pipeThrough(new DecompressionStream("gzip"));
+    return WebAssembly.compileStreaming(new Response(stream, { headers: { "content-type": "application/wasm" } }));
   }
 
   let queue = Promise.resolve();
