@@ -24,7 +24,7 @@ const log = [
   { look: { opens: "put x" }, after: 600, claim: both(field("put x", "key", "x"), field("put x", "value", "1"), field("put x", "checksum")),
     say: "These are its real bytes. Before the key `x` and the value `1` come a length and a *checksum*, which is computed from the data. You can click any other record, too." },
   { look: { opens: null }, enter: ["put y 2"], until: printed("OK"), claim: both(printed("OK"), synced("put y"), indexed("y", "")),
-    say: "`put y 2` gets its OK, too. Clients can read `y` from memory. But the second file, the *database*, gets it only later, as the list below shows." },
+    say: "`put y 2` gets its OK, too. Clients can read `y` from memory. But the second file, the *database*, gets it only later, as its list of keys shows." },
   { enter: ["kill n1"], after: 50, claim: both(isDown, synced("put y"), indexed("y", "")),
     say: "Now the power fails. The client was promised `y`, and the database does not have it." },
   { enter: ["start n1", "timeout n1"], until: both(indexed("y", "3"), pagesSynced),

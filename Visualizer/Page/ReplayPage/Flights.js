@@ -47,6 +47,8 @@ function betweenMembers(film, message, reported) {
     if (reported.get(link) >= index && message.entries === 0) Object.assign(flight, { kind: "dot", word: "" });
     reported.set(link, Math.max(index, reported.get(link) ?? 0));
   }
+  // No event has this term. An entry of the leader's own term is certain, but a snapshot may have replaced an older one.
+  if (message.type === "snap" && entryOfSender(film, message, message.snapshotIndex)?.term === message.term) message.snapshotTerm = message.term;
   flight.isRoutine = flight.kind === "dot";
   // A message for a paused member arrives much later, but it has not flown for so long. And a real heartbeat is so fast
   // that it would fall between two frames.
@@ -68,10 +70,14 @@ function look(film, message) {
   if (type === "voteResp" || type === "preVoteResp" || (type === "heartbeatResp" && isForRead)) return { kind: "answer", word: "yes" };
   if (type !== "app" || entries === 0) return words[type] ? { kind: "ask", word: words[type] } : { kind: "dot", word: "" };
   if (entries > 1) return { kind: "entry", word: `${entries} entries` };
-  const { entries: all } = film.chapter.tables;
-  const known = all.slice(0, countBefore(all, (entry) => entry.from > message.from)).slice(-500);
-  const entry = known.findLast((each) => each.member === message.member && each.index === message.index + 1);
+  const entry = entryOfSender(film, message, message.index + 1);
   return { kind: "entry", word: entry ? film.label(entry) : "entry", term: entry?.term ?? message.term };
+}
+
+/** The last entry that the sender had appended at this index, if the chapter has it. */
+function entryOfSender({ chapter: { tables: { entries } } }, message, index) {
+  const known = entries.slice(0, countBefore(entries, (entry) => entry.from > message.from)).slice(-500);
+  return known.findLast((entry) => entry.member === message.member && entry.index === index);
 }
 
 function ofClient({ latency }, { text, member, time, outputs }) {

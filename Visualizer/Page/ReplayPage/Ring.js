@@ -80,12 +80,12 @@ export class Ring {
 
   isCut(one, other) { return this.scene.cuts.some((cut) => cut.includes(one) && cut.includes(other)); }
 
-  /** The point at a fraction of the way between the edges of two members. Something with a `width` keeps to the right. */
+  /** The point at a fraction of the way between the edges of two members. Something with a `width` keeps to the right, and clear of the cross of a cut. */
   between(from, to, fraction, width = 0) {
     const [one, other] = [this.places.get(from), this.places.get(to)];
     const length = Math.hypot(other.x - one.x, other.y - one.y) || 1;
     const [dx, dy, margin] = [(other.x - one.x) / length, (other.y - one.y) / length, this.layout.radius + 18];
-    const aside = width && 0.3 * width * Math.abs(dy) + 16 * Math.abs(dx);
+    const aside = width && 0.3 * width * Math.abs(dy) + 16 * Math.abs(dx) + (this.isCut(from, to) ? 11 : 0);
     const bend = from === "" ? detour(this.layout, other) : to === "" ? -detour(this.layout, one) : 0;
     const { x, y } = pointBetween(one, other, (margin + fraction * (length - 2 * margin)) / length, bend);
     return `${(x - dy * aside).toFixed(1)} ${(y + dx * aside).toFixed(1)}`;

@@ -32,10 +32,11 @@ function wide(count, cardWidth, aspect) {
   const points = count === 2 ? [[190, 330], [-190, 330]] : angles(count).map((angle) => [rx * Math.sin(angle), middle - ry * Math.cos(angle)]);
   const places = points.map(([x, y]) => beside(centre + x, y, x < -1, radius + 30, cardWidth));
   if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
+  if (count === 4) places[2].cardY += 14;
   const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
   const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
   const inset = count > 3 ? { x: centre - 490, y: 20, width: 410, height: 150 } : { x: centre - 495, y: 30, width: 340, height: 290 };
-  return { width: 2 * centre, height: count > 4 ? 590 : count > 3 ? 500 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
+  return { width: 2 * centre, height: count > 4 ? 590 : count > 3 ? 512 : 490, radius, cardWidth, cellWidth: 50, places, client, inset };
 }
 
 /** For a phone on its side. The rows are as close as their cards allow, so that the letters stay large. */
@@ -63,8 +64,8 @@ function tall(count) {
     const side = Math.round(100 * Math.sin(angle)) / 100;
     return beside(290 + Math.sign(side) * 36 + 52 * side, 185 + 135 * Math.min(number, count - number), side < 0, 44, 156);
   });
-  const client = { x: 190, y: 48, textX: 240, textY: 52, anchor: "start", letters: 32 };
-  const inset = { x: 90, y: 0, width: 400, height: 116 };
+  const client = { x: 130, y: 48, textX: 190, textY: 52, anchor: "start", letters: 32 };
+  const inset = { x: 30, y: 0, width: 520, height: 140 };
   return { width: 580, height: 250 + 135 * Math.floor(count / 2), radius: 27, cardWidth: 156, cellWidth: 40, places, client, inset };
 }
 
