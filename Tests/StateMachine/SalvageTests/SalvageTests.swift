@@ -133,6 +133,8 @@ struct SalvageTests {
             1_235_015,
             // The way back leads to a borrowed row of a key that was deleted and created again.
             1_353_026,
+            // The first grant of a lease in the log is a second one, which has failed.
+            2_198_038,
         ] as [UInt64])
     func found(number: UInt64) throws {
         let seed = number / 1000

@@ -86,6 +86,10 @@ extension Salvage {
             let wasRevoked = next.ttl == nil && (used.contains(lease) || !image.gaps.isEmpty)
             let earlier = events.last { $0.index < anchor.index }.map { $0.ttl != nil }
             past.setLease(lease, ttl: attached.contains(lease) || earlier ?? wasRevoked ? ttl(of: lease) : nil)
+            // If a put uses it before its first grant, either the put or the grant has failed.
+            if !past.hasLease(lease), digest.earlyUses[lease] ?? .zero >= anchor.index {
+                past.doubts.hasLostLeases = true
+            }
         }
         audit(&past, alignment, isCut: false, checksEnd: false)
         return past
