@@ -135,6 +135,8 @@ struct SalvageTests {
             1_353_026,
             // The first grant of a lease in the log is a second one, which has failed.
             2_198_038,
+            // The tree of an old root has gaps, and ends too early.
+            3_012_018, 3_168_011,
         ] as [UInt64])
     func found(number: UInt64) throws {
         let seed = number / 1000

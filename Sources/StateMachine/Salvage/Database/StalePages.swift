@@ -8,6 +8,7 @@
 //     a key has version 5, but no earlier row                a page before the compaction is missing
 //     free pages have many keys outside of the tree's range  the "root" is only a branch or a leaf of the real tree
 //     an old root's tree ends before its compaction          probably the same, because its first page was reused
+//     an old root's tree has gaps                            its end may be missing, too
 //
 // A stale page that shows none of this, and whose rows are older than the log, cannot be found. Its keys are among
 // those that the findings call unverified.
@@ -70,6 +71,8 @@ extension StoreImage {
             add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
             return 0
         }
+        // If some of its pages were reused, its last one may be, too.
+        if !isNewestRoot, !gaps.isEmpty, !rows.isEmpty { add(gaps: [last.successor..<KeyRevision.end]) }
         func isOutside(_ row: Row) -> Bool {
             row.isPut && row.main <= compacted && (row.revision < first || row.revision > last)
                 && gap(at: row.revision) == nil
