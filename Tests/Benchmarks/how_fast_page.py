@@ -64,8 +64,8 @@ SECTIONS = [
 GOALS = [
     ("day-cpu", "CPU time, ordinary day", "s", 1 / 4, "At this rate, most writes travel alone. Each wakes several threads on every "
      "member, which sync the log and send TLS records. About a third of the time is in the kernel, and no function has more than 4 %."),
-    ("pods-cpu", "CPU time, flood of pods", "s", 1 / 8, "A sixth of the time is for copies. An event is copied five times on its "
-     "way from the page to the socket, but each copy takes only 1 to 2 %. Encryption and the kernel take another third."),
+    ("pods-cpu", "CPU time, flood of pods", "s", 1 / 8, "A sixth of the time is for copies. An event is copied four or five times "
+     "on its way from the page to the socket, but each copy takes only 1 to 2 %. Encryption and the kernel take another third."),
     ("day-memory", "anonymous memory, ordinary day", "MB", 1 / 2, "Half of it is the 16 MiB of log entries on each member."),
     ("compaction-database", "database at the end", "MB", 1, None),
     ("create-disk", "bytes written, creating", "MB", 1, None),
