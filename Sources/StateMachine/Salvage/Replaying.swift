@@ -14,7 +14,7 @@
 // comparisons with revisions that we do not know, because a client expects its comparison to be true.
 //
 // A DISPUTED ENTRY is one that the replay rejects, although the cluster may have executed it. A replay stops there, as
-// at a hole, because a database may know the result. Only the replay of step 3 goes on, and doubts the entry's keys.
+// at a hole, because a database may know the result. Only the replay of step 3 continues, and doubts the entry's keys.
 //
 // READ NEXT  Doubts.swift
 

@@ -137,6 +137,8 @@ struct SalvageTests {
             2_198_038,
             // The tree of an old root has gaps, and ends too early.
             3_012_018, 3_168_011,
+            // A stale page has a key whose deletion might have been forbidden.
+            4_765_028,
         ] as [UInt64])
     func found(number: UInt64) throws {
         let seed = number / 1000

@@ -7,6 +7,7 @@
 //     any                                             agrees                fine
 //     may have had its row in a gap                   differs               take the write; the key is in doubt
 //     has certainly taken effect                      differs               the same: a page is stale or damaged
+//     can only have been forbidden                    differs, has damage   the key is in doubt
 //     may have failed, and no gap is near             differs               fine: it has failed
 //
 // If the log has all entries between the anchors around a gap, this names every key that the gap can have changed.
@@ -149,6 +150,8 @@ private struct LogAudit {
         mayReject = image.hasAuth || !image[.alarm].isEmpty || !digest.ruleChanges.isEmpty
     }
 
+    private var isDamaged: Bool { !image.gaps.isEmpty || !image.staleRows.isEmpty }
+
     func row(of key: ByteSlice) -> Row? { newest[key.view].map { image.rows[$0] } }
 
     mutating func run(_ log: SalvagedLog, to end: LogIndex) {
@@ -158,11 +161,11 @@ private struct LogAudit {
             next = effects.index.next
             for write in effects.writes {
                 for key in keys(in: write.keys) {
-                    take(write.put, of: key, by: effects, isSure: isSure(write, effects))
+                    take(write.put, of: key, by: effects, isSureIfAllowed: isSureIfAllowed(write, effects))
                 }
             }
             for key in effects.revoked.map({ keys(of: $0) }) ?? [] {
-                take(nil, of: key, by: effects, isSure: !mayReject)
+                take(nil, of: key, by: effects, isSureIfAllowed: true)
             }
         }
         if next != end.next { passHole() }
@@ -170,7 +173,8 @@ private struct LogAudit {
 
     private mutating func passHole() { guesses = guesses.filter { !$0.value.needsWholeLog } }
 
-    private mutating func take(_ put: PutRequest?, of key: ByteSlice, by effects: EntryEffects, isSure: Bool) {
+    private mutating func take(_ put: PutRequest?, of key: ByteSlice, by effects: EntryEffects, isSureIfAllowed: Bool) {
+        let isSure = isSureIfAllowed && !mayReject
         let (row, reached) = (row(of: key), alignment.revision(before: effects.index))
         if row == nil, let put, put.lease != .none { leased.insert(ByteSlice(copying: key.view)) }
         if let row, row.main > alignment.revision(after: effects.index) {
@@ -194,7 +198,7 @@ private struct LogAudit {
             if mayBeInGap { inDoubt.insert(key) }
             guard put?.keepsSomething != true else { return }
             guesses[key] = Guess(put: put, revision: revision, needsWholeLog: !mayBeInGap && !isOlder)
-        } else if let unexplainedAfter, effects.index > unexplainedAfter {
+        } else if (isSureIfAllowed && isDamaged) || unexplainedAfter.map({ effects.index > $0 }) == true {
             inDoubt.insert(ByteSlice(copying: key.view))
         } else if put?.lease != LeaseID.none, guesses[key]?.needsWholeLog == true {
             // The end of this lease would explain why the key is missing.
@@ -209,12 +213,12 @@ private struct LogAudit {
         return (put.ignoreValue || pair.value == put.value.view) && (put.ignoreLease || pair.lease == put.lease)
     }
 
-    /// Whether the write has taken effect, or else the image is wrong.
-    private func isSure(_ write: EntryEffects.Write, _ effects: EntryEffects) -> Bool {
+    /// Whether the write has taken effect, unless permissions or alarms have rejected it.
+    private func isSureIfAllowed(_ write: EntryEffects.Write, _ effects: EntryEffects) -> Bool {
         let hadLeases = effects.leases.allSatisfy {
             image.hasLease($0) && digest.leases[$0]?.last?.index ?? .zero < effects.index
         }
-        guard !mayReject, write.isInSuccess, !effects.readsRevision, hadLeases else { return false }
+        guard write.isInSuccess, !effects.readsRevision, hadLeases else { return false }
         guard effects.isConditional else { return true }
         // Kubernetes writes a key if its revision is still the one that it has read.
         guard effects.compared == [write.keys], write.keys.isOneKey, let compare = effects.comparisons.first,
