@@ -260,7 +260,8 @@ private struct Replay: ~Copyable {
         while cursor.isValid {
             if let stored = StoredKey(cursor.key), var row = Row(stored, cursor.value) {
                 // A put can keep the old value.
-                row.isVerified = image.isVerified || !salvage.digest.partlyPut.contains(ByteSlice(copying: row.key))
+                row.isVerified =
+                    image.isVerified || !salvage.digest.partlyPut.keys.contains(ByteSlice(copying: row.key))
                 image.rows.append(row)
             }
             try cursor.next()

@@ -113,7 +113,8 @@ struct SalvageTests {
             // A deletion does not repeat its revision, so with a flipped bit it can seem to be later than the log.
             let seemsLater = trial.damages.contains(.databaseBit) && outcome.findings.firstDoubt == "stray"
             #expect(
-                verdict == .whole || (verdict == .rightButInDoubt && seemsLater), "\(name): \(outcome.findings.damage)")
+                verdict == .whole || (verdict == .rightButInDoubt && seemsLater),
+                "\(name): \(outcome.findings.firstDoubt)")
         }
         return verdict == .rightButInDoubt ? "\(verdict) (\(outcome.findings.firstDoubt))" : "\(verdict)"
     }
@@ -139,6 +140,10 @@ struct SalvageTests {
             3_012_018, 3_168_011,
             // A stale page has a key whose deletion might have been forbidden.
             4_765_028,
+            // A put repeats a pair: in a gap, and in the place of an anchor.
+            5_185_041, 5_260_019,
+            // A put with a lease has failed, so the end of this lease has not deleted the key.
+            5_190_009,
         ] as [UInt64])
     func found(number: UInt64) throws {
         let seed = number / 1000

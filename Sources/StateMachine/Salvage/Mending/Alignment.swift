@@ -28,8 +28,8 @@ internal import WriteAheadLog
 struct LogDigest {
     /// For each pair, the first and the last entry that may have put it.
     private var puts: [UInt64: ClosedRange<LogIndex>] = [:]
-    /// Keys with a put that does not contain all of its pair.
-    private(set) var partlyPut: Set<ByteSlice> = []
+    /// Keys with a put that does not contain all of its pair, and the last such entry.
+    private(set) var partlyPut: [ByteSlice: LogIndex] = [:]
     /// The keys whose values a transaction compares. Nil if it may be any key.
     private var comparedValues: Set<ByteSlice>? = []
     /// Each grant and each revocation. The latter has no TTL.
@@ -66,7 +66,7 @@ struct LogDigest {
     func showsAuth(at index: LogIndex) -> Bool { firstWithAuth.map { $0 <= index } ?? false }
 
     private mutating func noteReads(of effects: EntryEffects) {
-        for put in effects.puts where put.keepsSomething { partlyPut.insert(ByteSlice(copying: put.key.view)) }
+        for put in effects.puts where put.keepsSomething { partlyPut[ByteSlice(copying: put.key.view)] = effects.index }
         for compare in effects.comparisons where compare.target == .value {
             if !compare.rangeEnd.isEmpty { comparedValues = nil }
             comparedValues?.insert(ByteSlice(copying: compare.key.view))
@@ -76,7 +76,7 @@ struct LogDigest {
     /// Whether the effect of any entry depends on the value of this key.
     func readsValue(of key: ByteView) -> Bool {
         let key = ByteSlice(copying: key)
-        return partlyPut.contains(key) || comparedValues?.contains(key) != false
+        return partlyPut.keys.contains(key) || comparedValues?.contains(key) != false
     }
 
     func entries(thatPut row: Row) -> ClosedRange<LogIndex>? {
@@ -110,6 +110,8 @@ struct Alignment {
             guard let entries, entries.lowerBound == entries.upperBound, entries.upperBound <= image.position.index,
                 candidates.last?.revision != row.main
             else { continue }
+            // A later put that keeps the value writes the same pair again.
+            if digest.partlyPut[ByteSlice(copying: row.key)] ?? .zero > entries.lowerBound { continue }
             candidates.append(Anchor(revision: row.main, index: entries.lowerBound))
         }
         anchors = Self.longestChain(in: candidates)
@@ -131,7 +133,8 @@ struct Alignment {
     /// is missing, so it comes first in its run of intact entries, among other rows that the log does not explain.
     mutating func dropChanceMatches(in image: StoreImage, _ log: SalvagedLog, _ digest: LogDigest) {
         let unexplained = zip(image.rows, matches).filter { row, entries in
-            entries == nil && row.isPut && !row.isSuspect && !digest.partlyPut.contains(ByteSlice(copying: row.key))
+            entries == nil && row.isPut && !row.isSuspect
+                && !digest.partlyPut.keys.contains(ByteSlice(copying: row.key))
         }.map(\.0.main)
         func count(after first: Int64, before end: Int64) -> Int {
             max(0, unexplained.countLeading { $0 < end } - unexplained.countLeading { $0 <= first })
@@ -192,7 +195,7 @@ extension Salvage {
                 continue
             }
             guard let before, log.isWhole(from: before, to: after),
-                !digest.partlyPut.contains(ByteSlice(copying: row.key))
+                !digest.partlyPut.keys.contains(ByteSlice(copying: row.key))
             else { continue }
             entriesLeft -= log.slots(from: before, to: after).count
             if entriesLeft >= 0, let corrected = correction(of: row, from: before, to: after) {

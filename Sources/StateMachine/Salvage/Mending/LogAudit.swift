@@ -165,7 +165,8 @@ private struct LogAudit {
                 }
             }
             for key in effects.revoked.map({ keys(of: $0) }) ?? [] {
-                take(nil, of: key, by: effects, isSureIfAllowed: true)
+                // A key that is in doubt may not have had this lease.
+                take(nil, of: key, by: effects, isSureIfAllowed: !inDoubt.contains(key))
             }
         }
         if next != end.next { passHole() }
@@ -190,7 +191,10 @@ private struct LogAudit {
         if agrees(row, with: put) {
             // An earlier write in a gap counts if this one has failed. A later row shows that it has not.
             if isSure || (row != nil && !mayBeInGap && !isOlder) { inDoubt.remove(key) }
-            if mayBeInGap, isOlder, put != nil { inDoubt.insert(ByteSlice(copying: key.view)) }
+            // If the put repeats a pair, the row may be that of the earlier one.
+            if mayBeInGap, put != nil, isOlder || row.flatMap(digest.entries)?.lowerBound != effects.index {
+                inDoubt.insert(ByteSlice(copying: key.view))
+            }
             guesses[key] = nil
         } else if mayBeInGap || isSure {
             let revision = max(reached + 1, mayBeInGap ? gap?.lowerBound.main.rawValue ?? 0 : 0)
