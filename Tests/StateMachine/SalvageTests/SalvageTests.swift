@@ -144,6 +144,8 @@ struct SalvageTests {
             5_185_041, 5_260_019,
             // A put with a lease has failed, so the end of this lease has not deleted the key.
             5_190_009,
+            // A hole hides the end of a lease.
+            6_098_046,
         ] as [UInt64])
     func found(number: UInt64) throws {
         let seed = number / 1000

@@ -34,7 +34,7 @@ struct LogDigest {
     private var comparedValues: Set<ByteSlice>? = []
     /// Each grant and each revocation. The latter has no TTL.
     private(set) var leases: [LeaseID: [(index: LogIndex, ttl: Int64?)]] = [:]
-    /// For each lease, the last entry that puts a key with it before any grant or revocation.
+    /// For each lease, the last entry that puts a key with it, with no grant or revocation since the last hole.
     private(set) var earlyUses: [LeaseID: LogIndex] = [:]
     private(set) var ruleChanges: [LogIndex] = []
     /// The first entry with a user after which the log never disables auth. Entries have users only while auth is on.
@@ -54,7 +54,9 @@ struct LogDigest {
             }
             if let grant = effects.granted { leases[grant.id, default: []].append((index, grant.ttl)) }
             if let lease = effects.revoked { leases[lease, default: []].append((index, nil)) }
-            for lease in effects.leases where leases[lease] == nil { earlyUses[lease] = index }
+            for lease in effects.leases where !log.isWhole(from: leases[lease]?.last?.index ?? .zero, to: index) {
+                earlyUses[lease] = index
+            }
             if effects.changesRules { ruleChanges.append(index) }
             hasUsers = hasUsers || effects.hasUser
             if effects.kind == .authDisable { (isAuthOff, firstWithAuth) = (true, nil) }

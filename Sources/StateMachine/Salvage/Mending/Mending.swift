@@ -79,15 +79,18 @@ extension Salvage {
         past.position.index = anchor.index.previous
         let attached = Set(past.newestRows().map(\.pair.lease))
         let used = Set(image.rows.lazy.map(\.pair.lease))
+        let unconfirmed = (image.gaps.isEmpty ? alignment.anchors.last ?? anchor : anchor).index
         for (lease, events) in digest.leases {
             guard let next = events.first(where: { $0.index >= anchor.index }), next.index <= image.position.index
             else { continue }
             // Without an earlier entry about a lease, its next one tells whether it existed.
             let wasRevoked = next.ttl == nil && (used.contains(lease) || !image.gaps.isEmpty)
-            let earlier = events.last { $0.index < anchor.index }.map { $0.ttl != nil }
-            past.setLease(lease, ttl: attached.contains(lease) || earlier ?? wasRevoked ? ttl(of: lease) : nil)
-            // If a put uses it before its first grant, either the put or the grant has failed.
-            if !past.hasLease(lease), digest.earlyUses[lease] ?? .zero >= anchor.index {
+            let last = events.last { $0.index < anchor.index && log.isWhole(from: $0.index, to: anchor.index) }
+            let isKnown = attached.contains(lease) || last != nil
+            let exists = attached.contains(lease) || last.map { $0.ttl != nil } ?? wasRevoked
+            past.setLease(lease, ttl: exists ? ttl(of: lease) : nil)
+            // The next entry may have failed. That matters for a put with this lease whose result no row shows.
+            if !isKnown, !(exists && used.contains(lease)), digest.earlyUses[lease] ?? .zero >= unconfirmed {
                 past.doubts.hasLostLeases = true
             }
         }
