@@ -104,7 +104,7 @@ struct SalvageReport {
         }
         if findings.hasDisabledAuth {
             lines.append(
-                "AUTH IS OFF, although it was on. Make sure that the user root has the role root, and enable it.")
+                "AUTH IS OFF, although it was on. Give the user root the role root, and enable auth again.")
         }
         return lines
     }

@@ -10,7 +10,7 @@
 //
 // Each database is an IMAGE of the store at one entry, and the log moves an image forward. The plan has three steps:
 //
-//     1  Begin with what has checksums, an empty store or a backup, and apply the log up to its first hole.
+//     1  Begin with what has checksums, an empty store or a backup, and apply the log as far as it is certain.
 //     2  If a database is further, continue with it, after mending it from the other sources.
 //     3  Apply the rest of the log, across holes if there is no other way.
 //

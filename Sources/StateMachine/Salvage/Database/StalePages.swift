@@ -71,7 +71,7 @@ extension StoreImage {
             add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
             return 0
         }
-        // If some of its pages were reused, its last one may be, too.
+        // If some of its pages were reused, its last leaf may have been reused, too.
         if !isNewestRoot, !gaps.isEmpty, !rows.isEmpty { add(gaps: [last.successor..<KeyRevision.end]) }
         func isOutside(_ row: Row) -> Bool {
             row.isPut && row.main <= compacted && (row.revision < first || row.revision > last)

@@ -34,7 +34,7 @@ struct LogDigest {
     private var comparedValues: Set<ByteSlice>? = []
     /// Each grant and each revocation. The latter has no TTL.
     private(set) var leases: [LeaseID: [(index: LogIndex, ttl: Int64?)]] = [:]
-    /// For each lease, the last entry that puts a key with it, with no grant or revocation since the last hole.
+    /// For each lease, the last put that uses it at a point where the log does not show whether it exists.
     private(set) var earlyUses: [LeaseID: LogIndex] = [:]
     private(set) var ruleChanges: [LogIndex] = []
     /// The first entry with a user after which the log never disables auth. Entries have users only while auth is on.

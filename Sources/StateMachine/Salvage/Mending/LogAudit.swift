@@ -7,7 +7,7 @@
 //     any                                             agrees                fine
 //     may have had its row in a gap                   differs               take the write; the key is in doubt
 //     has certainly taken effect                      differs               the same: a page is stale or damaged
-//     can only have been forbidden                    differs, has damage   the key is in doubt
+//     can have failed only through auth or an alarm   differs, has damage   the key is in doubt
 //     may have failed, and no gap is near             differs               fine: it has failed
 //
 // If the log has all entries between the anchors around a gap, this names every key that the gap can have changed.
@@ -95,7 +95,7 @@ extension Salvage {
             guard let last = events.last(where: { $0.index <= image.position.index }),
                 log.isWhole(from: last.index, to: image.position.index), last.ttl != nil || !mayReject
             else { continue }
-            // Another TTL may be right, because a second grant fails. But one that has lost a bit would end too early.
+            // The stored TTL may differ because this grant was a second one, and failed. We only restore a lost bit.
             if events.count == 1, let logged = last.ttl, let stored = image.ttl(of: lease), stored < logged,
                 (logged ^ stored).nonzeroBitCount == 1
             {

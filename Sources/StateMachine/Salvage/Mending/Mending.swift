@@ -89,7 +89,7 @@ extension Salvage {
             let isKnown = attached.contains(lease) || last != nil
             let exists = attached.contains(lease) || last.map { $0.ttl != nil } ?? wasRevoked
             past.setLease(lease, ttl: exists ? ttl(of: lease) : nil)
-            // The next entry may have failed. That matters for a put with this lease whose result no row shows.
+            // This is a guess, because that entry may have failed. It matters if a put uses the lease before it.
             if !isKnown, !(exists && used.contains(lease)), digest.earlyUses[lease] ?? .zero >= unconfirmed {
                 past.doubts.hasLostLeases = true
             }
@@ -132,7 +132,7 @@ extension Salvage {
 }
 
 extension StoreImage {
-    /// A version counts on from the row before it, which may be a borrowed one whose deletion a compaction has removed.
+    /// The replay derives a version from the key's previous row. If that row is borrowed, a deletion may be missing.
     fileprivate func doubtingVersions(thatDifferIn original: StoreImage, from first: Int64) -> StoreImage {
         var image = self
         for row in original.rows where row.main >= first && !row.isSuspect {
