@@ -20,6 +20,10 @@ import TLS
 extension Session {
     func cut(_ words: [String]) throws(Problem) {
         let (one, other) = (try member(words[0]), try member(words[1]))
+        // A command that ends with an error must not leave half a cut.
+        for end in [one, other] where end.process == nil {
+            throw Problem("\(end.name) is not running")
+        }
         try beginFault(#"{"fault":"cut","peers":["\#(other.name)"]}"#, at: one)
         try beginFault(#"{"fault":"cut","peers":["\#(one.name)"]}"#, at: other)
         say("\(one.name) and \(other.name) receive no messages from each other. `heal` ends this.")
