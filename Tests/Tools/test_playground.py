@@ -198,11 +198,11 @@ def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(des
                       "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
     assert "confirmed writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without a confirmed write was (.*)\.\n", output).group(1))
-    drawn = seconds(re.search(r"first write after (.*)\n", output).group(1))
+    drawn = seconds(re.search(r"next write after (\S+ \w+)", " ".join(output.split())).group(1))
     assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
     picture = output[output.index("> draw election"):output.index("> draw write")]
     # A split vote, or an earlier election, changes the numbers of the terms.
-    for text in ["led term", "leads term", "crash", "Votes for", "becomes candidate"]:
+    for text in ["led in term", "elected", "crash", "Votes for", "RequestVote"]:
         assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
     with open(desk.directory + ".svg", encoding="utf-8") as file:
         assert "crash" in file.read(), "the SVG picture should show the crash"
@@ -220,7 +220,7 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     keys = desk.run("draw mvcc")
     assert "color" in keys and "load/" not in keys, f"the keys of the load should be left out:\n{keys}"
     old = re.match(r"\w+", desk.run("isolate leader"))[0]
-    wait_for(lambda: "leads term" in (picture := desk.run("draw election --details")) and f"{old} led term" in picture, "another leader")
+    wait_for(lambda: "a majority." in (picture := desk.run("draw election --details")) and f"{old} led in term" in picture, "another leader")
     time.sleep(2)
     desk.run("heal")
     repair = wait_for(lambda: re.search(r"(?:caught\s+up\s+in|discarded).*(At the end:.*)", desk.run("draw replication --details"), re.S),
@@ -237,7 +237,7 @@ def test_slow_motion_makes_an_election_long_enough_to_watch(desk):
     desk.run("start --tag slow --slow-motion")
     desk.run("kill leader")
     desk.run("put color blue")
-    duration = seconds(re.search(r"leads term \d+ after (\S+ \w+)", desk.run("draw election --details")).group(1))
+    duration = seconds(re.search(r"was elected (\S+ \w+) later", desk.run("draw election --details")).group(1))
     assert duration > 4, f"the election took only {duration} s"
     desk.run("clean")
 

@@ -62,11 +62,12 @@ def test_the_raft_of_this_server_passes():
 def test_the_solution_reaches_the_goals_in_the_pictures():
     folder = python_student("goals")
     logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
-    kinds = ["election", "election --keys a,b", "election", logs, logs, events, "election", f"{events} --members n1,n2", "election --keys a"]
+    kinds = ["election", "replication --indexes 1-3", "election", logs, logs, events, "election", f"{events} --members n1,n2", "election --keys a"]
     for stage, kind in zip(ALL_STAGES, kinds, strict=True):
         assert "passed seed 0" in examine(folder, "--stage", stage, "--seed", 0)
         picture = run(program("visualizer"), *kind.split(), "--details", "--from", folder / "last-run/trace.ndjson", "--format", "svg",
                       "--title", f"The goal of stage {stage}")
+        assert "no majority" not in picture, f"the picture of stage {stage} doubts a correct election"
         path = COURSE / f"pictures/{stage}.svg"
         if os.environ.get("ETCD_REWRITE_GOLDENS"):
             path.write_text(picture)

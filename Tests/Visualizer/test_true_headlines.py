@@ -4,6 +4,7 @@
 
 A busy member writes its trace late, so a picture may be drawn again until it has caught up.
 """
+import pathlib
 import random
 import re
 import time
@@ -88,11 +89,12 @@ def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
 def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
     with Prompt("unheard") as prompt:
         prompt.until("put color blue", "ok, revision")
-        _, (follower, _) = roles(prompt)
+        _, (follower, other) = roles(prompt)
         prompt.until(f"isolate {follower}", "heal")
         assert not hurried(prompt, "put color red", follower)
         expect(prompt, "write", "`put color red` ended with an error")
         prompt.type(f"kill {follower}")
+        assert f"{follower} is not running" in prompt.type(f"cut {other} {follower}")
         assert not hurried(prompt, "put color green", follower)
         expect(prompt, "write", "`put color green` ended with an error. No member recorded it. The client tried only n., which was down")
 
@@ -146,6 +148,17 @@ def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
 
 
 @pytest.mark.night
+def test_a_restart_of_one_end_does_not_repair_a_link_to_a_frozen_member():
+    with Prompt("one-end") as prompt:
+        _, (frozen, isolated) = roles(prompt)
+        prompt.until(f"pause {frozen}", "heal")
+        prompt.until(f"isolate {isolated}", "heal")
+        time.sleep(1)
+        prompt.type(f"restart {isolated}")
+        assert "repaired" not in prompt.until("draw election", ".*More:")[0]
+
+
+@pytest.mark.night
 def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
     with Prompt("long", 5) as prompt:
         prompt.until("put color blue", "ok, revision")
@@ -159,6 +172,29 @@ def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
         prompt.type(f"kill {follower}")
         assert not hurried(prompt, "put color red", follower)
         expect(prompt, "write", f"`put color red` ended with an error.*tried only {follower}, which was down")
+
+
+def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
+    with Prompt("outcomes") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        prompt.type("load")
+        _, (follower, _) = roles(prompt)
+        prompt.until(f"pause {follower}", "heal")
+        assert not hurried(prompt, "put color red", follower)
+
+        def written():
+            return sum(file.stat().st_size for file in pathlib.Path(prompt.directory, "trace").iterdir())
+        size = written()
+        wait_for(lambda: written() > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.type("heal")
+        prompt.type("load stop")
+        settle(prompt)
+        has_effect = "red" in prompt.until("get color", " = .*")[0]
+        expect(prompt, "write", "`put color red` ended with an error" + (".*took effect anyway" if has_effect else "(?!.*traces that)"))
+        expect(prompt, "replication", r".*(caught up in|discarded)")
+        for name in roles(prompt)[1]:
+            prompt.type(f"kill {name}")
+        expect(prompt, "election", ".*No leader was elected")
 
 
 def random_request(prompt, choose, key):

@@ -41,8 +41,8 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
             time.sleep(1)
             prompt.type("heal")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if re.search(rf"heard nothing from its leader {old} for [\d.]+ s: {old} was paused", flat(picture)):
-                assert 0 < picture.find("is paused") < picture.rfind("reaches its election"), f"the pause should come first:\n{picture}"
+            if re.search(rf"^The leader {old} froze.*had not heard from {old} for [\d.]+ m?s", flat(picture)):
+                assert 0 < picture.find("frozen leader") < picture.rfind("RequestVote"), f"the pause should come first:\n{picture}"
                 if (rounds := rounds + 1) == (3 if IS_LONG else 1):
                     return
         pytest.fail(f"the pause should be named as the cause:\n{picture}")
@@ -57,7 +57,7 @@ def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
         prompt.type("start")
         picture = prompt.until("draw election --details", r".*Votes for.*")[0]
         # On a busy machine, another election can follow, and the picture then shows that one.
-        assert " restores term" not in picture or picture.find(f"becomes leader in term {term}") < picture.find(" restores term"), \
+        assert " started again" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" started again"), \
             f"the restart should come last:\n{picture}"
 
 
@@ -106,7 +106,7 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
             prompt.until("status", rf"\n{old} [^\n]* lagging ")
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if f"{old} gives up the leadership because the disk of {old} was made to hang" in flat(picture):
+            if re.search(rf"{old} began to hang.*{old} (began to hand over to n.|stepped down), because its disk", flat(picture)):
                 return
             prompt.type("heal")
         pytest.fail(f"the disk should be named:\n{picture}")
@@ -201,17 +201,14 @@ def judge_leader(name, term, truth, leaders):
     assert (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}"
 
 
-def judge_election(picture, truth):
+def judge_election(prompt):
+    truth, picture = prompt.truth, judge_plain("election --details", prompt)
     judge_faults(picture, truth)
-    for name, term in re.findall(r"(n\d) (?:leads|led) term (\d+)", flat(picture)):
-        judge_leader(name, int(term), truth, truth.leaders())
     for candidate, term, replies in re.findall(r"Votes for (n\d) in term (\d+): ([^:]*)", flat(picture)):
         for voter in re.findall(r"(n\d) yes", replies):
             assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
-    for clause, note in [("was paused", "is paused"), ("has crashed", "crash"), ("was cut off", "cut off")]:
-        if re.search(rf"starts an election because [^:]*: n\d {clause}", flat(picture)):
-            drawing = picture.split("starts an election")[0]
-            assert drawing.find(note) < drawing.rfind("timeout"), f"`{note}` should be above the timeout that it causes:\n{picture}"
+        if f"{candidate} in term {term}: {replies}: a majority" in flat(picture):
+            judge_leader(candidate, int(term), truth, truth.leaders())
 
 
 def judge_write(key, prompt):
@@ -309,7 +306,7 @@ def judge_pictures(prompt, name):
     truth = prompt.truth
     for kind in KINDS:
         judge_plain(kind, prompt)
-    judge_election(prompt.type("draw election --details"), truth)
+    judge_election(prompt)
     judge_write(max(truth.keys), prompt)
     for kind in ("read", "replication", "timeline", "mvcc"):
         judge_faults(prompt.type(f"draw {kind} --details"), truth)

@@ -111,10 +111,10 @@ struct DemoPicturesTests {
         let records = try Played.records("leader-dies").filter {
             if case .faultInjected = $0.event { false } else { true }
         }
-        let text = try PictureKind.election.draw(PictureRequest(Played.history(records)), width: 100).text.plain
+        let text = try PictureKind.timeline.draw(PictureRequest(Played.history(records)), width: 100).text.plain
         let lines = text.split(separator: "\n")
         let crash = try #require(lines.firstIndex { $0.contains("n1 crashes") }, "\(text)")
-        let restart = try #require(lines.firstIndex { $0.contains("n1 restores term 2") }, "\(text)")
+        let restart = try #require(lines.lastIndex { $0.contains("n1 starts") }, "\(text)")
         #expect(lines[(crash + 1)..<restart].allSatisfy { $0.dropFirst(8).hasPrefix(":") }, "\(text)")
     }
 
@@ -123,11 +123,11 @@ struct DemoPicturesTests {
         var request = PictureRequest(Played.history(try Played.records("leader-dies")))
         let history = request.history
         let last = try #require(
-            history.order.lastIndex { history.payload(VoteCounted.self, at: Int($0))?.pre == true })
+            history.order.lastIndex { history.payload(VoteCounted.self, at: Int($0))?.pre == false })
         request.filter.window = last...history.count - 1
         let text = try PictureKind.election.draw(request, width: 100).text.plain
-        #expect(text.contains("Pre-votes for n3 in term 2: n1 –, n2 yes, n3 yes: a quorum."), "\(text.suffix(600))")
-        #expect(!text.contains("Pre-votes for n2"))
+        #expect(text.contains("Votes for n3 in term 3: n1 –, n2 yes, n3 yes: a majority."), "\(text.suffix(600))")
+        #expect(!text.contains("Votes for n1"))
     }
 
     @Test("a timeline shows a crash before the timeouts that it causes, and the restart when it happened")
@@ -176,9 +176,7 @@ struct DemoPicturesTests {
         #expect(reader.titles.first == KnownScenario.named(name)?.title)
         #expect((reader.descriptions.first?.count ?? 0) > 60)
         #expect(!reader.titles.contains { $0.hasPrefix("n") && $0.count > 2 && Int($0.dropFirst()) != nil })
-        let isOfMembers = KnownScenario.named(name)?.picture == "election"
-        #expect(!isOfMembers || reader.classes.contains { $0.contains("lane-n1") })
-        #expect(!isOfMembers || reader.classes.count > 4)
+        #expect(reader.classes.contains { $0.contains("note") })
         #expect(!page.contains("<!--"))
         #expect(try Played.svg(try Played.picture(name).canvas) == page)
     }
@@ -270,7 +268,7 @@ struct DemoPicturesTests {
         let hour: Int64 = 3_600_000_000_000
         let votes = { (records: [TraceRecord]) in
             let history = Played.history(records)
-            return Set(ElectionRecord(history, in: 0..<history.count, members: [1, 2, 3]).claims)
+            return Set(history.tallies(in: history.elections.flatMap(\.steps)).flatMap(\.claims))
         }
         for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
             let stamped = records.enumerated().map { place, record in

@@ -110,12 +110,11 @@ struct LayoutTests {
         var filter = Filter()
         filter.terms = 3...3
         let late = try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
-        #expect(
-            late.text.plain.contains("becomes leader in term 3")
-                && !late.text.plain.contains("becomes leader in term 2"))
+        #expect(late.text.plain.contains("Votes for n3 in term 3") && !late.text.plain.contains("Votes for n1"))
         filter = Filter()
         filter.members = ["n2", "3"]
-        let two = try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        let two = try PictureKind.timeline.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(two.canvas.dot.contains("lane-n2"))
         #expect(!two.canvas.dot.contains("lane-n1") && two.text.plain.contains("unselected events"))
         filter.members = ["n9"]
         #expect(throws: PictureError.self) {
@@ -130,20 +129,20 @@ struct LayoutTests {
             try TimelinePicture.draw(PictureRequest(history, filter: filter), width: 100)
         }
         filter = Filter()
-        filter.window = 0...40
+        filter.window = 0...100
         #expect(
             try !PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100).text.plain.contains(
-                "becomes leader in term 2"))
+                "n3 won"))
         filter.window = 90_000...90_001
         #expect(throws: PictureError.self) {
             try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
         }
         filter.window = nil
         filter.showsAll = true
-        let all = try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
-        let some = try PictureKind.election.draw(PictureRequest(history), width: 100)
+        let all = try PictureKind.timeline.draw(PictureRequest(history, filter: filter), width: 100)
+        let some = try PictureKind.timeline.draw(PictureRequest(history), width: 100)
         #expect(all.canvas.dot.count > 2 * some.canvas.dot.count && !all.text.plain.contains("heartbeats,"))
-        #expect(some.text.plain.contains("Not drawn here:"))
+        #expect(some.text.plain.contains("heartbeats,"))
     }
 
     @Test(
@@ -163,8 +162,8 @@ struct LayoutTests {
     @Test("a leader's crash is drawn above the election that follows, although no message orders the two")
     func preferences() throws {
         let about = try Played.picture("leader-dies", .election).text.plain
-        let crash = try #require(about.range(of: "n1 crashes"))
-        let timeout = try #require(about.range(of: "n2 reaches its election timeout"))
+        let crash = try #require(about.range(of: "n1 crashed", options: .backwards))
+        let timeout = try #require(about.range(of: "n2 asked for pre-votes"))
         #expect(crash.lowerBound < timeout.lowerBound)
     }
 
@@ -199,7 +198,7 @@ struct LayoutTests {
         var filter = Filter()
         filter.window = (stop + 1)...history.count
         let election = try text(.election, history, filter)
-        #expect(election.contains("n1 restores") && election.contains("  :   "), "\(election)")
+        #expect(election.contains("n1 started again") && election.contains(/before +down/), "\(election)")
     }
 
     @Test("after a restart, the logs of the only voter are shown, although it exchanges no messages")
@@ -283,8 +282,7 @@ struct LayoutTests {
                 && logs.contains("truncates its log from entry 6"))
         let election = try text(.election, history, filter)
         #expect(
-            election.contains("Append 2/7") && election.contains("put y")
-                && election.contains("becomes leader in term 3"))
+            election.contains("n1 could not commit `put y`") && election.contains("Votes for n2 in term 3"))
         #expect(!election.contains("put z"))
     }
 
@@ -317,8 +315,8 @@ struct LayoutTests {
         #expect(columns(try text(.replication, history, filter)) == ["8", "12"])
         // Events before the selected part still count for the state.
         let election = try text(.election, history, filter)
-        #expect(election.contains("commits up to 8"))
-        #expect(election.contains("first leads term 2"))
+        #expect(election.contains("`delete z` was committed"))
+        #expect(election.contains("first led in term 2"))
 
         filter = Filter()
         filter.request = "52"

@@ -152,7 +152,7 @@ struct ProofTests {
     // MARK: - Complete
 
     /// The source files of each picture that read events. Names of members come from `member-started`, in
-    /// Picture.swift.
+    /// Episodes.swift.
     static let sources: [(pictures: Set<PictureKind>, files: [String])] = [
         (
             [.write, .read],
@@ -180,12 +180,17 @@ struct ProofTests {
         }
     }
 
-    @Test("the pictures of steps read episodes, and no events")
-    func onlyEpisodes() throws {
-        let folder = Self.visualizer.appendingPathComponent("Drawing/Diagrams/Steps")
-        for file in try FileManager.default.contentsOfDirectory(atPath: folder.path) {
+    @Test(
+        "pictures, replays and prompts search no events, and the pictures of steps read only episodes",
+        arguments: ["Drawing/Diagrams", "Page/Replay", "Page/Prompts"])
+    func oneAccount(path: String) throws {
+        let folder = Self.visualizer.appendingPathComponent(path)
+        for file in try FileManager.default.subpathsOfDirectory(atPath: folder.path) where file.hasSuffix(".swift") {
             let source = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)
-            let readers = [".payload(", ".record(at:", ".isAny(", "history.content(", ".cause("]
+            var readers = [".payload(", "EventKinds", ".shown()"]
+            // A sentence needs the fields of the event that it is about.
+            if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause("] }
+            if file.hasPrefix("Steps/") { readers += ["history.content(", "Chronicle"] }
             #expect(readers.filter { source.contains($0) } == [], "\(file)")
         }
     }

@@ -53,13 +53,13 @@ struct SandboxTests {
         #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { film.outputs[2].contains($0) })
     }
 
-    @Test("`draw` answers first, and has every message with --details")
+    @Test("`draw` answers first, also with --details")
     func pictures() throws {
         let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
         let film = try ShownFilm(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
         let answers = [
-            "crashed. n", "leads term", "The leader n1 was down, and the others elected n", "`put x 2` succeeded",
+            "crashed. n", "crashed. n", "The leader n1 was down, and the others elected n", "`put x 2` succeeded",
             "`get x` ",
             "is `2` now",
         ]

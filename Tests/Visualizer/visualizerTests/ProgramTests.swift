@@ -195,7 +195,7 @@ struct ProgramTests {
             ["demo", "election", "--picture", "sunset"], ["--format", "svg"],
             ["timeline", "--from", "x", "--seed", "3"],
             ["demo", "election", "--fromat", "svg"], ["demo", "read-index", "--terms", "2"],
-            ["demo", "read-index", "--all"], ["demo", "election", "--details", "--episode=1"],
+            ["demo", "read-index", "--all"], ["demo", "election", "--picture=timeline", "--episode=1"],
         ])
     func usage(arguments: [String]) throws {
         let process = try run(arguments)

@@ -4,12 +4,12 @@
 // canvas, which Graphviz turns into SVG, PNG or PDF, and lines of text for a terminal.
 //
 //                      episode           no option, --lecture   --details
-//     election         ElectionEpisode   VotingSteps            the timeline of an ElectionRecord
+//     election         ElectionEpisode   VotingSteps            the same, with VotingDetails.swift
 //     replication      RepairEpisode     RepairSteps            the same, with RepairDetails.swift
 //     write            WriteEpisode      WriteSteps             the same, with Durations.swift
 //     read             ReadEpisode       ReadSteps              the same, with Durations.swift
 //     mvcc             KeyLives          KeySteps               the same
-//     timeline                                                  TimelinePicture
+//     timeline         Chronicle                                TimelinePicture
 //
 // There are two layouts. A picture of steps puts one episode into words, and a timeline lists single events. The folders, in
 // reading order:
@@ -17,7 +17,6 @@
 //     Steps         the form that the pictures of episodes share, and the five that fill it in
 //     Canvas        the drawing kit
 //     Words         a sentence for each event, message and request
-//     Requests      filters for keys and requests, and where the time of a request went
 //     Timeline      one line for each event
 //
 // READ NEXT  Picture.swift

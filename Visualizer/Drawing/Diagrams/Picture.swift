@@ -10,30 +10,7 @@
 // READ NEXT  PictureKind.swift
 
 package import Identifiers
-import Trace
 package import TraceModel
-
-/// Which part of a history to draw. An empty filter selects everything.
-package struct Filter: Hashable, Sendable {
-    /// Only events about these terms.
-    package var terms: ClosedRange<UInt64>?
-    /// Only events about these log indexes.
-    package var indexes: ClosedRange<UInt64>?
-    /// Only keys that begin with one of these prefixes.
-    package var keys: [String] = []
-    /// Keys that begin with one of these prefixes are left out, unless `keys` selects them.
-    package var hiddenKeys: [String] = []
-    /// Only the request with this number, which is the sequence number of its `request-received`.
-    package var request: String?
-    /// Only these members, given by name or ID.
-    package var members: [String] = []
-    /// Only these positions in `CausalHistory.order`.
-    package var window: ClosedRange<Int>?
-    /// Whether heartbeats and other repetitions are drawn too.
-    package var showsAll = false
-
-    package init() {}
-}
 
 /// The input of a picture.
 package struct PictureRequest: Sendable {
@@ -89,24 +66,10 @@ package struct MemberNames: Sendable {
     }
 
     package init(_ history: CausalHistory) {
-        var members: [MemberID] = []
-        for lane in history.lanes {
-            if members.last != lane.member { members.append(lane.member) }
-            for event in lane.events.prefix(8) {
-                let name = history.payload(MemberStarted.self, at: event)?.name ?? ""
-                if !name.isEmpty { names[lane.member] = name }
-            }
-        }
-        // A member that recorded no trace is named by the others.
-        for lane in history.lanes where !lane.isInferred {
-            for event in lane.events {
-                guard let named = history.payload(MemberNamed.self, at: event) else { continue }
-                names[named.peer] = names[named.peer] ?? named.name
-            }
-        }
-        let known = names
+        let known = history.names
+        names = known
         shared = Set(Dictionary(grouping: known.values) { $0 }.filter { $0.value.count > 1 }.keys)
-        self.members = members.sorted { (known[$0] ?? "", $0) < (known[$1] ?? "", $1) }
+        members = history.members.sorted { (known[$0] ?? "", $0) < (known[$1] ?? "", $1) }
     }
 
     /// The name to show in a picture, such as `n3`. If several members have this name, `n3:52db`, with the beginning of

@@ -2,6 +2,8 @@
 //
 // READ NEXT  StepPicture.swift
 
+package import TraceModel
+
 /// How much a picture shows. The raw value is its option.
 package enum PictureLevel: String, Sendable {
     /// The answer to one question, for a beginner.
@@ -61,14 +63,13 @@ package enum PictureKind: String, CaseIterable, Sendable {
     }
 
     package func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
-        switch (self, request.level) {
-        case (.timeline, _): try TimelinePicture.draw(request, width: width)
-        case (.election, .details): try TimelinePicture.drawElections(request, width: width)
-        case (.election, _): try VotingSteps.draw(request).picture(request, width: width)
-        case (.replication, _): try RepairSteps.draw(request).picture(request, width: width)
-        case (.write, _): try WriteSteps.draw(request).picture(request, width: width)
-        case (.read, _): try ReadSteps.draw(request).picture(request, width: width)
-        case (.mvcc, _): try KeySteps.draw(request).picture(request, width: width)
+        switch self {
+        case .timeline: try TimelinePicture.draw(request, width: width)
+        case .election: try VotingSteps.draw(request).picture(request, width: width)
+        case .replication: try RepairSteps.draw(request).picture(request, width: width)
+        case .write: try WriteSteps.draw(request).picture(request, width: width)
+        case .read: try ReadSteps.draw(request).picture(request, width: width)
+        case .mvcc: try KeySteps.draw(request).picture(request, width: width)
         }
     }
 }

@@ -12,7 +12,8 @@
 // The order never depends on clocks, because the clocks of different machines disagree. It follows from the messages: a
 // message is sent before it is received.
 //
-// Episodes.swift joins these answers into elections, writes, reads, repairs and the lives of keys, which `Diagrams` draws.
+// Chronicle.swift tells the history one event at a time, and Episodes.swift joins the answers into elections, writes, reads,
+// repairs and the lives of keys. `Diagrams` and `Replay` draw these, and search no events themselves.
 // `TLAExport` writes the history as a trace that the public TLA+ specification of etcd's Raft can check.
 //
 // READ NEXT  CausalHistory.swift

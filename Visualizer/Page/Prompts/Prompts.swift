@@ -4,12 +4,11 @@
 // pictures, write the same example keys, and report a load in the same words.
 //
 // A picture is about the last thing that the user did or broke, so a prompt passes on the requests that were typed, and hides
-// the keys of `load`. The pictures that list events show the part around the last election.
+// the keys of `load`. A timeline shows the part around the last election.
 //
 // READ NEXT  TypedLine.swift
 
 package import Diagrams
-import Identifiers
 package import TraceModel
 
 extension PictureLevel {
@@ -29,20 +28,6 @@ extension PictureRequest {
         prefersLatest = true
         if let key { filter.keys = [key] }
         filter.hiddenKeys = [LoadReport.prefix]
-        guard level == .details, kind == .election || kind == .timeline,
-            let episode = history.elections.last(where: { $0.election != nil })
-        else { return }
-        filter.window = episode.window
-        if kind == .election { title = headline(of: episode) }
-    }
-
-    private func headline(of episode: ElectionEpisode) -> String? {
-        guard let election = episode.election, let winner = episode.winner, case .elected(let term) = election.kind
-        else { return nil }
-        let outage = episode.outage
-        let time = { (event: Int) in Waterfall.spelled(history.moment(of: event) - history.moment(of: outage.begin)) }
-        let before = episode.predecessor.map { "\(names[$0.member]) led term \($0.term), and " } ?? ""
-        let after = outage.firstWrite.map { "; first write after \(time($0))" } ?? ""
-        return "\(before)\(names[winner]) leads term \(term) after \(time(election.events[0]))\(after)"
+        if kind == .timeline { filter.window = history.elections.last { $0.election != nil }?.window }
     }
 }

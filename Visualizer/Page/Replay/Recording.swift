@@ -1,4 +1,4 @@
-// Recording.swift: one pass over a history, which collects the facts for all views.
+// Recording.swift: one pass over a `Chronicle`, which collects the facts for all views.
 //
 //     steps, messages                                   here                  the sentence, and the arrows
 //     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
@@ -22,18 +22,18 @@ struct Script: Sendable {
     let narrator: Narrator
     /// Which keys the view of the keys shows.
     let filter: Filter
-    /// The event of each step. What a paused process recorded is left out if it never continued, as in the timeline.
+    /// The event of each step.
     let events: [Int]
     /// The step of each event, or -1.
     private var steps: [Int]
     private let columns: [MemberID: Int]
 
-    init(_ request: PictureRequest) {
+    init(_ request: PictureRequest, events: [Int]) {
         history = request.history
         names = request.names
         narrator = Narrator(request)
         filter = request.filter
-        events = request.history.shown().map(\.event).filter { !request.history.isSuspended($0) }
+        self.events = events
         steps = Array(repeating: -1, count: history.count)
         for (step, event) in events.enumerated() { steps[event] = step }
         columns = Dictionary(uniqueKeysWithValues: names.members.enumerated().map { ($1, $0) })
@@ -57,12 +57,15 @@ struct Script: Sendable {
 /// One step, as the collectors of facts see it.
 struct Step {
     let number: Int
-    /// The position of its event in the history.
-    let event: Int
-    let record: TraceRecord
+    let occurrence: Occurrence
     /// The column of its member.
     let member: Int
-    let narration: Narration
+    var narration: Narration
+
+    var event: Int { occurrence.event }
+    var record: TraceRecord { occurrence.record }
+
+    func isAny(of milestones: [Milestone]) -> Bool { occurrence.milestone.map(milestones.contains) ?? false }
 }
 
 /// All facts of one history.
@@ -79,21 +82,29 @@ struct Recording: Sendable {
     var count: Int { script.events.count }
 
     init(_ request: PictureRequest, isLive: Bool) {
-        script = Script(request)
+        var chronicle = Chronicle(request.history)
+        script = Script(request, events: chronicle.remainingEvents)
         title = request.title
         members = MemberFacts(script)
         requests = RequestFacts(script, isLive: isLive)
-        for (number, event) in script.events.enumerated() {
-            let record = script.history.record(at: event)
-            let step = Step(
-                number: number, event: event, record: record, member: script.column(of: record.member),
-                narration: script.narrator.narration(of: event, members.replicas[record.member]))
-            questions.add(step, before: members.replicas[record.member], script)
-            members.add(step, script)
-            if let replica = members.replicas[record.member] { ring.add(step, replica, script) }
+        let selection = Selection(request.filter, in: request.history)
+        while let occurrence = chronicle.next(), let number = script.step(of: occurrence.event) {
+            let member = occurrence.record.member
+            if script.history.isExcerpt { chronicle.skipMissingEntries(of: member) }
+            var step = Step(
+                number: number, occurrence: occurrence, member: script.column(of: member),
+                narration: script.narrator.narration(of: occurrence, in: chronicle))
+            if let selection, !selection.isEmpty {
+                let mattersForEveryKey =
+                    step.narration.isMajor && step.isAny(of: Milestone.disturbances + Milestone.roles + [.timeout])
+                step.narration.isMajor = selection.isAbout(step.event) || mattersForEveryKey
+            }
+            questions.add(step, chronicle, script)
+            members.add(step, chronicle, script)
+            ring.add(step, chronicle, script)
             stores.add(step, script)
             add(step)
-            addMessage(step)
+            addMessage(step, chronicle)
         }
     }
 
@@ -106,11 +117,11 @@ struct Recording: Sendable {
             [
                 "member": Cell(step.member), "epoch": Cell(record.epoch), "sequence": Cell(record.sequence),
                 "time": .number(script.time(of: step.event)), "words": .text(narration.words),
-                "sign": .text(String(narration.sign)), "ink": .text(narration.ink.name),
+                "sign": .text(narration.symbol), "ink": .text(narration.ink.name),
                 "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: reason?.cause)),
                 "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
                 "isInferred": Cell(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
-                "term": Cell(script.narrator.term(of: record.event) ?? .zero), "key": .text(Self.key(record.event)),
+                "term": Cell(record.event.terms.last ?? .zero), "key": .text(record.event.key.map(Script.text) ?? ""),
                 "kind": .text(message.map(script.narrator.group) ?? ""),
                 "event": .text(record.event.kind.name.description),
                 "peer": Cell(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
@@ -119,30 +130,16 @@ struct Recording: Sendable {
 
     /// The kind of jump that ends at this step. Empty for most steps.
     private func landmark(_ step: Step) -> String {
-        switch step.record.event {
-        case .roleChanged(let changed) where changed.role == .candidate: "election"
-        case .faultInjected(let fault) where fault.fault.isCrash: "crash"
-        case .memberStopped: "crash"
-        case .commitAdvanced where members.replicas[step.record.member]?.role == .leader: "commit"
-        case .requestRejected, .proposalRejected, .quorumLost, .diskOverdue, .entriesTruncated, .gap: "error"
-        case .requestCompleted(let reply) where reply.code != 0: "error"
-        default: ""
-        }
-    }
-
-    private static func key(_ event: Event) -> String {
-        switch event {
-        case .requestReceived(let request): Script.text(ofKey: request.key)
-        case .revisionWritten(let written): Script.text(ofKey: written.key)
-        case .comparisonEvaluated(let compared): Script.text(ofKey: compared.key)
-        case .rangeEvaluated(let range): Script.text(ofKey: range.key)
-        case .watcherCreated(let watcher): Script.text(ofKey: watcher.key)
-        default: ""
+        switch step.occurrence.milestone {
+        case .campaign: "election"
+        case .end: "crash"
+        case .commit: "commit"
+        default: step.isAny(of: Milestone.failures) ? "error" : ""
         }
     }
 
     /// A message is a fact from its sending to its receipt. It may wait for the sender's disk before it leaves.
-    private mutating func addMessage(_ step: Step) {
+    private mutating func addMessage(_ step: Step, _ chronicle: Chronicle) {
         guard let message = script.history.message(sentAt: step.event), message.fate != .merged else { return }
         let content = message.content
         let (leaves, arrives) = (script.step(of: message.departure), script.step(of: message.receipt))
@@ -153,7 +150,7 @@ struct Recording: Sendable {
                 "leaves": Cell(leaves ?? step.number), "arrives": Cell(arrives), "fate": .text("\(message.fate)"),
                 "kind": .text(script.narrator.group(of: content)), "isRejection": Cell(content.reject),
                 "isResponse": Cell(script.narrator.isResponse(content)),
-                "label": .text(script.narrator.label(content, from: members.replicas[content.from])),
+                "label": .text(script.narrator.label(content, from: chronicle.replicas[content.from])),
                 "type": .text("\(content.type)"), "term": Cell(content.term), "index": Cell(content.index),
                 "entries": Cell(content.entries), "isForRead": Cell(content.round != 0), "hasLeft": Cell(leaves != nil),
                 "commit": Cell(content.commit), "logTerm": Cell(content.logTerm), "hint": Cell(content.rejectHint),
@@ -166,12 +163,8 @@ struct Recording: Sendable {
     /// The first step that differs from that of another history. Nil if both are the same.
     func firstDifference(from other: Recording) -> Int? {
         let step = (0..<min(count, other.count)).first { step in
-            let (ours, theirs) = (script.events[step], other.script.events[step])
-            let (one, another) = (script.history, other.script.history)
-            return time(ofStep: step) != other.time(ofStep: step)
-                || one.record(at: ours).member != another.record(at: theirs).member
-                || one.record(at: ours).event != another.record(at: theirs).event
-                || one.message(sentAt: ours)?.fate != another.message(sentAt: theirs)?.fate
+            time(ofStep: step) != other.time(ofStep: step)
+                || !script.history.isAlike(script.events[step], other.script.events[step], of: other.script.history)
         }
         return step ?? (count == other.count ? nil : min(count, other.count))
     }

@@ -22,28 +22,14 @@ struct RequestFacts: Sendable {
     init(_ script: Script, isLive: Bool) {
         let history = script.history
         let arrivals = script.events.filter { event in
-            history.payload(RequestReceived.self, at: event).map {
-                $0.method == .range || WriteEpisode.methods.contains($0.method)
-            }
-                ?? false
+            history.request(at: event).map { $0.method == .range || WriteEpisode.methods.contains($0.method) } ?? false
         }
-        let replies = Self.replies(script)
-        let followed = isLive ? Set(arrivals.suffix(Self.liveLimit)) : Self.choose(arrivals, replies, history)
-        for arrival in arrivals { add(arrival, replies[arrival], isFollowed: followed.contains(arrival), script) }
-    }
-
-    /// The reply or the rejection of each request, by its arrival.
-    private static func replies(_ script: Script) -> [Int: Int] {
-        let history = script.history
         var replies: [Int: Int] = [:]
         for event in script.events {
-            let number =
-                history.payload(RequestCompleted.self, at: event)?.request
-                ?? history.payload(RequestRejected.self, at: event)?.request
-            guard let number, let arrival = history.event(number, inLane: history.lane(of: event)) else { continue }
-            replies[arrival] = event
+            if let arrival = history.request(endingAt: event) { replies[arrival] = event }
         }
-        return replies
+        let followed = isLive ? Set(arrivals.suffix(Self.liveLimit)) : Self.choose(arrivals, replies, history)
+        for arrival in arrivals { add(arrival, replies[arrival], isFollowed: followed.contains(arrival), script) }
     }
 
     private static func choose(_ arrivals: [Int], _ replies: [Int: Int], _ history: CausalHistory) -> Set<Int> {
@@ -54,8 +40,8 @@ struct RequestFacts: Sendable {
     }
 
     private mutating func add(_ arrival: Int, _ reply: Int?, isFollowed: Bool, _ script: Script) {
-        let (history, record) = (script.history, script.history.record(at: arrival))
-        guard case .requestReceived(let request) = record.event, let first = script.step(of: arrival) else { return }
+        let history = script.history
+        guard let request = history.request(at: arrival), let first = script.step(of: arrival) else { return }
         var events: [Int?] = []
         var waterfall: Waterfall?
         if isFollowed, request.method == .range, let path = history.readPath(from: arrival) {
@@ -71,7 +57,8 @@ struct RequestFacts: Sendable {
         requests.add(
             from: first, until: until,
             [
-                "member": Cell(script.column(of: record.member)), "number": Cell(record.sequence),
+                "member": Cell(script.column(of: history.member(at: arrival))),
+                "number": Cell(Int(clamping: history.sequences[arrival])),
                 "command": .text(script.narrator.command(request)), "key": .text(Script.text(ofKey: request.key)),
                 "picture": .text(request.method == .range ? "read" : "write"), "isFollowed": Cell(isFollowed),
                 "steps": .list(steps), "reply": Cell(script.step(of: reply)),

@@ -13,15 +13,8 @@ import TraceModel
 
 /// The facts for the view of the keys.
 struct StoreFacts: Sendable {
-    private struct Watcher {
-        let keys: String
-        var changes = 0
-        var revision = Revision.zero
-        var isSynced: Bool
-    }
-
     private var keyspaces: [Int: Keyspace] = [:]
-    private var watching: [Facts.Subject: Watcher] = [:]
+    private var watching = Watchers()
     private var (stores, revisions, leases, watchers) = (Facts(), Facts(), Facts(), Facts())
 
     var tables: [(String, Facts)] {
@@ -69,7 +62,6 @@ struct StoreFacts: Sendable {
             ])
     }
 
-    /// In hexadecimal, as etcdctl prints it.
     private static func name(_ lease: LeaseID) -> String { String(lease.rawValue, radix: 16) }
 
     private mutating func addLeases(_ step: Step) {
@@ -92,38 +84,20 @@ struct StoreFacts: Sendable {
     }
 
     private mutating func addWatchers(_ step: Step, _ script: Script) {
-        let subject = { (stream: UInt64, watcher: Int) in
-            Facts.Subject(member: step.member, first: Int(clamping: stream), second: watcher)
-        }
-        switch step.record.event {
-        case .watcherCreated(let new):
-            watching[subject(new.stream, Int(new.watcher))] =
-                script.filter.allows(new.key, upTo: new.rangeEnd)
-                ? Watcher(keys: script.narrator.keys(of: new), isSynced: new.synced) : nil
-            change(subject(new.stream, Int(new.watcher)), step) { _ in }
-        case .watchEventsSent(let sent):
-            change(subject(sent.stream, Int(sent.watcher)), step) {
-                ($0.changes, $0.revision) = ($0.changes &+ Int(sent.events), sent.revision)
-            }
-        case .watcherFellBehind(let slow): change(subject(slow.stream, Int(slow.watcher)), step) { $0.isSynced = false }
-        case .watcherCaughtUp(let fast): change(subject(fast.stream, Int(fast.watcher)), step) { $0.isSynced = true }
-        case .watcherCancelled(let old): watchers.end(subject(old.stream, Int(old.watcher)), at: step.number)
         // Watchers exist only in memory.
-        case .memberStarted, .memberStopped: watchers.end(of: step.member, at: step.number)
-        case .faultInjected(let fault) where fault.fault.isCrash: watchers.end(of: step.member, at: step.number)
-        default: break
+        if step.isAny(of: [.start, .end]) { watchers.end(of: step.member, at: step.number) }
+        guard let watcher = watching.apply(step.event, of: script.history) else { return }
+        let created = watcher.created
+        let subject = Facts.Subject(member: step.member, first: Int(clamping: created.stream), second: created.watcher)
+        guard !watcher.isCancelled, script.filter.allows(created.key, upTo: created.rangeEnd) else {
+            return watchers.end(subject, at: step.number)
         }
-    }
-
-    private mutating func change(_ subject: Facts.Subject, _ step: Step, _ update: (inout Watcher) -> Void) {
-        guard var watcher = watching[subject] else { return }
-        update(&watcher)
-        watching[subject] = watcher
         watchers.set(
             subject, at: step.number,
             [
                 "member": Cell(step.member), "name": .text("\(subject.first).\(subject.second)"),
-                "keys": .text(watcher.keys), "changes": Cell(watcher.changes), "revision": Cell(watcher.revision),
+                "keys": .text(script.narrator.keys(of: created)), "changes": Cell(watcher.changes),
+                "revision": Cell(watcher.revision),
                 "isSynced": Cell(watcher.isSynced),
             ])
     }

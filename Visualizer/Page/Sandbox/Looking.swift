@@ -30,8 +30,8 @@ extension Sandbox {
         guard kind != .mvcc, let old = request.history.shown().filter({ $0.moment < limit }).map(\.position).max()
         else { return print(try text(of: kind, request)) }
         let advice = "This page keeps the messages of \(Self.memory / 1000) s; drag the time back for earlier ones"
-        let latest = PictureRequest(latest: kind, in: request.history, key: key, level: .details)
-        let start = latest.filter.window?.lowerBound ?? 0
+        let isOfElection = kind == .election || kind == .timeline
+        let start = isOfElection ? request.history.elections.last { $0.election != nil }?.window.lowerBound ?? 0 : 0
         if kind == .election, start <= old { throw Mistake("the last election is too old. \(advice)") }
         if start <= old { request.filter.window = (old + 1)...max(old + 1, request.history.count) }
         do throws(Mistake) { print(try text(of: kind, request)) } catch {

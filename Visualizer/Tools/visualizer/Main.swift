@@ -133,8 +133,8 @@ enum Visualizer {
         }
         request.level = needsDetails ? .details : options.level
         request.episode = options.episode
-        if options.episode != nil, kind != .write, kind != .read, request.level == .details || kind == .mvcc {
-            throw Failure(reason: "only requests have episodes, and elections and logs without --details", code: 2)
+        if options.episode != nil, kind == .mvcc || kind == .timeline {
+            throw Failure(reason: "`\(kind.rawValue)` has no episodes", code: 2)
         }
         // A short picture begins with its answer, and not with the title of a scenario.
         if request.level != .details { request.title = options.title }

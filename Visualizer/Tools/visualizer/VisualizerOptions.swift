@@ -8,6 +8,7 @@
 import Diagrams
 import KubernetesStory
 import OptionReader
+import TraceModel
 
 /// Explains what is wrong with the command line.
 struct UsageError: Error {
@@ -273,13 +274,13 @@ struct Options {
           --picture PICTURE               demo: draw another picture of the scenario
           --episode N                     draw another episode than the most remarkable one; the text lists them
           --lecture                       draw the messages, indexes and terms of the Raft paper, still on one screen
-          --details                       draw every message, or where the time of a request went. The next
+          --details                       draw every step, or where the time of a request went. The next
                                           five options imply it, unless they choose a write, a read or the keys of mvcc
           --terms A-B  --indexes A-B      draw only the part from the first event about them to the last
           --window A-B                    draw only these positions of the merged history
           --members A,B                   draw only these members
           --keys PREFIX,...  --request N  draw only events about these keys or this request; replay has --keys, too
-          --all                           also draw heartbeats and other repeated events
+          --all                           also draw heartbeats in a timeline, and more than 60 steps
           --width N  --color auto|always|never   for the text form
           --predict                       replay: hide each vote and commit until the viewer has predicted it
           --title TEXT                    replace the title

@@ -50,7 +50,7 @@ extension Session {
             if key == nil, let typed = cluster.typedRequests.last(where: { ($0.method == .range) == isRead }),
                 typed.reply.isFailure || [.lease, .compact].contains(typed.method)
             {
-                return .request(at: typed.time.lowerBound)
+                return .request(typed)
             }
             return isRead ? .read(of: key) : .write(of: key)
         }

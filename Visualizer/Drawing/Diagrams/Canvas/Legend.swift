@@ -8,12 +8,10 @@
 
 import TraceModel
 
-/// The notes below a picture: why it happened, and what it leaves out.
+/// The notes below a picture: what it leaves out, and what its traces lack.
 struct Footnotes: Sendable {
     private var counts: [(what: String, count: Int)] = []
     private var hints: [String] = []
-    /// The faults that caused what the picture shows. They come first, and stand out.
-    var reasons: [String] = []
     private let problems: Problems
     /// How many problems are listed. The others are only counted.
     private static let limit = 6
@@ -70,15 +68,8 @@ extension Picture {
         if claims.contains(where: { if case .message(.notRecorded, _) = $0 { true } else { false } }) {
             footnotes.hint("?: the traces end before they show whether the message arrived.")
         }
-        if !footnotes.lines.isEmpty || !footnotes.reasons.isEmpty { self.text.line() }
+        if !footnotes.lines.isEmpty { self.text.line() }
         var y = bottom
-        for reason in footnotes.reasons {
-            self.text.paragraph(reason, .bold, indent: 2)
-            for piece in TextPage.wrapped(reason, width: 100) {
-                self.canvas.text(Words(piece, size: 10, isBold: true), at: Point(0, y + 6), classes: "remark")
-                y += 15
-            }
-        }
         for line in footnotes.lines {
             self.text.paragraph(line.text, line.isProblem ? .failure : .quiet, indent: 2)
             for piece in TextPage.wrapped(line.text, width: 150) {

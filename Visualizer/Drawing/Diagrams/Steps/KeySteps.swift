@@ -8,7 +8,7 @@
 // The double line is the compaction. The second level adds versions and the records in the file. The third has more keys and
 // revisions, in several blocks, and lists reads and watchers.
 //
-// READ NEXT  Canvas.swift
+// READ NEXT  Durations.swift
 
 import Bytes
 import Identifiers
@@ -87,7 +87,8 @@ struct KeySteps {
         let own = lives.lookups.map(\.request.revision).last(where: readable.contains)
         let newest = space.records(of: subject).last
         let old = readable.last { space.record(of: subject, at: $0).map { $0 != newest } == true }
-        let read = own ?? old ?? readable.last
+        let read =
+            own ?? old ?? readable.last { revision in keys.contains { space.record(of: $0, at: revision) != nil } }
         for start in stride(from: 0, to: revisions.count, by: Self.blockSize) {
             picture.table +=
                 (start > 0 ? [.init()] : []) + block(Array(revisions[start...].prefix(Self.blockSize)), read: read)
@@ -144,9 +145,11 @@ struct KeySteps {
         let first = changes[0].written
         let keys = changes.count > 2 ? "\(changes.count) keys" : PlainWords.list(changes.map { "`\(name($0.key))`" })
         if let end = endOfLease(at: revision) {
+            // With as many digits as etcdctl prints.
+            let name = (String(repeating: "0", count: 16) + String(end.lease.rawValue, radix: 16)).suffix(16)
             return (
                 "lease \(end.verb)",
-                "the lease \(String(end.lease.rawValue, radix: 16)) \(end.verb), which deleted \(keys)"
+                "the lease \(name) \(end.verb), which deleted \(keys)"
             )
         }
         if lives.origins[revision] == .transaction
@@ -171,10 +174,11 @@ struct KeySteps {
             let sentence = "`\(RequestWords.spelled(lookup.request, limit: 48))` \(outcome(of: lookup))."
             sentences = sentences.filter { $0 != sentence }.suffix(7) + [sentence]
         }
-        for (watcher, changes) in lives.watchers.filter({ keys.contains(where: $0.created.watches) }).suffix(8) {
+        for state in lives.watchers.all.filter({ keys.contains(where: $0.created.watches) }).suffix(8) {
+            let watcher = state.created
             let keys = RequestWords.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: 48)
             let start = watcher.start == .zero ? "" : " --rev=\(watcher.start)"
-            sentences.append("`watch \(keys)\(start)` was sent \(Lettering.counted(changes, "change")).")
+            sentences.append("`watch \(keys)\(start)` was sent \(Lettering.counted(state.changes, "change")).")
         }
         for sentence in sentences { picture.step(sentence) }
         picture.notes.append(
@@ -204,7 +208,11 @@ struct KeySteps {
             picture.notes.append("(In parentheses): removed by the compaction, the double line.")
         }
         if !omitted.isEmpty { picture.notes.append("Not shown: \(PlainWords.list(omitted)).") }
-        if space.unknownKeys > 0 {
+        if filter.keys.isEmpty, space.records.contains(where: { !filter.allows(key: $0.written.key) }) {
+            picture.notes.append("Keys that begin with \(PlainWords.list(filter.hiddenKeys)) are left out.")
+        }
+        // An excerpt lacks the hidden keys on purpose.
+        if space.unknownKeys > 0, !words.history.isExcerpt {
             picture.notes.append("The traces lack \(Lettering.counted(space.unknownKeys, "earlier key")).")
         }
         for range in space.untraced.suffix(2) {

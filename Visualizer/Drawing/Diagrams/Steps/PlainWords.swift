@@ -46,6 +46,7 @@ struct PlainWords {
         if milliseconds >= 999.5 {
             return Lettering.decimal(milliseconds / 1000, milliseconds < 100_000 ? 1 : 0) + " s"
         }
+        if milliseconds < 0.1 { return Lettering.decimal(milliseconds, 2) + " ms" }
         return Lettering.decimal(milliseconds, milliseconds < 10 ? 1 : 0) + " ms"
     }
 
@@ -126,7 +127,38 @@ struct PlainWords {
         }
     }
 
-    /// How faults began. The leader is called so.
+    func clause(ending obstacle: Obstacle, of members: [MemberID]) -> String {
+        switch obstacle {
+        case .down, .removed: "\(list(members)) started again"
+        case .frozen: "\(list(members)) woke up"
+        case .cutOff: "the network was repaired"
+        case .hangingDisk, .slowDisk: "the \(Set(members).count == 1 ? "disk" : "disks") of \(list(members)) recovered"
+        }
+    }
+
+    /// One clause for each kind of obstacle that has kept members from `leader`.
+    func clauses(_ obstacles: [MemberID: Obstacle], towards leader: MemberID) -> [String] {
+        Obstacle.allCases.compactMap { kind in
+            let members = obstacles.filter { $0.value == kind }.map(\.key)
+            if members.isEmpty { return nil }
+            guard kind == .cutOff else { return clause(kind, of: members) }
+            return "the network separated \(names[leader]) from \(list(members))"
+        }
+    }
+
+    /// `n1 was still down`.
+    func states(of faults: [Fault]) -> [String] {
+        let clauses = faults.filter { !$0.isOfLink }.compactMap { fault in
+            history.obstacle(of: fault.member, towards: fault.member, among: [fault]).map { obstacle in
+                obstacle.isOfDisk
+                    ? "the disk of \(names[fault.member]) was still faulty"
+                    : "\(names[fault.member]) was still \(obstacle.rawValue)"
+            }
+        }
+        return (faults.contains(where: \.isOfLink) ? ["the network was still cut"] : []) + clauses
+    }
+
+    /// How faults began, oldest first. The leader is called so.
     func beginnings(of faults: [Fault], leader: MemberID?) -> [String] {
         let clauses = faults.compactMap { fault -> String? in
             let name = (fault.member == leader ? "the leader " : "") + names[fault.member]
@@ -134,6 +166,7 @@ struct PlainWords {
             case .link: nil
             case .slowDisk: "the disk of \(name) became slow"
             case .hangingDisk: "the disk of \(name) began to hang"
+            case .process where history.isRemoval(fault.begin): "\(name) was removed"
             case .process where history.isPause(fault): "\(name) froze"
             case .process where fault.member != leader && history.handover(before: fault.begin) != nil:
                 "the old leader \(name) stopped"
@@ -141,7 +174,8 @@ struct PlainWords {
                 name + (history.isOrderlyStop(fault.begin) ? " stopped" : " crashed")
             }
         }
-        return clauses + cuts(faults, among: names.members, leader: leader)
+        let earlier = faults.prefix { !$0.isOfLink }.count
+        return clauses.prefix(earlier) + cuts(faults, among: names.members, leader: leader) + clauses.dropFirst(earlier)
     }
 
     /// Both ends report a cut link. These clauses name it once, and begin with the member that has lost most links.

@@ -75,9 +75,12 @@ struct ReadSteps {
         } else {
             let isUnsure =
                 path.queued != nil && (path.known == nil || read.isAbandoned) && read.client.reply != .success
-            picture.summary =
-                isUnsure
-                ? ["\(words.names[asked]) could not make sure that its data was the newest, so it returned none."] : []
+            let name = words.names[asked]
+            let reason =
+                read.members.obstacles[asked] == .frozen
+                ? "\(name) did not answer in time."
+                : "\(name) could not make sure that its data was the newest, so it returned none."
+            picture.summary = isUnsure ? [reason] : []
             picture.end(with: read.client.reply, isRecorded: read.client.isReplyRecorded)
         }
         if let warning = words.warning { picture.summary = [warning] }
@@ -92,6 +95,7 @@ struct ReadSteps {
         let row = RequestFigure.request("read")
         if path.request.serializable {
             picture.summary = ["\(name) asked no other member, so the result may be out of date."]
+            if read.wasUpToDate { picture.summary.append("This time it was not: no member had a newer write.") }
             picture.step("The client asked \(name) for a serializable read, which accepts old data.", row)
         } else if read.members.voters == [asked] {
             picture.summary = ["\(name) is the only voting member, so no other can have newer data."]

@@ -9,11 +9,9 @@ import Trace
 import TraceModel
 
 extension RepairSteps {
-    private static let stepLimit = 60
-
     /// Replaces the steps of the episode.
     mutating func tellEveryChange(_ excerpt: Excerpt) throws(PictureError) {
-        try excerpt.selection?.requireEntries(for: .replication)
+        try excerpt.requireEntries(for: .replication)
         let state = history.state(at: history.cut(prefix: excerpt.range.upperBound)).replicas
         let final = excerpt.members.compactMap { state[$0] }
         guard let longest = final.max(by: { $0.last < $1.last }) else {
@@ -25,11 +23,11 @@ extension RepairSteps {
             picture.answer = "The logs of \(words.list(excerpt.members))."
         }
         show(indexes, of: state.values.leader ?? longest)
-        let selected = Set(history.order[excerpt.range].map { Int($0) })
+        let selected = excerpt.events
         let changes = logs.moments(about: indexes).filter {
             selected.contains($0.moment.event) && excerpt.members.contains(history.member(at: $0.moment.event))
         }
-        for (moment, attempts) in changes.suffix(Self.stepLimit) {
+        for (moment, attempts) in changes.suffix(excerpt.stepLimit) {
             tell(moment, after: attempts, among: excerpt.members)
         }
         let leader = state.values.leader
@@ -39,7 +37,7 @@ extension RepairSteps {
             "A column is an index; --indexes shows others. t2: an entry of term 2. t2?: the entry that the follower must have.",
             "×: differs from the leader's. snap: in a snapshot. ?: not recorded.",
         ]
-        let omitted = changes.count - Self.stepLimit
+        let omitted = changes.count - excerpt.stepLimit
         if omitted > 0 { picture.notes.append("Left out: \(Lettering.counted(omitted, "earlier step")).") }
     }
 

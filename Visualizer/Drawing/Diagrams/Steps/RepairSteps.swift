@@ -52,8 +52,12 @@ struct RepairSteps {
 
     private func trouble(_ repair: RepairEpisode) -> String {
         let who = words.list(repair.members)
-        let succession = repair.succession
-        let clause = repair.obstacle.map { words.clause($0, of: repair.members, leader: succession?.old) }
+        let earlier = repair.firstObstacle
+        let succession = earlier == nil ? repair.succession : nil
+        var clause = (earlier ?? repair.obstacle).map { words.clause($0, of: repair.members, leader: succession?.old) }
+        if earlier?.isOfDisk == false, let last = repair.obstacle, !last.isOfDisk {
+            clause? += " (later \(last.rawValue))"
+        }
         let entries = { (log: Replica) in
             Lettering.counted(Int(clamping: log.last.rawValue &- repair.first.rawValue &+ 1), "log entry")
         }
@@ -65,19 +69,27 @@ struct RepairSteps {
             return PlainWords.sentence(
                 "\(subject) kept \(what), which the new leader \(words.names[repair.leader.member]) lacks")
         }
-        var missed =
-            repair.missedWrites.flatMap { $0 == 0 ? nil : Lettering.counted($0, "write") } ?? entries(repair.leader)
-        if history.mayContinue, repair.isAtEnd { missed = "at least " + missed }
-        guard let clause else {
-            return "\(who) \(repair.log.last == .zero ? "joined with an empty log, and " : "")lacked \(missed)."
+        var missed = entries(repair.leader)
+        if let writes = repair.missedWrites, writes > 0 {
+            let others = Int(clamping: repair.leader.last.rawValue &- repair.first.rawValue &+ 1) - writes
+            missed =
+                Lettering.counted(writes, "write")
+                + (others > 0 ? " and " + Lettering.counted(others, "other entry") : "")
         }
-        let isOfDisk = repair.obstacle?.isOfDisk == true
+        if history.mayContinue, repair.isAtEnd { missed = "at least " + missed }
+        if clause == nil, repair.log.last == .zero {
+            return "\(who) joined with an empty log, and lacked \(entries(repair.leader))."
+        }
+        guard let clause else { return "\(who) lacked \(missed)." }
+        let isOfDisk = (earlier ?? repair.obstacle)?.isOfDisk == true
         guard let succession, let new = succession.new.map({ words.names[$0] }) else {
             return PlainWords.sentence(
                 isOfDisk ? "\(clause), so \(who) could not store \(missed)" : "\(clause) and missed \(missed)")
         }
         let handover = "the leader \(words.names[succession.old]) handed over to \(new) and stopped"
-        let change = succession.isHandover ? handover : "\(clause), and the others elected \(new)"
+        let isReplaced = repair.leader.role == .leader && repair.leader.member != succession.new
+        let winners = isReplaced ? "\(new), later \(words.names[repair.leader.member])" : new
+        let change = succession.isHandover ? handover : "\(clause), and the others elected \(winners)"
         return PlainWords.sentence(change) + " \(who) \(isOfDisk ? "could not store" : "missed") \(missed)."
     }
 
@@ -85,26 +97,59 @@ struct RepairSteps {
         let members = repair.members
         let ends = members.compactMap(repair.catchingUp)
         picture.answer = trouble(repair) + " " + outcome(of: repair, ends)
+        if let (creator, obstacles) = repair.originOfConflict {
+            let clauses = PlainWords.list(words.clauses(obstacles, towards: creator))
+            picture.summary.append("When \(words.names[creator]) led and added its entry \(repair.first), \(clauses).")
+        } else if repair.hasOwnConflict {
+            picture.summary.append(
+                "\(words.names[repair.log.member]) still believed that it led when it added its entry \(repair.first).")
+        } else if repair.isDiscarded, words.warning == nil {
+            picture.summary.append(
+                "An earlier leader had added the entries that differ, but was replaced before it could commit them.")
+        }
         if !isPlain, let end = ends.first, let state = end.before?.state, let log = state[end.member],
             let leader = end.attempts.last.flatMap({ state[$0.from] })
         {
             showEntries(around: repair.first, of: log, leader)
+            let newer =
+                leader.last > repair.leader.last
+                ? " The entries after index \(repair.leader.last) were added only later." : ""
             picture.step(
-                "The logs before the repair. From index \(repair.first) on, \(words.names[log.member]) lacks the leader's entries.",
-                rows(state, leader: leader, obstacles: [:]))
+                "From index \(repair.first) on, \(words.names[log.member]) lacks the leader's entries." + newer,
+                rows(state, leader: leader, labels: [:]))
             return tellAttempts(end, log, leader)
         }
         showEntries(around: repair.first, of: repair.log, repair.leader)
-        let when = repair.obstacle.map { "while " + words.clause($0, of: members) } ?? "before the repair"
-        let them = repair.obstacle?.isOfDisk == true ? "on the other disks" : "without \(words.list(members))"
-        let isCommitted = repair.leader.commit >= repair.first
-        let who = words.warning == nil ? "A majority" : "The leader"
-        let progress = isCommitted ? "\(who) committed entries \(them)." : "The new entries were not committed yet."
+        let labels = repair.relevantObstacles.mapValues(\.rawValue).merging(
+            repair.endedObstacles.mapValues { "earlier: " + $0.rawValue }
+        ) { $1 }
         picture.step(
-            "The logs \(when). \(progress)",
-            rows(repair.moment.state, leader: repair.leader, obstacles: repair.obstacles))
+            situation(repair),
+            rows(repair.moment.state, leader: repair.leader, labels: labels, former: repair.formerHolders))
         guard let end = ends.first else { return }
         tellRepair(repair, end, of: ends.filter { $0.isBySnapshot == end.isBySnapshot }.map(\.member))
+    }
+
+    private func situation(_ repair: RepairEpisode) -> String {
+        let name = words.list(repair.members)
+        let when = repair.obstacle.map { "while " + words.clause($0, of: repair.members) } ?? "before \(name) caught up"
+        let them = repair.obstacle?.isOfDisk == true ? "on the other disks" : "without \(name)"
+        let who = words.warning == nil ? "A majority" : "The leader"
+        let limit = repair.leader.commit < repair.leader.last ? "up to \(repair.leader.commit) " : ""
+        let isCommitted = repair.leader.commit >= repair.first
+        var sentences = [
+            "The logs \(when).",
+            isCommitted ? "\(who) had committed entries \(limit)\(them)." : "The new entries were not committed yet.",
+        ]
+        let waiting = words.clauses(repair.obstaclesToCommit, towards: repair.leader.member)
+        if !isCommitted, !waiting.isEmpty { sentences.append("When they were added, \(PlainWords.list(waiting)).") }
+        if repair.leader.isWhole, repair.moment.state.values.leader == nil {
+            sentences.append("By this time, the cluster had no leader.")
+        }
+        if !isPlain, repair.obstacle?.isOfDisk == true {
+            sentences.append("Entries from \(repair.first) on were not on the disk of \(name).")
+        }
+        return sentences.joined(separator: " ")
     }
 
     private func outcome(of repair: RepairEpisode, _ ends: [RepairEpisode.CatchingUp]) -> String {
@@ -116,19 +161,14 @@ struct RepairSteps {
         if repair.isDiscarded { return "The repair discarded \(repair.first == repair.log.last ? "it" : "them")." }
         let all = isOne ? "it" : "they"
         let who = ends.count < repair.members.count ? words.list(ends.map(\.member)) : all
+        if ends.contains(where: \.isDespiteCut) { return "Then \(who) caught up from a new leader." }
         return "Afterwards \(who) caught up\(words.time(" in ", from: repair.moment.event, to: last))."
     }
 
     private mutating func tellRepair(_ repair: RepairEpisode, _ end: RepairEpisode.CatchingUp, of members: [MemberID]) {
         let name = words.list(members)
-        var back =
-            switch repair.obstacle {
-            case .down: "\(name) started again. "
-            case .frozen: "\(name) woke up. "
-            case .cutOff: "The network was repaired. "
-            case .hangingDisk, .slowDisk: "The disk recovered. "
-            case nil: ""
-            }
+        var back = repair.obstacle.map { PlainWords.sentence(words.clause(ending: $0, of: members)) + " " } ?? ""
+        if end.isDespiteCut { back = "The link to \(words.names[repair.leader.member]) stayed cut. " }
         if repair.hasConflict, let log = end.deletion?.state[end.member] {
             let comfort = repair.isDiscarded && words.warning == nil ? " It had never been committed." : ""
             picture.step(
@@ -136,10 +176,19 @@ struct RepairSteps {
                 row(name, log, leader: repair.leader))
             back = ""
         }
-        let sender = "The leader" + (end.end.state.values.leader.map { " " + words.names[$0.member] } ?? "")
-        var sentence = "\(sender) sent the missing entries, and \(name) stored them."
+        let sender =
+            end.lastMessage.map {
+                $0.term > repair.leader.term
+                    ? "\(words.names[$0.from]) won a new election, and" : "The leader \(words.names[$0.from])"
+            } ?? "The leader"
+        let part = end.attempts.last?.term == end.lastMessage?.term ? "" : "last of the "
+        var sentence = "\(sender) sent the \(part)missing entries. \(name) stored them."
+        if end.hasWaited { sentence = "Messages with entries had been waiting, and \(name) now stored them." }
         if repair.obstacle?.isOfDisk == true { sentence = "\(name) stored the entries." }
         if end.isBySnapshot { sentence = "\(sender) sent a snapshot, a copy of all its data, in place of old entries." }
+        if !repair.hasConflict, end.deletion != nil { sentence += " They replaced what \(name) had added meanwhile." }
+        let others = repair.differences.keys.filter { !members.contains($0) && repair.catchingUp(of: $0) != nil }
+        if !others.isEmpty { sentence += " \(words.list(others)) caught up, too." }
         guard let log = end.settled.state[end.member] else { return }
         picture.step(back + sentence, row(name, log, leader: log))
     }
@@ -166,7 +215,10 @@ struct RepairSteps {
             sentence =
                 "The leader has compacted its log, so it sends a snapshot up to entry \(accepted.snapshotIndex) (§7)."
         }
-        picture.step(sentence, row(of: accepted, leader), row("\(back) success", stored, leader: stored))
+        let isLast = end.lastMessage == accepted
+        picture.step(
+            sentence + (isLast ? "" : " Later messages bring the rest."), row(of: accepted, leader),
+            row(isLast ? "\(back) success" : "\(name) in the end", stored, leader: stored))
     }
 
     // MARK: No log differs
@@ -181,9 +233,12 @@ struct RepairSteps {
         var subject = content.isWrite ? "`\(command(content))`" : "Entry \(index)"
         if case .changes(let changes, _) = content, changes.isEmpty { subject = "A write that changed no key" }
         picture.answer = "\(subject) was copied to \(share)."
+        if spread.holders.contains(where: { $0.newestChange > index }), content.isWrite {
+            picture.summary.append("The members have changed since then.")
+        }
         picture.step(
             "\(name) added entry \(index) to its log first.",
-            rows(spread.appended.state, leader: leader, obstacles: spread.obstacles))
+            rows(spread.appended.state, leader: leader, labels: spread.obstacles.mapValues(\.rawValue)))
         if !isPlain, let append = spread.appends.first {
             let sentence =
                 "It sent the entry to \(words.list(spread.appends.map(\.to))). This message has \(PlainWords.previous(append))."
@@ -201,7 +256,7 @@ struct RepairSteps {
         }
         picture.step(
             sentence,
-            rows(commit.state, leader: leader, obstacles: spread.obstacles))
+            rows(commit.state, leader: leader, labels: spread.obstacles.mapValues(\.rawValue)))
         let informed = spread.holders.filter { $0.member != leader.member && min($0.commit, $0.durable) >= index }
         guard let log = informed.first else { return }
         picture.step(
@@ -219,7 +274,8 @@ struct RepairSteps {
         case .changes(let changes, false) where changes.isEmpty: "write (0 changes)"
         case .changes(let changes, let isTransaction):
             "\(isTransaction ? "txn" : "delete") (\(Lettering.counted(changes.count, "change")))"
-        case .lease: "(a lease begins or ends)"
+        case .lease(let typed): typed?.words.prefix(2).joined(separator: " ") ?? "(a lease begins or ends)"
+        case .expiry: "(a lease expired)"
         case .compaction: "(compaction)"
         case .election(let leader): "\(words.names[leader]) elected (not a write)"
         case .members: "(change of members)"
@@ -267,15 +323,18 @@ struct RepairSteps {
     private var unknown: StepPicture.Tile { .quiet(picture.isLong ? "?" : "not recorded") }
 
     /// Members whose logs look alike share a row.
-    private mutating func rows(_ state: [MemberID: Replica], leader: Replica, obstacles: [MemberID: Obstacle])
+    private mutating func rows(
+        _ state: [MemberID: Replica], leader: Replica, labels: [MemberID: String], former: [MemberID] = []
+    )
         -> [StepPicture.Row]
     {
-        let known = history.voters(of: leader) + leader.configuration.learners
+        let known = history.voters(of: leader) + leader.configuration.learners + former
         var groups: [(members: [MemberID], row: StepPicture.Row)] = []
         for member in [leader.member] + words.names.members.filter({ $0 != leader.member && known.contains($0) }) {
             guard let log = state[member] else { continue }
             let leads = member == leader.member && leader.role == .leader
-            let roles = [leads ? "leader" : nil, obstacles[member]?.rawValue].compactMap(\.self)
+            let roles = [leads ? "leader" : nil, former.contains(member) ? "removed since" : labels[member]].compactMap(
+                \.self)
             let row = row(roles.isEmpty ? "" : " (\(roles.joined(separator: ", ")))", log, leader: leader)
             if known.count > 3,
                 let alike = groups.firstIndex(where: { $0.row.label == row.label && $0.row.tiles == row.tiles })
@@ -295,11 +354,13 @@ struct RepairSteps {
     }
 
     private mutating func tile(_ index: LogIndex, _ log: Replica, leader: Replica) -> StepPicture.Tile? {
+        if isPlain, !log.isWhole, index < log.first, index <= log.commit { return .neutral("committed") }
         if index < log.first { return log.isWhole ? snapshot : unknown }
         guard let term = log.term(at: index) else {
-            let isUnknown =
-                !log.isWhole && log.entries.isEmpty
-                || log.activity == .down && index <= history.lastEntry(acknowledgedBy: log.member)
+            if log.activity == .down, index <= history.lastEntry(acknowledgedBy: log.member) {
+                return picture.isLong ? unknown : .neutral("on disk")
+            }
+            let isUnknown = !log.isWhole && log.entries.isEmpty
             if index > leader.last, !picture.isLong { return nil }
             return isUnknown ? unknown : .quiet(words.say("missing", or: "·"))
         }
@@ -336,6 +397,9 @@ struct RepairSteps {
             {
                 row.tiles[column] = .outlined(cell(term), term, isDurable: false)
             }
+        }
+        if row.tiles.isEmpty, let last = indexes.indices.last, message.index > indexes[last], !picture.isLong {
+            row.tiles[last] = .quiet("→ index \(message.index)")
         }
         return row
     }

@@ -23,7 +23,10 @@ struct RequestFigure {
         let others = Set(members.voters + members.learners).subtracting(first).sorted {
             (part($0), words.names[$0]) < (part($1), words.names[$1])
         }
-        let role = { (member: MemberID) in members.learners.contains(member) ? "learner" : "follower" }
+        func role(_ member: MemberID) -> String {
+            if members.replicas.values.leader?.member == member { return "leader" }
+            return members.learners.contains(member) ? "learner" : "follower"
+        }
         let isCrowded = words.level != .details && others.count > (words.level == .plain ? 2 : 4)
         columns.groups += first.map { [$0] }
         for member in others {
@@ -36,9 +39,12 @@ struct RequestFigure {
         }
         for group in columns.groups.dropFirst() {
             let name = words.names.list(group)
-            let trouble = members.obstacles[group[0]]?.rawValue
-            if let replica = members.replicas[leader], group == [leader], replica.role == .leader {
-                let title = words.say("\(name)\nleader", or: "\(name), leader\nterm \(replica.term)")
+            let trouble = members.trouble(of: group[0])?.rawValue
+            if let replica = members.replicas[group[0]], group.count == 1, replica.role == .leader,
+                replica.activity != .down
+            {
+                let role = members.isReplaced(replica) ? "old leader" : "leader"
+                let title = words.say("\(name)\n\(role)", or: "\(name), \(role)\nterm \(replica.term)")
                 heads.append(.filled(title + (trouble.map { "\n" + $0 } ?? ""), replica.term))
             } else {
                 let roles = role(group[0]) + (group.count > 1 ? "s" : "")
@@ -47,10 +53,10 @@ struct RequestFigure {
                 )
             }
         }
-        for kind in Obstacle.allCases {
-            let troubled = (first + others).filter { members.obstacles[$0] == kind }
-            let end = kind == .cutOff ? " from \(words.names[leader])" : ""
-            if !troubled.isEmpty { troubles.append(PlainWords.sentence(words.clause(kind, of: troubled) + end)) }
+        let obstacles = members.obstacles.filter { (first + others).contains($0.key) }
+        troubles = words.clauses(obstacles, towards: leader).map(PlainWords.sentence)
+        if members.isLeaderless, members.voters.count > 1 {
+            troubles.append("When the request arrived, the cluster had no leader.")
         }
     }
 
@@ -98,7 +104,12 @@ extension StepPicture {
         let reason =
             history.mayContinue ? "It is not in the part of the traces that was read." : "No member recorded it."
         self.init(answer: "`\(PlainWords.command(typed))` \(typed.reply.verb). \(reason)")
-        if typed.reply.isFailure { summary = ["A client needs a member that runs and has a leader."] }
+        if typed.reply.isFailure {
+            summary = members.filter { words.names[$0] == typed.endpoints }.map {
+                "The client tried only \(words.names[$0])."
+            }
+            summary.append("A member serves clients only if it runs, and has found a leader since its start.")
+        }
         heads = (["client"] + members.map { words.names[$0] }).map { Tile(text: $0, isBold: true) }
         var row = Row()
         for (place, member) in members.enumerated() {
@@ -108,13 +119,14 @@ extension StepPicture {
         }
         if !faults.isEmpty { step("Earlier, \(PlainWords.list(words.beginnings(of: faults, leader: nil))).", row) }
         if let place = members.firstIndex(where: { words.names[$0] == typed.endpoints }),
-            history.obstacle(of: members[place], towards: members[place], among: faults) == .down, typed.reply.isFailure
+            let obstacle = history.obstacle(of: members[place], towards: members[place], among: faults),
+            [.down, .removed].contains(obstacle), typed.reply.isFailure
         {
             let name = words.names[members[place]]
-            summary = ["The client tried only \(name), which was down."]
-            step(
-                "The client tried to reach \(name).",
-                Row(messages: .init(label: "request", hub: 0, fates: [place + 1: .lost])))
+            summary = ["The client tried only \(name), which was \(obstacle.rawValue)."]
+            let attempt = Row(messages: .init(label: "request", hub: 0, fates: [place + 1: .lost]))
+            // A prompt no longer knows the address of a member that was removed.
+            if obstacle == .down { step("The client tried to reach \(name).", attempt) }
         }
         end(with: typed.reply, isRecorded: false)
     }
@@ -136,24 +148,28 @@ extension PictureRequest {
         unhidden.filter.hiddenKeys = []
         if let typed {
             let own = history.requests([typed.method]).filter { history.typedRequest(at: $0) == typed }
-            let later = RequestChoice.newest(methods[0], self).filter {
+            let later = newest(methods[0]).filter {
                 wall($0) > typed.time.upperBound && history.typedRequest(at: $0) == nil
             }
             guard let last = (own + later).max(by: { wall($0) < wall($1) }) else {
                 return StepPicture(unrecorded: typed, PlainWords(self))
             }
             var picture = try draw([last])
-            if !later.isEmpty { picture.summary.append("This \(noun) came after your `\(PlainWords.command(typed))`.") }
+            if !later.isEmpty {
+                picture.summary.append(
+                    "Another client sent this \(noun), after your `\(PlainWords.command(typed))`.")
+            }
             return picture
         }
         for wanted in methods {
-            let own = RequestChoice.newest(wanted, self).sorted {
+            let own = newest(wanted).sorted {
                 (history.moment(of: $0), $0) < (history.moment(of: $1), $1)
             }
             if !own.isEmpty { return try draw(prefersLatest ? own.suffix(1) : own) }
-            let hidden = RequestChoice.newest(wanted, unhidden)
+            let hidden = unhidden.newest(wanted)
             if !hidden.isEmpty { return try draw(hidden.prefix(20).reversed()) }
         }
-        throw RequestChoice.missing(noun, all, self)
+        if history.requests(all).isEmpty { throw PictureError("these traces contain no \(noun)") }
+        throw PictureError("no \(noun) in these traces matches the filter")
     }
 }

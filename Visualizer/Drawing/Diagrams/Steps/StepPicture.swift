@@ -77,7 +77,7 @@ struct StepPicture {
     var heads: [Tile] = []
     /// Whether the columns are members, each with a line along which time runs down.
     var hasLanes = true
-    /// Whether it has many steps and narrow columns. In a terminal, each sentence is then directly above its rows.
+    /// Whether it has many steps. In a terminal, each sentence is then directly above its rows.
     var isLong = false
     /// A figure that takes the whole width. Its steps have no rows, and follow below it.
     var table: [Row] = []
@@ -91,6 +91,8 @@ struct StepPicture {
     var claims: [Claim] = []
 
     var rows: [Row] { [Row(tiles: headTiles)] + table + steps.flatMap(\.rows) }
+    /// Whether its columns are the many indexes of a log.
+    var isNarrow: Bool { isLong && !hasLanes }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
     var headTiles: [Int: Tile] { Dictionary(uniqueKeysWithValues: heads.enumerated().map { ($0, $1) }) }
 

@@ -56,8 +56,8 @@ struct Slide {
         let end = count > 4 ? 400.0 : 376
         pitch = picture.table.isEmpty ? min(110, (end - left) / count) : min(150, (Self.width - 4 - left) / count)
         right = picture.table.isEmpty ? left + pitch * count + 10 : 25
-        // The longest word of a tile is `committed`, except in a long picture.
-        small = max(4, min(size - 1, (pitch - 7) / (picture.isLong ? 3.6 : 5)))
+        // The longest word of a tile is `committed`, except in narrow columns.
+        small = max(4, min(size - 1, (pitch - 7) / (picture.isNarrow ? 3.6 : 5)))
         let large = min(17, size + 5)
         let answer = picture.answerLines { Lettering.width($0, size: large, isBold: true) <= Self.width - 36 }
         paragraph(answer.joined(separator: "\n"), size: large, Palette.headline, isBold: true)
@@ -69,7 +69,11 @@ struct Slide {
             drawWalls(of: row, from: top)
         }
         let top = bottom
-        for (number, step) in picture.steps.enumerated() { draw(step, number: number + 1) }
+        for (number, step) in picture.steps.enumerated() {
+            // The heads of a long picture would scroll out of sight.
+            if picture.isLong, number > 0, number.isMultiple(of: 10) { bottom += draw(picture.rows[0], at: bottom) }
+            draw(step, number: number + 1)
+        }
         for column in picture.heads.indices where picture.hasLanes {
             canvas.arrow(from: Point(x(column), top), to: Point(x(column), bottom), Palette.lane)
         }

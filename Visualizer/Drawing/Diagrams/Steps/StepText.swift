@@ -11,7 +11,9 @@ extension StepPicture {
         if !summary.isEmpty { page.paragraph(summary.joined(separator: " ")) }
         page.line()
         let figure = TextFigure(self, width: page.width)
-        for row in table.isEmpty ? [Row(tiles: headTiles)] : table {
+        // Sentences interrupt the lanes of a long picture, so each step has the heads.
+        let repeatsHeads = isLong && hasLanes
+        for row in table.isEmpty ? [Row(tiles: headTiles)] : table where !repeatsHeads {
             for line in figure.lines(of: row, number: nil, hasLanes: false) { page.line(line) }
         }
         let blocks = (isLong ? [] : steps).enumerated().map { number, step in
@@ -25,14 +27,14 @@ extension StepPicture {
             if isAiry { page.line(figure.lines(of: gap, number: nil, hasLanes: hasLanes)[0]) }
             for line in block { page.line(line) }
         }
-        page.line()
+        if !repeatsHeads { page.line() }
         for (number, step) in steps.enumerated() {
             page.paragraph(step.sentence, indent: 3, start: TextPage.fitted("\(number + 1)", 3))
-            for row in step.rows where isLong {
-                for line in figure.lines(of: row, number: nil, hasLanes: false) { page.line(line) }
+            for row in (repeatsHeads ? [Row(tiles: headTiles)] : []) + step.rows where isLong {
+                for line in figure.lines(of: row, number: nil, hasLanes: hasLanes) { page.line(line) }
             }
+            if repeatsHeads || number == steps.count - 1 { page.line() }
         }
-        page.line()
         return page
     }
 }
@@ -51,7 +53,7 @@ private struct TextFigure {
         isTable = !picture.table.isEmpty
         margin = 3 + (label > 0 ? label + 1 : 0)
         count = picture.columnCount
-        pitch = max(3, min(picture.isLong ? 9 : 25, (width - margin) / count))
+        pitch = max(3, min(picture.isNarrow ? 9 : 25, (width - margin) / count))
     }
 
     private func center(_ column: Int) -> Int { margin + column * pitch + (pitch - 1) / 2 }

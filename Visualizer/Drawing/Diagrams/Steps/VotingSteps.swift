@@ -1,9 +1,10 @@
 // VotingSteps.swift: who leads, and how did that come about?
 //
-// One `ElectionEpisode` is drawn. If it has too many steps for a screen or a slide, the least important ones are left out,
-// and counted. The second level adds the pre-votes, and the first append of the new leader.
+// One `ElectionEpisode` is drawn. If it has too many steps for a screen or a slide, the least important ones lose their rows.
+// The step before mentions those that have changed a member or a link, and a note counts the others. The second level adds the
+// pre-votes, and the first append of the new leader.
 //
-// READ NEXT  VotingWords.swift
+// READ NEXT  VotingAnswer.swift
 
 import Identifiers
 import Trace
@@ -11,40 +12,89 @@ import TraceModel
 
 struct VotingSteps {
     let words: PlainWords
-    let episode: ElectionEpisode
-    private(set) var columns = Columns(groups: [])
+    var episode: ElectionEpisode
+    var columns = Columns(groups: [])
     var history: CausalHistory { words.history }
     var names: MemberNames { words.names }
     var election: ElectionStep? { episode.election }
     var voters: [MemberID] { episode.voters }
 
     static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
-        let words = PlainWords(request)
         let episodes = request.history.elections
-        if episodes.isEmpty { throw PictureError("these traces contain no election and no fault") }
-        let (episode, others) = try request.choose(among: episodes) {
+        if episodes.isEmpty { return withoutEpisode(request) }
+        if request.level == .details { return try drawDetails(of: episodes, request) }
+        let (episode, others) = try choose(among: episodes, request)
+        var drawing = VotingSteps(words: PlainWords(request), episode: episode)
+        drawing.columns.groups = drawing.members.map { [$0] }
+        var picture = drawing.frame(request)
+        picture.others = others
+        let steps = episode.steps(withWritesAmong: request.newest([.put, .deleteRange]).reversed()) + episode.sequel
+        let first = steps.first { drawing.importance(of: $0) != nil } ?? steps[0]
+        let parts = [drawing.opening(before: steps[0])] + steps.flatMap { drawing.parts(of: $0, since: first) }
+        let ranking = parts.indices.sorted { (parts[$0].importance, $0) > (parts[$1].importance, $1) }
+        // If not even four steps fit together with the mentions, the others are only counted.
+        for (mentions, counts) in [(true, 4...7), (false, 1...7)] {
+            for shown in counts.reversed().map({ ranking.prefix($0) }) {
+                let (kept, omitted) = shorten(parts, to: Set(shown), withMentions: mentions)
+                picture.notes = omitted > 0 ? ["Left out: \(Lettering.counted(omitted, "smaller step"))."] : []
+                drawing.fill(&picture, with: kept)
+                // A minor step is not worth small letters.
+                if picture.fits(request, size: kept.allSatisfy { $0.importance > 1 } ? 8 : 9.5) { return picture }
+            }
+        }
+        return picture
+    }
+
+    /// `shown` must contain the first part.
+    private static func shorten(_ parts: [Part], to shown: Set<Int>, withMentions: Bool) -> (kept: [Part], omitted: Int)
+    {
+        var kept: [Part] = []
+        var omitted = 0
+        for (place, part) in parts.enumerated() {
+            if shown.contains(place) {
+                kept.append(part)
+            } else if withMentions, let mention = part.mention {
+                kept[kept.count - 1].sentence += " \(part.time.isEmpty ? "Later" : "At " + part.time): \(mention)"
+            } else if part.importance > 0 {
+                omitted += 1
+            }
+        }
+        return (kept, omitted)
+    }
+
+    static func choose(among episodes: [ElectionEpisode], _ request: PictureRequest) throws(PictureError)
+        -> (episode: ElectionEpisode, others: [String])
+    {
+        try request.choose(among: episodes) {
             request.prefersLatest ? min($0.weight, 3) : $0.weight
         } title: {
-            VotingSteps(words: words, episode: $0).answer
+            VotingSteps(words: PlainWords(request), episode: $0).answer
         }
-        var drawing = VotingSteps(words: words, episode: episode)
-        drawing.columns.groups = drawing.members.map { [$0] }
-        var picture = StepPicture(
-            answer: drawing.answer, summary: drawing.summary, others: others, claims: episode.claims)
-        if request.prefersLatest, episode.outlastsFaults {
-            picture.summary.append("The later faults caused no election.")
+    }
+
+    private static func withoutEpisode(_ request: PictureRequest) -> StepPicture {
+        let state = request.history.state(at: request.history.wholeCut).replicas
+        let names = request.names
+        var picture = StepPicture(answer: "The traces show no election and no fault.")
+        picture.heads = names.members.map { .init(text: names[$0], isBold: true) }
+        picture.step(
+            state.values.leader.map { "\(names[$0.member]) led in term \($0.term)." } ?? "No member asked for votes.",
+            Columns(groups: names.members.map { [$0] }).row(roles(state, [], request.history)))
+        return picture
+    }
+
+    /// The picture without its steps.
+    func frame(_ request: PictureRequest) -> StepPicture {
+        var picture = StepPicture(answer: answer, summary: summary, claims: episode.claims)
+        if request.prefersLatest, let fault = episode.harmlessFault {
+            let isOver = history.faults.allSatisfy { !fault.events.contains($0.begin) || $0.end != nil }
+            let end = isOver ? "That is over, and caused no election." : "That has caused no election."
+            picture.summary.append("After this picture: \(sentence(ofDisturbance: fault)) \(end)")
         }
-        picture.heads = drawing.members.map { .init(text: request.names[$0], isBold: true) }
-        let writes = episode.writes(among: RequestChoice.newest([.put, .deleteRange], request).reversed())
-        let parts = drawing.parts(with: writes)
-        let ranking = parts.indices.sorted { (parts[$0].importance, $0) > (parts[$1].importance, $1) }
-        for count in (1...min(7, parts.count)).reversed() {
-            let omitted = ranking.dropFirst(count).count { parts[$0].importance > 0 } + episode.sequel.dropLast().count
-            picture.notes = omitted > 0 ? ["Left out: \(Lettering.counted(omitted, "smaller step"))."] : []
-            drawing.fill(&picture, with: ranking.prefix(count).sorted().map { parts[$0] })
-            // A minor step is not worth small letters.
-            if picture.fits(request, size: parts[ranking[count - 1]].importance > 1 ? 8 : 9.5) { break }
+        if episode.failedTerms > 1 {
+            picture.summary.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
         }
+        picture.heads = columns.groups.map { .init(text: names[$0[0]], isBold: true) }
         return picture
     }
 
@@ -56,6 +106,7 @@ struct VotingSteps {
         var marks: [MemberID: StepPicture.Tile] = [:]
         var effects: [StepPicture.Row] = []
         var importance = 0
+        var mention: String?
         var time = ""
         var roles: [MemberID: StepPicture.Tile] = [:]
         var faults: [Fault] = []
@@ -66,11 +117,11 @@ struct VotingSteps {
         switch step.kind {
         case .elected: return 9
         case .campaign(let term): return election?.kind == .elected(term) ? 8 : 4
-        case .fault, .cut, .transfer, .newMembers: return 7
+        case .fault, .cut, .transfer, .newMembers: return episode.steps.contains { $0.events == step.events } ? 7 : 1
         case .stuckWrite: return words.level == .plain ? 6 : 2
         case .stepDown(let term):
             let isHandedOver =
-                episode.steps.contains { $0.kind == .transfer }
+                episode.steps.contains { $0.kind == .transfer && !episode.hasFailed($0) }
                 && election.map { $0.before.values.leader?.term != term } == true
             return isHandedOver ? nil : 5
         case .repair where episode.shortage != nil: return 7
@@ -83,38 +134,35 @@ struct VotingSteps {
         }
     }
 
-    private func parts(with writes: [ElectionStep]) -> [Part] {
-        var steps = episode.steps + episode.sequel.suffix(1)
-        for write in writes {
-            let place = steps.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: write.lastEvent) }
-            steps.insert(write, at: place ?? steps.count)
-        }
-        let earlier = episode.earlierFaults
-        let before = roles(episode.steps[0].before, earlier)
-        var parts = [
-            Part(sentence: opening(after: earlier), importance: 10, time: "before", roles: before, faults: earlier)
-        ]
-        for step in steps {
-            guard let importance = importance(of: step) else { continue }
-            var part = telling(step)
-            part.importance = importance
-            part.time = words.time("", from: episode.steps[0].events[0], to: step.events[0])
-            part.faults = history.faults(lastingAt: step.lastEvent)
-            // Which followers receive the request for votes first is chance. They appear with its result.
-            part.roles = roles(step.after, part.faults).filter { !step.isCampaign || $0.value.look != nil }
-            // A cut that does not split the cluster has no wall.
-            if step.kind == .cut, walls(members, part.faults).isEmpty {
-                for member in step.events.map(history.member) where part.roles[member]?.look == nil {
-                    part.marks[member] = .fault("lost a link")
-                }
+    func opening(before step: ElectionStep) -> Part {
+        let faults = episode.faults(before: step)
+        return Part(
+            sentence: sentence(before: step), importance: 10, time: "before",
+            roles: Self.roles(step.before, faults, history), faults: faults)
+    }
+
+    /// Times are counted from the step `first`.
+    func parts(of step: ElectionStep, since first: ElectionStep) -> [Part] {
+        guard let importance = words.level == .details ? 0 : importance(of: step) else { return [] }
+        var part = telling(step)
+        part.importance = importance
+        part.mention = mention(of: step)
+        part.time = words.time("", from: first.events[0], to: step.events[0])
+        part.faults = step.faults
+        // Which followers receive the request for votes first is chance. They appear with its result.
+        part.roles = Self.roles(step.after, part.faults, history).filter { !step.isCampaign || $0.value.look != nil }
+        if case .removal(let member) = episode.change(in: step) { part.marks[member] = .neutral("removed") }
+        // A cut that does not split the cluster has no wall.
+        if step.kind == .cut, walls(part.faults).isEmpty {
+            for member in step.events.map(history.member) where part.roles[member]?.look == nil {
+                part.marks[member] = .fault("lost a link")
             }
-            parts += [preVotes(before: step), part, firstAppend(after: step)].compactMap(\.self)
         }
-        return parts
+        return [preVotes(before: step), part, firstAppend(after: step)].compactMap(\.self)
     }
 
     /// A member appears when its role changes. Leaders and faults stay in sight.
-    private func fill(_ picture: inout StepPicture, with parts: [Part]) {
+    func fill(_ picture: inout StepPicture, with parts: [Part]) {
         var shown: [MemberID: StepPicture.Tile] = [:]
         picture.steps = []
         for part in parts {
@@ -123,7 +171,7 @@ struct VotingSteps {
             var state = columns.row(news)
             state.label = part.time
             var rows = part.causes + [state] + part.effects
-            for place in rows.indices { rows[place].walls = walls(columns.groups.map { $0[0] }, part.faults) }
+            for place in rows.indices { rows[place].walls = walls(part.faults) }
             picture.step(part.sentence, rows)
             for (member, role) in part.roles { shown[member] = role }
         }
@@ -132,9 +180,9 @@ struct VotingSteps {
     // MARK: Columns
 
     /// The members of the episode. Those that can reach each other are side by side.
-    private var members: [MemberID] {
-        let states = [episode.steps[0].before] + episode.steps.map(\.after)
-        let members = names.members.filter { member in
+    var members: [MemberID] {
+        let states = [episode.steps[0].before] + (episode.steps + episode.sequel).map(\.after)
+        let members = names.members.filter { states[0][$0]?.isRemoved != true }.filter { member in
             states.contains { state in
                 let known = state.values.leader ?? state.values.max { $0.newestChange < $1.newestChange }
                 return (history.voters(of: known) + (known?.configuration.learners ?? [])).contains(member)
@@ -142,8 +190,8 @@ struct VotingSteps {
             }
         }
         let networks =
-            [episode.earlierFaults]
-            + episode.steps.filter { $0.kind == .cut }.prefix(4).map { history.faults(lastingAt: $0.lastEvent) }
+            [episode.faults(before: episode.steps[0])]
+            + episode.steps.filter { $0.kind == .cut }.prefix(4).map { $0.faults }
         let sides = members.indices.map { place in
             networks.map { faults in members.firstIndex { !Fault.isCut(members[place], from: $0, by: faults) } ?? 0
             } + [place]
@@ -151,16 +199,21 @@ struct VotingSteps {
         return members.indices.sorted { sides[$0].lexicographicallyPrecedes(sides[$1]) }.map { members[$0] }
     }
 
-    private func walls(_ members: [MemberID], _ faults: [Fault]) -> [Int] {
-        members.indices.dropLast().filter { wall in
+    private func walls(_ faults: [Fault]) -> [Int] {
+        let members = columns.groups.map { $0[0] }
+        return members.indices.dropLast().filter { wall in
             members[...wall].allSatisfy { one in
                 members[(wall + 1)...].allSatisfy { Fault.isCut(one, from: $0, by: faults) }
             }
         }
     }
 
-    private func roles(_ state: [MemberID: Replica], _ faults: [Fault]) -> [MemberID: StepPicture.Tile] {
-        let configuration = state.values.leader?.configuration ?? TraceConfiguration()
+    private static func roles(_ state: [MemberID: Replica], _ faults: [Fault], _ history: CausalHistory) -> [MemberID:
+        StepPicture.Tile]
+    {
+        let configuration =
+            state.values.leader?.configuration ?? state.values.max { $0.newestChange < $1.newestChange }?
+            .newestConfiguration ?? TraceConfiguration()
         return state.mapValues { replica in
             let member = replica.member
             let term = replica.term == .zero ? "" : "\nterm \(replica.term)"
@@ -168,11 +221,16 @@ struct VotingSteps {
             let isOutside =
                 !configuration.voters.isEmpty && !(configuration.voters + configuration.outgoing).contains(member)
             return switch (replica.activity, replica.role) {
+            case (.down, _) where replica.isRemoved: .neutral("removed")
             case (.down, _): .fault("down")
             case (.paused, _): .fault(replica.role == .leader ? "frozen leader" : "frozen")
+            case (_, .leader) where isOutside: .neutral("removed")
             case (_, .leader): .filled("LEADER" + (trouble.map { "\n" + $0 } ?? term), replica.term)
             case (_, .candidate): .outlined("candidate" + term, replica.term)
-            case _ where isOutside: .quiet(configuration.learners.contains(member) ? "learner" : "no member")
+            case _ where configuration.learners.contains(member): .quiet("learner")
+            case _ where isOutside && replica.configuration == configuration && replica.newestChange > .zero:
+                .neutral("removed")
+            case _ where isOutside: .quiet("no member")
             case (_, .preCandidate): .quiet("has no leader")
             case (_, .follower): trouble.map { .fault($0) } ?? .quiet("follower" + term)
             }

@@ -1,6 +1,6 @@
 // TimelineCanvas.swift: a timeline as a drawing. Each member is a bar that shows its role, and each message is an arrow.
 //
-// READ NEXT  ElectionDetails.swift
+// This is the last file of the module. The program that uses it begins in visualizer/visualizer.swift.
 
 import TraceModel
 

@@ -54,167 +54,87 @@ package struct TimelinePicture {
         var look: ArrowLook?
         /// Counts a few folded events that came after this one.
         var aside = ""
-        /// Whether the line is shown without `--all`, too.
-        var isMajor = true
-        /// The position of its event in the history. Nil if the line counts folded events.
-        var event: Int?
     }
 
-    var excerpt: Excerpt
-    /// If set, only these events and those of the selected keys get a line. The others are counted below the picture.
-    var focus: Set<Int>?
+    private var excerpt: Excerpt
+    private let narrator: Narrator
     private(set) var lines: [Line] = []
-    private var replicas: [MemberID: Replica] = [:]
     private var looks: [BoxLook?]
     private var folded: [String: Int] = [:]
-    var claims: [Claim] = []
+    private var claims: [Claim] = []
     /// The moments of the first event and of the current one.
     private var (start, now): (Int64, Int64) = (0, 0)
-    /// The position of the current event in the history.
-    private var current = 0
     /// Whether whole milliseconds are enough: in simulations, and for long histories.
     private var isCoarse = true
-    /// For each member, the commit index with which its process has started.
-    private var initialCommit: [MemberID: LogIndex] = [:]
 
     var names: MemberNames { excerpt.names }
     var members: [MemberID] { excerpt.members }
     private var history: CausalHistory { excerpt.history }
-    private var words: EventWords { EventWords(names: names) }
     /// A selected event gets a line even if it is minor.
-    private var showsMinor: Bool { excerpt.filter.showsAll || excerpt.selection != nil || focus != nil }
+    private var showsMinor: Bool { excerpt.filter.showsAll || excerpt.selection != nil }
 
     init(_ request: PictureRequest) throws(PictureError) {
         excerpt = try Excerpt(request)
+        narrator = Narrator(request)
         looks = Array(repeating: nil, count: excerpt.members.count)
     }
 
-    mutating func walk() {
-        let shown = history.shown()
-        start = shown.first?.moment ?? 0
-        for occurrence in shown where !history.isSuspended(occurrence.event) {
-            (now, current) = (occurrence.moment, occurrence.event)
-            let record = history.record(at: occurrence.event)
-            replicas[record.member, default: Replica(record.member)].apply(record.event)
-            guard let lane = excerpt.lanes[record.member] else {
-                if excerpt.range.contains(occurrence.position) { excerpt.footnotes.omit("unselected event") }
+    private mutating func walk() {
+        var chronicle = Chronicle(history)
+        start = chronicle.remainingEvents.first.map(history.moment) ?? 0
+        while let occurrence = chronicle.next() {
+            now = history.moment(of: occurrence.event)
+            let member = occurrence.record.member
+            let isInRange = excerpt.range.contains(occurrence.position)
+            guard let lane = excerpt.lanes[member] else {
+                if isInRange { excerpt.footnotes.omit("unselected event") }
                 continue
             }
-            looks[lane] = look(after: record)?.drawn(isInferred: history.isInferred(record.member)) ?? looks[lane]
-            guard excerpt.range.contains(occurrence.position) else { continue }
-            process(record, occurrence.event, lane)
+            if occurrence.milestone != nil {
+                looks[lane] = Self.look(of: member, in: chronicle)?.drawn(isInferred: history.isInferred(member))
+            }
+            if isInRange { add(occurrence, of: chronicle, in: lane) }
         }
         foldHere()
         isCoarse = now &- start > 10_000_000_000 || lines.allSatisfy { ($0.moment &- start) % 1_000_000 == 0 }
     }
 
-    /// The new look of a member's column. Nil if the event does not change it.
-    private func look(after record: TraceRecord) -> BoxLook? {
-        switch record.event {
-        case .raftStarted, .roleChanged, .configurationChanged: replicas[record.member]?.look
-        case .memberStopped: Palette.down
-        case .faultInjected(let fault) where fault.fault.isCrash: Palette.down
-        case .faultInjected(let fault) where fault.fault == .pause: Palette.paused
-        case .faultInjected(let fault) where fault.fault == .resume: replicas[record.member]?.look
-        default: nil
+    private static func look(of member: MemberID, in chronicle: Chronicle) -> BoxLook? {
+        switch chronicle.replicas[member]?.activity {
+        case .down: Palette.down
+        case .paused: Palette.paused
+        default: chronicle.knowsRole(of: member) ? chronicle.replicas[member]?.look : nil
         }
     }
 
-    private mutating func process(_ record: TraceRecord, _ event: Int, _ lane: Int) {
-        let isSelected = excerpt.selection?.isAbout(event)
-        if let focus {
-            guard focus.contains(event) || isSelected == true && isMilestone(record) else {
-                return excerpt.footnotes.omit("other event")
-            }
-        } else if isSelected == false {
-            return fold("unselected event")
+    private mutating func add(_ occurrence: Occurrence, of chronicle: Chronicle, in lane: Int) {
+        if excerpt.selection?.isAbout(occurrence.event) == false { return fold("unselected event") }
+        var message: SentMessage?
+        switch chronicle.circumstance(of: occurrence) {
+        case .departure(let sent) where sent.fate == .merged:
+            return fold((showsMinor ? "repeated " : "") + MessageWords.noun(sent.content.type))
+        case .departure: return
+        case .transmission where !excerpt.filter.showsAll: return
+        case .message(let sent) where !sent.content.isMajor && !showsMinor:
+            return fold(MessageWords.noun(sent.content.type))
+        case .message(let sent): message = sent
+        default: break
         }
-        switch record.event {
-        case .raftMessageSent:
-            guard let message = history.message(sentAt: event), message.receipt == nil else { return }
-            add(message, event, lane, at: excerpt.lanes[message.content.to])
-        case .raftMessageReceived(let received):
-            let sending = history.partner(of: event)
-            guard let sending, let message = history.message(sentAt: sending), !history.isRepeated(event) else {
-                let label = MessageWords.label(received.message) { _ in nil }
-                let note = sending == nil ? "not in the sender's trace" : "duplicate"
-                let words = "\(names[received.message.from]) -> \(names[members[lane]])  \(label) (\(note))"
-                add(Line(moment: now, lane: lane, sign: .receipt, words: words, ink: .quiet, looks: looks))
-                return
-            }
-            add(message, event, lane, at: excerpt.lanes[received.message.from])
-        case .raftMessageTransmitted where !excerpt.filter.showsAll: return
-        default:
-            var sentence = words.sentence(record, replicas[record.member])
-            switch record.event {
-            case .raftStarted(let started): initialCommit[record.member] = started.commit
-            case .configurationChanged(let changed) where isPast(changed, at: record.member):
-                sentence = words.catchingUp(with: changed)
-            // Tools request the status of each member several times per second.
-            case .requestReceived(let request) where request.method == .status: sentence.isMajor = false
-            case .requestCompleted(let reply):
-                let request = history.event(reply.request, inLane: history.lane(of: event))
-                if history.payload(RequestReceived.self, at: request)?.method == .status { sentence.isMajor = false }
-            default: break
-            }
-            guard sentence.isMajor || showsMinor else { return fold("minor event") }
-            let words = "\(names[record.member]) \(sentence.words)"
-            add(
-                Line(
-                    moment: now, lane: lane, sign: sentence.sign, words: words, ink: sentence.ink, looks: looks,
-                    isMajor: sentence.isMajor))
+        let narration = narrator.narration(of: occurrence, in: chronicle)
+        guard narration.isMajor || showsMinor else { return fold("minor event") }
+        var line = Line(
+            moment: now, lane: lane, sign: narration.sign, words: narration.words, ink: narration.ink, looks: looks)
+        if let message {
+            line.other = excerpt.lanes[message.receipt == nil ? message.content.to : message.content.from]
+            line.fate = message.fate
+            line.look = MessageWords.look(message.content)
+            claims.append(.message(message.fate, at: message.sending))
         }
-    }
-
-    private func isMilestone(_ record: TraceRecord) -> Bool {
-        switch record.event {
-        case .raftMessageSent, .raftMessageReceived: true
-        default: words.sentence(record).isMajor
-        }
-    }
-
-    /// A member that is new, has restarted or lags applies changes that do not describe the cluster any more.
-    private func isPast(_ changed: ConfigurationChanged, at member: MemberID) -> Bool {
-        changed.index <= initialCommit[member] ?? .zero || replicas.values.contains { $0.newestChange > changed.index }
-    }
-
-    private mutating func add(_ message: SentMessage, _ event: Int, _ lane: Int, at other: Int?) {
-        let content = message.content
-        let isMajor =
-            switch content.type {
-            case .app: content.entries > 0
-            case .appResp: content.reject
-            case .heartbeat, .heartbeatResp, .other: false
-            default: true
-            }
-        guard isMajor || showsMinor else { return fold(MessageWords.noun(content.type)) }
-        let sender = replicas[content.from]
-        let (look, fate) = (MessageWords.look(content), message.fate)
-        if fate == .merged { return fold("repeated \(MessageWords.noun(content.type))") }
-        let isLost = fate == .lost || fate == .neverSent
-        let outcome =
-            history.isInferred(content.to) && fate == .notRecorded
-            ? " (perhaps received)" : MessageWords.outcome(fate)
-        claims.append(.message(fate, at: message.sending))
-        var label = MessageWords.label(content) { sender?.term(at: $0) }
-        if focus != nil, content.type == .voteResp, message.isHeld, fate == .received {
-            label += ", sent only after the sync"
-        }
-        add(
-            Line(
-                moment: now, lane: lane, sign: isLost ? .loss : .receipt,
-                words: "\(names[content.from]) -> \(names[content.to])  \(label)\(outcome)",
-                ink: isLost ? .failure : look.color.ink, looks: looks, other: other, fate: fate, look: look,
-                isMajor: isMajor))
+        foldHere()
+        lines.append(line)
     }
 
     private mutating func fold(_ noun: String) { folded[noun, default: 0] += 1 }
-
-    private mutating func add(_ line: Line) {
-        foldHere()
-        lines.append(line)
-        lines[lines.count - 1].event = current
-    }
 
     private mutating func foldHere() {
         guard !folded.isEmpty else { return }

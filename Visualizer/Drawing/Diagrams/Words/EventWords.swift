@@ -54,9 +54,8 @@ struct Sentence: Hashable, Sendable {
 struct EventWords: Sendable {
     let names: MemberNames
 
-    /// Describes an event that is not a message. `replica` is the state of its member. It is only needed to explain
-    /// why it refuses a vote.
-    func sentence(_ record: TraceRecord, _ replica: Replica? = nil) -> Sentence {
+    /// Describes an event that is not a message.
+    func sentence(_ record: TraceRecord, refusal: Refusal? = nil) -> Sentence {
         switch record.event {
         case .gap(let gap):
             Sentence(.question, "events \(gap.first.rawValue) to \(gap.last.rawValue) were not recorded", .failure)
@@ -81,7 +80,7 @@ struct EventWords: Sendable {
                 .failure, "has not heard from a majority for an election timeout", .failure)
         case .diskOverdue: Sentence(.failure, "has waited too long for its disk", .failure)
         default:
-            voting(record, replica) ?? log(record) ?? cluster(record) ?? watching(record) ?? reading(record)
+            voting(record, refusal) ?? log(record) ?? cluster(record) ?? watching(record) ?? reading(record)
                 ?? storing(record) ?? clients(record)
         }
     }
@@ -127,16 +126,17 @@ struct EventWords: Sendable {
         }
     }
 
-    private func voting(_ record: TraceRecord, _ replica: Replica?) -> Sentence? {
-        switch record.event {
+    private func voting(_ record: TraceRecord, _ refusal: Refusal?) -> Sentence? {
+        let why = (refusal ?? Refusal(record.event, by: nil)).map(clause) ?? ""
+        return switch record.event {
         case .voteDecided(let reply) where reply.candidate == record.member: .minor("votes for itself", .vote)
         case .voteDecided(let reply) where reply.granted:
             Sentence(.storage, "grants \(names[reply.candidate]) its \(reply.pre ? "pre-" : "")vote", .vote)
         case .voteDecided(let reply):
-            Sentence(.failure, "rejects \(names[reply.candidate]): \(rejection(reply, replica))", .failure)
+            Sentence(.failure, "rejects \(names[reply.candidate]): \(why)", .failure)
         case .voteIgnored(let ignored):
             Sentence(
-                .failure, "ignores the vote request of \(names[ignored.candidate]): \(trust(of: replica))", .failure)
+                .failure, "ignores the vote request of \(names[ignored.candidate]): \(why)", .failure)
         case .voteCounted(let counted):
             Sentence(
                 .other,
@@ -145,30 +145,21 @@ struct EventWords: Sendable {
         }
     }
 
-    /// Why a member sees no need for an election. One that cannot campaign, because its disk hangs, restarts its timer.
-    private func trust(of replica: Replica?) -> String {
-        if replica?.role == .leader { return "it is the leader" }
-        return replica?.hasTimedOut == true ? "it waits for its leader once more" : "it heard from its leader recently"
-    }
-
     private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
         let kind = !counted.granted ? "rejection" : counted.pre ? "pre-vote" : "vote"
         return counted.peer == candidate ? "its own \(kind)" : "the \(kind) of \(names[counted.peer])"
     }
 
-    /// Why a member does not vote for a candidate. If the candidate's log is up to date, the member has already voted
-    /// in this term, or it knows a leader.
-    private func rejection(_ reply: VoteDecided, _ replica: Replica?) -> String {
-        let own: (Term, LogIndex) = replica.map { ($0.term(at: $0.last) ?? .zero, $0.last) } ?? (.zero, .zero)
-        if (reply.lastTerm, reply.lastIndex) >= own {
-            if reply.vote != .none, reply.vote != reply.candidate {
-                return "it voted for \(names[reply.vote]) in term \(reply.term)"
-            }
-            if let leader = replica?.leader, leader != .none {
-                return "it follows \(names[leader]) in term \(reply.term)"
-            }
+    func clause(_ refusal: Refusal) -> String {
+        switch refusal {
+        case .votedFor(let other, let term): "it voted for \(names[other]) in term \(term)"
+        case .follows(let leader, let term): "it follows \(names[leader]) in term \(term)"
+        case .oldLog(let term, let index): "its log, which ends at \(term)/\(index), is not up to date"
+        case .unexplained: "the trace shows no reason"
+        case .leads: "it is the leader"
+        case .hearsLeader: "it heard from its leader recently"
+        case .waitsOnceMore: "it waits for its leader once more"
         }
-        return "its log, which ends at \(reply.lastTerm)/\(reply.lastIndex), is not up to date"
     }
 
     private func log(_ record: TraceRecord) -> Sentence? {
@@ -364,11 +355,6 @@ struct EventWords: Sendable {
 extension RaftStarted {
     /// The last entry that was recovered.
     var last: LogIndex { LogIndex(rawValue: first.rawValue &+ UInt64(entries.count) &- 1) }
-}
-
-extension TraceFault {
-    /// Whether the fault ends an earlier one.
-    var isEnd: Bool { [.resume, .linksHealed, .diskNormal, .messagesNormal].contains(self) }
 }
 
 extension TraceRecord {

@@ -9,7 +9,7 @@
 //
 // A name that cannot be told from the others within its limit stays longer.
 //
-// READ NEXT  EntryCommands.swift
+// READ NEXT  Narrator.swift
 
 package import Bytes
 

@@ -10,14 +10,16 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// The sender and the receiver of a message.
-struct Route: Hashable {
-    var from: MemberID
-    var to: MemberID
-}
-
 extension TraceMessage {
-    var route: Route { Route(from: from, to: to) }
+    /// Whether the timeline gives it a line without `--all`.
+    var isMajor: Bool {
+        switch type {
+        case .app: entries > 0
+        case .appResp: reject
+        case .heartbeat, .heartbeatResp, .other: false
+        default: true
+        }
+    }
 
     /// Whether an append response confirms no entry and rejects none. The leader of an earlier term learns from such a
     /// response that a later one has begun.

@@ -46,52 +46,23 @@ struct ReasonWords {
         return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
     }
 
-    /// A sentence about the faults that last when a picture begins, if there are any.
-    func earlier(_ faults: [Fault]) -> [String] {
-        var unreachable: [MemberID: Set<MemberID>] = [:]
-        var clauses: [String] = []
-        for fault in faults {
-            if case .link(let peer) = fault.target {
-                unreachable[fault.member, default: []].insert(peer)
-            } else {
-                clauses.append(clause(fault.begin))
-            }
-        }
-        clauses += cuts(unreachable)
-        return clauses.isEmpty ? [] : ["Faults from before this picture: \(clauses.joined(separator: "; "))."]
-    }
-
-    /// Both ends report a cut link, and these clauses name it once: `n1 n2 were cut off from n3 n4 n5`.
-    private func cuts(_ unreachable: [MemberID: Set<MemberID>]) -> [String] {
-        let sets = names.members.compactMap { unreachable[$0] }
-        guard let peers = sets.max(by: { $0.count < $1.count }), !peers.isEmpty else { return [] }
-        let side = names.members.filter { unreachable[$0] == peers }
-        var rest = unreachable
-        for member in side { rest[member] = nil }
-        for peer in peers { rest[peer]?.subtract(side) }
-        let verb = side.count == 1 ? "was" : "were"
-        return ["\(names.list(side)) \(verb) cut off from \(names.sortedList(peers.sorted()))"] + cuts(rest)
-    }
-
     /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.
     private func rule(behind event: Int, after cause: Int) -> String? {
-        guard let message = history.payload(RaftMessageReceived.self, at: cause)?.message else { return nil }
-        let (sender, name) = (names[message.from], name(event))
-        switch history.record(at: event).event {
-        case .commitAdvanced(let advanced) where message.type == .appResp:
-            return "with the confirmation of \(sender), a majority has stored entry \(advanced.commit)"
-        case .commitAdvanced: return "\(sender) tells \(name) that the log is committed up to entry \(message.commit)"
-        case .voteDecided(let vote) where vote.granted:
-            return "\(clause(cause)), and the log of \(sender) is at least as up to date as that of \(name)"
-        case .roleChanged(let changed) where changed.role == .follower && changed.leader == .none:
-            return "a message of \(sender) shows \(name) that term \(message.term) has begun"
-        case .entriesTruncated(let cut):
-            return "the leader \(sender) has another entry at index \(cut.first)"
-        default: return nil
+        guard let rule = history.rule(behind: event, after: cause), let message = history.content(cause) else {
+            return nil
+        }
+        let sender = names[message.from]
+        let name = name(event)
+        return switch rule {
+        case .majority(let index): "with the confirmation of \(sender), a majority has stored entry \(index)"
+        case .leaderCommit(let index): "\(sender) tells \(name) that the log is committed up to entry \(index)"
+        case .upToDateLog: "\(clause(cause)), and the log of \(sender) is at least as up to date as that of \(name)"
+        case .laterTerm(let term): "a message of \(sender) shows \(name) that term \(term) has begun"
+        case .conflict(let index): "the leader \(sender) has another entry at index \(index)"
         }
     }
 
-    private func name(_ event: Int) -> String { names[history.lanes[history.lane(of: event)].member] }
+    private func name(_ event: Int) -> String { names[history.member(at: event)] }
 
     /// An event as a clause with a subject and a verb.
     func clause(_ event: Int) -> String {

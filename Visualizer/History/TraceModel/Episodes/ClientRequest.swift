@@ -51,10 +51,11 @@ package struct TypedRequest: Hashable, Sendable {
         time = start...max(start, end)
     }
 
-    fileprivate func matches(_ request: RequestReceived, at wall: Int64) -> Bool {
-        // A busy member can read a request after its client has given up.
-        let end = time.upperBound &+ (reply.isFailure ? 2_000_000_000 : 0)
-        guard request.method == method, wall >= time.lowerBound, wall <= end else { return false }
+    /// A busy member can read a request after its client has given up.
+    var latestArrival: Int64 { time.upperBound &+ (reply.isFailure ? 2_000_000_000 : 0) }
+
+    func matches(_ request: RequestReceived, at wall: Int64) -> Bool {
+        guard request.method == method, wall >= time.lowerBound, wall <= latestArrival else { return false }
         let key = request.key.slice.lossyText
         return method == .txn || key == "\0" || words.dropFirst().contains { $0.hasPrefix(key) }
     }
@@ -108,24 +109,57 @@ package struct Participants {
     /// What kept members from working with `leader`.
     package let obstacles: [MemberID: Obstacle]
 
+    /// The members that the network separates from a majority.
+    private let isolated: [MemberID]
+
+    /// What is wrong with a member. Of the two ends of a cut link, the member in the minority counts as cut off.
+    package func trouble(of member: MemberID) -> Obstacle? {
+        // The asked member can also have lost only its link to the leader.
+        let isLost =
+            lacksLeader
+            && replicas.values.leader.map { obstacles[$0.member] == .cutOff && !isolated.contains($0.member) } == true
+        let cutOff = isolated + (isLost ? [asked] : [])
+        if cutOff.contains(member) { return obstacles[member] ?? .cutOff }
+        return obstacles[member] == .cutOff && cutOff.contains(leader) ? nil : obstacles[member]
+    }
+
+    /// Whether the traces show that no member leads.
+    package var isLeaderless: Bool {
+        obstacles[asked] != .frozen && replicas.values.leader == nil
+            && voters.allSatisfy { replicas[$0]?.term ?? .zero > .zero || obstacles[$0] == .down }
+    }
+
+    /// Whether some member knows the leader of a later term.
+    package func isReplaced(_ leader: Replica) -> Bool {
+        replicas.values.contains { $0.term > leader.term && $0.leader != .none }
+    }
+
     package var lacksLeader: Bool {
         leader == asked && obstacles[asked] != .frozen
-            && replicas[asked].map { $0.role != .leader && $0.isWhole && $0.leader == .none } == true
+            && replicas[asked].map { $0.role != .leader && $0.term > .zero && $0.leader == .none } == true
     }
     package var majority: Int { voters.count / 2 + 1 }
 
     init(at arrival: Int, leader handling: MemberID?, in history: CausalHistory) {
         asked = history.member(at: arrival)
-        replicas = history.state(at: history.cut(through: arrival)).replicas
+        // Much may change between the arrival at a frozen member and the end of its pause.
+        let pause = history.ownFaults(after: arrival).first(where: history.isPause)
+        let now = history.realMoment(of: arrival, in: pause)
+        let cut = pause != nil && handling == nil ? history.cut(upTo: now) : history.cut(through: arrival)
+        replicas = history.state(at: cut).replicas
         let known = replicas[asked]?.leader ?? .none
         leader = handling ?? (known == .none ? asked : known)
         knowsVoters = replicas[leader]?.configuration.voters.isEmpty == false
         let peers = knowsVoters ? [] : history.peers(of: leader, before: arrival)
         voters = peers.isEmpty ? history.voters(of: replicas[leader]) : (peers + [leader]).sorted()
         learners = replicas[leader]?.configuration.learners ?? []
-        // What arrives during a pause has the moment of its end (DisplayOrder.swift).
-        let pauses = history.faults.filter { history.isPause($0) && $0.begin < arrival && arrival < $0.end ?? 0 }
-        obstacles = history.obstacles(towards: leader, among: history.faults(lastingAt: arrival) + pauses)
+        let faults = history.faults.filter {
+            history.isActive($0, at: now) || $0 == pause
+        }
+        obstacles = history.obstacles(towards: leader, among: faults)
+        isolated = voters.filter { [voters] member in
+            2 * voters.count { Fault.isCut($0, from: member, by: faults) } > voters.count
+        }
     }
 }
 
@@ -140,6 +174,14 @@ extension CausalHistory {
             peers.append(sent.to)
         }
         return []
+    }
+
+    package func request(at arrival: Int) -> RequestReceived? { payload(RequestReceived.self, at: arrival) }
+
+    /// The arrival of the request that an event completes or rejects. Nil for all other events.
+    package func request(endingAt end: Int) -> Int? {
+        let number = payload(RequestCompleted.self, at: end)?.request ?? payload(RequestRejected.self, at: end)?.request
+        return number.flatMap { event($0, inLane: lane(of: end)) }
     }
 
     /// What the user typed to cause a `request-received`.

@@ -10,6 +10,9 @@ package struct ElectionEpisode {
     package let steps: [ElectionStep]
     /// The steps of all later episodes.
     let later: [ElectionStep]
+    /// The winners of all earlier episodes.
+    let earlierWinners: [MemberID]
+    let allRefusals: [Int: Refusal]
 
     package var election: ElectionStep? { steps.last(where: \.isElection) }
     package var winner: MemberID? { election.map { history.member(at: $0.events[0]) } }
@@ -17,13 +20,34 @@ package struct ElectionEpisode {
     var final: [MemberID: Replica] { steps[steps.count - 1].after }
     package var start: Int64 { history.moment(of: steps[0].events[0]) }
 
-    package var voters: [MemberID] {
-        history.voters(of: final.values.leader ?? final.values.max { $0.newestChange < $1.newestChange })
+    /// The member that a leader of an earlier episode has replaced.
+    package func leader(before leader: MemberID) -> MemberID? {
+        guard earlierWinners.last == leader, earlierWinners.dropLast().last != leader else { return nil }
+        return earlierWinners.dropLast().last
     }
 
-    /// The faults that last from earlier episodes.
-    package var earlierFaults: [Fault] {
-        history.faults(lastingAt: steps[0].events[0]).filter { history.moment(of: $0.begin) < start }
+    /// The voters when it mattered: at the election, or else during the last fault.
+    package var voters: [MemberID] {
+        voters(after: election ?? shortage?.begin ?? lastFault ?? steps[steps.count - 1])
+    }
+
+    package var lastFault: ElectionStep? { steps.last { $0.kind == .fault || $0.kind == .cut } }
+
+    private func voters(after step: ElectionStep) -> [MemberID] {
+        history.voters(of: step.after.values.leader ?? step.after.values.max { $0.newestChange < $1.newestChange })
+    }
+
+    /// In how many terms there were candidates, and no winner.
+    package var failedTerms: Int {
+        max(0, Set(steps.filter(\.isCampaign).map(\.kind)).count - steps.count(where: \.isElection))
+    }
+
+    /// The faults that last from earlier steps or episodes.
+    package func faults(before step: ElectionStep) -> [Fault] {
+        let first = step.events[0]
+        return history.faults(lastingAt: first, endingThen: true).filter {
+            $0.since < history.moment(of: first)
+        }
     }
 
     /// How remarkable the episode is. The end of a whole cluster and its first election are the least so.
@@ -53,13 +77,23 @@ package struct ElectionEpisode {
     /// An old leader that still believed that it led when the new one was elected.
     package var rival: Replica? {
         guard let election, let old = election.before.values.leader,
-            old.member != history.member(at: election.events[0]),
+            old.member != history.member(at: election.events[0]), voters(after: election).contains(old.member),
             history.obstacle(
                 of: old.member, towards: history.member(at: election.events[0]),
                 among: history.faults(lastingAt: election.events[0])) != nil,
             old.activity == .paused || history.isRecorded(old.member, at: election.events[0])
         else { return nil }
         return old
+    }
+
+    /// The event after which the rival or the winner no longer led, and whether that was the rival.
+    package var endOfRivalry: (event: Int, isOfRival: Bool)? {
+        guard let rival = rival?.member, let winner else { return nil }
+        for step in (steps + later).drop(while: { $0.events != election?.events }) {
+            let former = [rival, winner].first { step.after[$0]?.role != .leader || step.after[$0]?.activity == .down }
+            if let former { return (step.events[0], former == rival) }
+        }
+        return nil
     }
 
     /// The leader before the election. Unlike `oldLeader`, it is known in an excerpt that begins after the first fault.
@@ -72,7 +106,8 @@ package struct ElectionEpisode {
 
     /// The last disturbance that led to the election. Without an election, the last fault or change.
     package var culprit: ElectionStep? {
-        let faults = steps.prefix { !$0.isElection }.filter(\.isDisturbance)
+        let all = steps.prefix { !$0.isElection }.filter(\.isDisturbance)
+        let faults = all.allSatisfy(hasFailed) ? all : all.filter { !hasFailed($0) }
         guard let winner, let old = predecessor?.member else {
             return faults.last { $0.kind != .newMembers } ?? faults.last
         }
@@ -87,31 +122,57 @@ package struct ElectionEpisode {
         return shortage == nil ? faults.last { $0.events.map(history.member).contains(old) } : faults.last
     }
 
-    /// Whether there were later faults, and no member campaigned after them.
-    package var outlastsFaults: Bool {
-        later.contains { $0.kind == .fault || $0.kind == .cut } && !later.contains(where: \.isCampaign)
+    /// The last fault after the episode and its sequel, if no member has campaigned since the episode.
+    package var harmlessFault: ElectionStep? {
+        if history.mayContinue || later.contains(where: \.isCampaign) { return nil }
+        return later.dropFirst(sequel.count).last { $0.kind == .fault || $0.kind == .cut }
     }
 
-    /// If no majority could work together after the last disturbance before the election: the faults with which that began.
-    package var shortage: [Fault]? {
-        let backwards = steps.prefix { !$0.isElection }.reversed().drop { !$0.isDisturbance }
-        let states = backwards.filter { $0.isDisturbance || $0.kind == .repair }.map {
-            history.faults(lastingAt: $0.lastEvent)
+    /// A time in which no majority could work together.
+    package struct Shortage {
+        /// The faults with which it began.
+        package let faults: [Fault]
+        package let begin: ElectionStep
+        package let end: Int?
+    }
+
+    /// Nil unless a majority was missing after the last disturbance before the election.
+    package var shortage: Shortage? {
+        func isShort(after step: ElectionStep) -> Bool {
+            !voters(after: step).contains { reachesMajority($0, after: step) }
         }
-        return states.prefix { faults in voters.allSatisfy { 2 * reach(of: $0, faults) <= voters.count } }.last
+        let changes = steps.prefix { !$0.isElection }.filter { $0.isDisturbance || $0.kind == .repair }
+        guard let last = changes.lastIndex(where: \.isDisturbance),
+            let first = changes[...last].reversed().prefix(while: isShort).last
+        else { return nil }
+        let end = changes[last...].first { !isShort(after: $0) }
+        return Shortage(faults: first.faults, begin: first, end: end?.events[0])
+    }
+
+    /// Whether a majority was missing, and a fault ended before the election.
+    package var waitsForRepair: Bool {
+        shortage != nil && steps.prefix { !$0.isElection }.contains { $0.kind == .repair }
+    }
+
+    package func reachesMajority(_ member: MemberID, after step: ElectionStep, ignoringDisks: Bool = false) -> Bool {
+        let voters = voters(after: step)
+        return 2 * reach(of: member, step.faults.filter { !ignoringDisks || !$0.target.isDisk }, among: voters)
+            > voters.count
     }
 
     /// How many voters could store the entries of a member, including itself.
-    package func reach(of member: MemberID, _ faults: [Fault]) -> Int {
+    package func reach(of member: MemberID, _ faults: [Fault], among voters: [MemberID]) -> Int {
         if faults.contains(where: { $0.member == member && $0.target == .process }) { return 0 }
         return voters.count { [nil, .slowDisk].contains(history.obstacle(of: $0, towards: member, among: faults)) }
     }
 
-    /// The first write that lacked copies, and the first that the last leader committed, among these requests.
-    package func writes(among arrivals: [Int]) -> [ElectionStep] {
-        var found: [ElectionStep] = []
+    /// The steps with writes between them: the first that lacked copies and the first that the last leader committed, or `all`.
+    package func steps(withWritesAmong arrivals: [Int], all: Bool = false) -> [ElectionStep] {
+        var found = steps
         let end = later.first.map { history.moment(of: $0.events[0]) } ?? .max
-        for arrival in arrivals.filter({ history.moment(of: $0) >= start && history.moment(of: $0) < end }).prefix(20) {
+        for arrival in arrivals.filter({ history.moment(of: $0) >= start && history.moment(of: $0) < end }).prefix(
+            all ? .max : 20)
+        {
             guard let path = history.writePath(from: arrival), let proposed = path.proposed, path.index != .zero,
                 let state = steps.last(where: { history.moments[$0.events[0]] <= history.moments[proposed] })?.after
             else { continue }
@@ -120,23 +181,27 @@ package struct ElectionEpisode {
             let hasFewCopies = 2 * path.knownCopies(leader: leader).count <= history.voters(of: state[leader]).count
             let isStuck = !isCommitted && history.isLongAgo(arrival) && hasFewCopies
             let kind: ElectionStep.Kind = isStuck ? .stuckWrite : .write
-            guard isStuck || isCommitted && path.term == final.values.leader?.term,
-                !found.contains(where: { $0.kind == kind })
-            else { continue }
-            found.append(ElectionStep(kind: kind, events: [arrival, proposed], before: state, after: state))
+            let isExample = !found.contains { $0.kind == kind } && (isStuck || path.term == final.values.leader?.term)
+            guard isStuck || isCommitted, all || isExample else { continue }
+            let place = found.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: proposed) }
+            let step = ElectionStep(
+                kind: kind, events: [arrival, proposed], before: state, after: state,
+                faults: history.faults(lastingAt: proposed))
+            found.insert(step, at: place ?? found.count)
         }
         return found
     }
 
-    /// If another disturbance came before the repair, the later steps up to that repair. Empty if an election came first.
+    /// If another disturbance came before the repair, the later steps up to the end of that repair. Empty if an election came first.
     package var sequel: [ElectionStep] {
-        let open = history.faults(lastingAt: steps[steps.count - 1].lastEvent).filter {
-            history.moment(of: $0.begin) >= start
+        let open = steps[steps.count - 1].faults.filter {
+            $0.since >= start
         }
         let repair = later.prefix { !$0.isCampaign && !$0.isElection }.firstIndex { step in
             step.kind == .repair && open.contains { step.events.contains($0.end ?? -1) }
         }
-        return repair.map { Array(later[...$0]) } ?? []
+        guard let repair else { return [] }
+        return Array(later[..<repair] + later[repair...].prefix { $0.kind == .repair || $0.isStepDown })
     }
 
     /// The time in which clients could not write: from the reason for the election to the first confirmed put after it.
@@ -147,7 +212,7 @@ package struct ElectionEpisode {
             guard shown.moment >= elected, let reply = history.payload(RequestCompleted.self, at: shown.event) else {
                 return false
             }
-            let arrival = history.event(reply.request, inLane: history.lane(of: shown.event))
+            let arrival = history.request(endingAt: shown.event)
             return reply.code == 0 && history.payload(RequestReceived.self, at: arrival)?.method == .put
         }
         return (history.fault(behind: first) ?? history.cause(of: first)?.event ?? first, write?.event)
@@ -167,8 +232,27 @@ extension CausalHistory {
     /// Oldest first.
     package var elections: [ElectionEpisode] {
         let all = ElectionSteps(self).episodes
-        return all.indices.map {
-            ElectionEpisode(history: self, steps: all[$0], later: Array(all[($0 + 1)...].joined()))
+        let refusals = refusals
+        return all.indices.map { place in
+            ElectionEpisode(
+                history: self, steps: all[place], later: Array(all[(place + 1)...].joined()),
+                earlierWinners: all[..<place].joined().filter(\.isElection).map { member(at: $0.events[0]) },
+                allRefusals: refusals)
         }
+    }
+
+    /// The reason for each refused vote, by its event. It needs the voter's log, which the states in the steps lack.
+    private var refusals: [Int: Refusal] {
+        let kinds = EventKinds(
+            RaftStarted.kind, RoleChanged.kind, LeaderKnown.kind, EntriesAppended.kind, EntriesTruncated.kind,
+            SnapshotRestored.kind, VoteDecided.kind, VoteIgnored.kind)
+        var chronicle = Chronicle(self, only: kinds)
+        var refusals: [Int: Refusal] = [:]
+        while let occurrence = chronicle.next() {
+            if case .refusal(let refusal) = chronicle.circumstance(of: occurrence) {
+                refusals[occurrence.event] = refusal
+            }
+        }
+        return refusals
     }
 }

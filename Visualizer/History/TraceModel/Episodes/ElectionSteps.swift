@@ -1,4 +1,4 @@
-// ElectionSteps.swift: the few events that change who leads, and the episodes that they form.
+// ElectionSteps.swift: the few milestones that change who leads, and the episodes that they form.
 //
 //     campaign elected | fault campaign elected step-down repair | fault repair | transfer campaign elected
 //
@@ -13,7 +13,7 @@ import Trace
 package struct ElectionStep {
     package enum Kind: Hashable {
         case fault, cut, repair, transfer, newMembers
-        /// Members without a leader ask for pre-votes.
+        /// A member without a leader asks for pre-votes.
         case asking
         case campaign(Term), votes(Term), elected(Term), stepDown(Term)
         /// A write with too few copies, and one that succeeds.
@@ -25,18 +25,28 @@ package struct ElectionStep {
     package let before: [MemberID: Replica]
     /// The members just before the next step, when they have reacted to this one.
     package var after: [MemberID: Replica]
+    /// The faults that last after it.
+    package var faults: [Fault]
 
     package var isElection: Bool { if case .elected = kind { true } else { false } }
     package var isCampaign: Bool { if case .campaign = kind { true } else { false } }
-    var isDisturbance: Bool { [.fault, .cut, .transfer, .newMembers].contains(kind) }
+    package var isStepDown: Bool { if case .stepDown = kind { true } else { false } }
+    package var isDisturbance: Bool { [.fault, .cut, .transfer, .newMembers].contains(kind) }
     package var lastEvent: Int { events[events.count - 1] }
+
+    /// The term whose leader is being elected.
+    package var term: Term? {
+        switch kind {
+        case .campaign(let term), .votes(let term), .elected(let term): term
+        default: nil
+        }
+    }
 }
 
 struct ElectionSteps {
     private let history: CausalHistory
     private var replicas: [MemberID: Replica] = [:]
     private var steps: [ElectionStep] = []
-    private var resumed: [MemberID: Int64] = [:]
 
     private static let kinds = EventKinds(
         RaftStarted.kind, RoleChanged.kind, LeaderKnown.kind, VoteDecided.kind, TransferChanged.kind,
@@ -44,51 +54,73 @@ struct ElectionSteps {
 
     init(_ history: CausalHistory) {
         self.history = history
-        for shown in history.shown()
-        where history.isAny(of: Self.kinds, shown.event) && !history.isSuspended(shown.event) {
-            let record = history.record(at: shown.event)
-            let before = replicas
-            if history.payload(FaultInjected.self, at: shown.event)?.fault == .resume {
-                resumed[record.member] = shown.moment
+        var chronicle = Chronicle(history, only: Self.kinds)
+        while let occurrence = chronicle.next() {
+            let event = occurrence.event
+            var place = max(0, steps.count - 1)
+            if let kind = kind(of: occurrence, chronicle.replicas[occurrence.record.member]) {
+                place = add(event, as: kind)
+                for later in place..<steps.count { steps[later].faults = history.faults(lastingAt: event) }
             }
-            let kind = kind(of: record, at: shown.event)
-            replicas[record.member, default: Replica(record.member)].apply(record.event)
-            if let kind, let last = steps.last, last.kind == kind, kind != .fault, kind != .newMembers,
-                shown.moment &- history.moment(of: last.lastEvent) < CausalHistory.reportingTime
-            {
-                steps[steps.count - 1].events.append(shown.event)
-            } else if let kind {
-                steps.append(ElectionStep(kind: kind, events: [shown.event], before: before, after: replicas))
-            }
-            if !steps.isEmpty { steps[steps.count - 1].after = replicas }
+            replicas = chronicle.replicas
+            // A step must not show the effect of a later one, except that a leader has woken up and stepped down.
+            if !steps.dropFirst(place + 1).allSatisfy(\.isStepDown) { place = steps.count - 1 }
+            for later in place..<steps.count { steps[later].after = replicas }
         }
     }
 
-    private func kind(of record: TraceRecord, at event: Int) -> ElectionStep.Kind? {
-        let old = replicas[record.member]
-        switch record.event {
-        case .raftStarted: return old?.activity == .down ? .repair : nil
-        case .roleChanged(let change) where change.isElection: return .elected(change.term)
-        case .roleChanged(let change) where change.role == .candidate: return .campaign(change.term)
-        case .roleChanged(let change) where change.role == .preCandidate:
-            return old?.role == .preCandidate ? nil : .asking
-        case .roleChanged(let change) where change.role == .follower:
-            return old.flatMap { $0.role == .leader ? .stepDown($0.term) : nil }
-        case .voteDecided(let vote) where !vote.pre:
-            return steps.contains { $0.kind == .elected(vote.term) } ? nil : .votes(vote.term)
-        case .transferChanged(let transfer): return transfer.target == .none ? nil : .transfer
-        case .configurationChanged(let change):
-            return old?.role == .leader && old?.configuration != change.configuration ? .newMembers : nil
-        case .memberStopped(let stop) where stop.reason == "removed from the cluster": return nil
-        case .faultInjected, .memberStopped:
+    /// Returns the position of the event's step.
+    private mutating func add(_ event: Int, as kind: ElectionStep.Kind) -> Int {
+        let age = { [history] (step: ElectionStep) in history.moment(of: event) &- history.moment(of: step.lastEvent) }
+        // The members report one change one after the other. Meanwhile, a leader that has woken up may step down.
+        let between = steps.reversed().prefix { step in
+            step.kind != kind
+                && (kind == .repair && step.isStepDown || [.cut, .repair].contains(kind) && age(step) == 0)
+        }
+        if let place = steps.indices.dropLast(between.count).last, steps[place].kind == kind,
+            ![.fault, .newMembers, .asking].contains(kind), age(steps[place]) < CausalHistory.reportingTime,
+            age(steps[place]) == 0 || between.allSatisfy(\.isStepDown)
+        {
+            steps[place].events.append(event)
+            return place
+        }
+        steps.append(ElectionStep(kind: kind, events: [event], before: replicas, after: replicas, faults: []))
+        return steps.count - 1
+    }
+
+    /// `new` is the member after the occurrence.
+    private func kind(of occurrence: Occurrence, _ new: Replica?) -> ElectionStep.Kind? {
+        guard let new else { return nil }
+        let event = occurrence.event
+        let old = replicas[new.member]
+        switch occurrence.milestone {
+        case .recovery: return old?.activity == .down ? .repair : nil
+        case .elected: return .elected(new.term)
+        case .campaign: return .campaign(new.term)
+        case .asking: return .asking
+        case .stepDown: return old.map { .stepDown($0.term) }
+        case .vote:
+            let term = history.payload(VoteDecided.self, at: event)?.term ?? new.term
+            return steps.contains { $0.kind == .elected(term) } ? nil : .votes(term)
+        case .transfer: return .transfer
+        case .members: return new.role == .leader && old?.configuration != new.configuration ? .newMembers : nil
+        case .end where history.isRemoval(event): return nil
+        // A member that was removed ends its own faults, so that it can stop.
+        case .fault where isLeaving(new.member, at: event): return nil
+        case .end, .links, .fault:
             guard let fault = history.faults.first(where: { $0.begin == event }) else {
                 return history.faults.contains { $0.end == event && !history.isStillCut(after: $0) } ? .repair : nil
             }
             guard case .link = fault.target else { return .fault }
-            // A paused member reports an old cut when it continues.
-            return resumed[record.member] == history.moment(of: event) ? nil : .cut
+            return history.faults.filter { $0.begin == event }.allSatisfy(history.wasAlreadyCut) ? nil : .cut
         default: return nil
         }
+    }
+
+    private func isLeaving(_ member: MemberID, at event: Int) -> Bool {
+        let known = replicas.values.max { $0.newestChange < $1.newestChange }
+        return !history.voters(of: known).contains(member)
+            && history.isRemoval(history.lanes[history.lane(of: event)].events.upperBound - 1)
     }
 
     /// Oldest first.
@@ -113,7 +145,7 @@ struct ElectionSteps {
             let last = episode[episode.count - 1]
             let isOver = last.kind == .repair || last.kind == .newMembers && [.fault, .cut].contains(step.kind)
             return election != nil
-                || isOver && history.faults(lastingAt: last.lastEvent).isEmpty && last.after.values.leader != nil
+                || isOver && last.faults.isEmpty && last.after.values.leader != nil
         case .campaign(let term): return election.map { $0.kind != .elected(term) } ?? false
         case .stepDown(let term): return election?.kind == .elected(term)
         default: return false

@@ -16,7 +16,7 @@ import Trace
 
 /// What keeps a member from working with another one. The raw value is its label.
 package enum Obstacle: String, CaseIterable {
-    case down, frozen
+    case down, frozen, removed
     case cutOff = "cut off"
     case hangingDisk = "disk hangs"
     case slowDisk = "slow disk"
@@ -42,7 +42,19 @@ extension Fault {
 }
 
 extension CausalHistory {
-    var members: [MemberID] { Set(lanes.map(\.member)).sorted() }
+    package var members: [MemberID] { Set(lanes.map(\.member)).sorted() }
+
+    /// The names that members reported when they started. A member that recorded no trace is named by the others.
+    package var names: [MemberID: String] {
+        var names: [MemberID: String] = [:]
+        for event in 0..<count {
+            if let name = payload(MemberStarted.self, at: event)?.name, !name.isEmpty {
+                names[member(at: event)] = name
+            }
+            if let named = payload(MemberNamed.self, at: event) { names[named.peer] = names[named.peer] ?? named.name }
+        }
+        return names
+    }
 
     package func member(at event: Int) -> MemberID { lanes[lane(of: event)].member }
 
@@ -91,7 +103,7 @@ extension CausalHistory {
     package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
         let now = moment(of: event)
         return faults.filter { fault in
-            moment(of: fault.begin) <= now
+            fault.since <= now
                 && fault.end.map { now < moment(of: $0) || endingThen && now == moment(of: $0) } ?? true
         }
     }
@@ -101,15 +113,20 @@ extension CausalHistory {
 
     /// Whether a link stays cut after the end of this fault, because its other end still drops the messages.
     func isStillCut(after fault: Fault) -> Bool {
-        guard case .link(let peer) = fault.target, let now = fault.end.map(moment) else { return false }
-        return faults.contains { other in
-            other.member == peer && other.target == .link(to: fault.member) && moment(of: other.begin) < now
-                && other.end.map(moment) ?? .max > now &+ Self.reportingTime
-        }
+        guard case .link(let peer) = fault.target, let end = fault.end else { return false }
+        return Fault.isCut(fault.member, from: peer, by: faults(lastingAt: end))
+    }
+
+    /// Whether a fault only repeats an old cut. A member reports that when it continues after a pause, or has started again.
+    package func wasAlreadyCut(_ fault: Fault) -> Bool {
+        guard case .link(let peer) = fault.target else { return false }
+        let older = faults(lastingAt: fault.begin).filter { $0.since < fault.since &- Self.reportingTime }
+        return fault.since < moment(of: fault.begin) || Fault.isCut(fault.member, from: peer, by: older)
     }
 
     package func obstacle(of member: MemberID, towards other: MemberID, among faults: [Fault]) -> Obstacle? {
         let own = faults.filter { $0.member == member }
+        if own.contains(where: { isRemoval($0.begin) }) { return .removed }
         if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .frozen : .down }
         if Fault.isCut(member, from: other, by: faults) { return .cutOff }
         if own.contains(where: { $0.target == .hangingDisk }) { return .hangingDisk }
@@ -127,6 +144,8 @@ extension CausalHistory {
 
     package func isOrderlyStop(_ event: Int) -> Bool { payload(MemberStopped.self, at: event) != nil }
 
+    package func isRemoval(_ event: Int) -> Bool { payload(MemberStopped.self, at: event)?.isRemoval == true }
+
     /// A leader hands over before an orderly stop. This is the event with which it began to, if `stop` is such a stop.
     package func handover(before stop: Int) -> Int? {
         guard isOrderlyStop(stop) else { return nil }
@@ -141,6 +160,11 @@ extension CausalHistory {
         let receiver = message.content.to
         let isDown = obstacle(of: receiver, towards: receiver, among: faults(lastingAt: sending)) == .down
         if isDown, message.fate == .notRecorded { return .lost }
-        return waitedForPause(message) ? .notRecorded : message.fate
+        return waitedForPause(message) || isStuck(message) ? .notRecorded : message.fate
+    }
+
+    /// Whether a message had to wait for a disk that hung.
+    func isStuck(_ message: SentMessage) -> Bool {
+        message.isHeld && ownFaults(after: message.sending).contains { $0.target == .hangingDisk }
     }
 }

@@ -1,6 +1,6 @@
 // KeyLives.swift: the keys of one member, what caused each revision, and who has read them.
 //
-// This is the last file of the module. The pictures begin in Diagrams/Diagrams.swift.
+// READ NEXT  Filter.swift
 
 package import Bytes
 package import Identifiers
@@ -29,9 +29,9 @@ package struct KeyLives {
     package private(set) var entries: [Revision: EntryApplied] = [:]
     /// The number of the request that has become an entry, by the entry's ID.
     package private(set) var requests: [UInt64: EventSequence] = [:]
-    /// The reads and the watchers of all members, oldest first. Each watcher has the number of changes that it was sent.
+    /// The reads and the watchers of all members, oldest first.
     package private(set) var lookups: [Lookup] = []
-    package private(set) var watchers: [(created: WatcherCreated, changes: Int)] = []
+    package private(set) var watchers = Watchers()
 
     /// The gRPC status code for a revision that was compacted or does not exist yet.
     private static let outOfRange: UInt64 = 11
@@ -39,20 +39,16 @@ package struct KeyLives {
     package init(of member: MemberID, in history: CausalHistory, at cut: Cut) {
         self.member = member
         let events = history.shown().map(\.event).filter { $0 < cut.ends[history.lane(of: $0)] }
-        var sent: [Int: Int] = [:]
         for event in events {
+            watchers.apply(event, of: history)
             let content = history.record(at: event).event
             switch content {
             case .requestProposed(let proposal): requests[proposal.id] = proposal.request
-            case .requestCompleted(let reply): addLookup(reply.request, endingAt: event, history)
+            case .requestCompleted: addLookup(endingAt: event, history)
             case .requestRejected(let reply) where reply.code == Self.outOfRange:
-                addLookup(reply.request, endingAt: event, history)
-            case .watchEventsSent(let changes): sent[history.watchers[event] ?? -1, default: 0] &+= changes.events
+                addLookup(endingAt: event, history)
             default: if history.member(at: event) == member { apply(content, at: event, history) }
             }
-        }
-        watchers = events.compactMap { event in
-            history.payload(WatcherCreated.self, at: event).map { ($0, sent[event] ?? 0) }
         }
     }
 
@@ -79,8 +75,8 @@ package struct KeyLives {
         }
     }
 
-    private mutating func addLookup(_ number: EventSequence, endingAt end: Int, _ history: CausalHistory) {
-        let arrival = history.event(number, inLane: history.lane(of: end))
+    private mutating func addLookup(endingAt end: Int, _ history: CausalHistory) {
+        let arrival = history.request(endingAt: end)
         guard let request = history.payload(RequestReceived.self, at: arrival), request.method == .range else { return }
         let ranges = history.earlier(than: end, within: 2).compactMap { history.payload(RangeEvaluated.self, at: $0) }
         if history.payload(RequestRejected.self, at: end) != nil {

@@ -5,19 +5,20 @@
 package import Identifiers
 package import Trace
 
-package struct LogStates {
+package struct LogStates: Sendable {
     private struct Entry: Hashable {
         var index: LogIndex
         var term: Term
     }
 
     package enum Content {
-        /// A request whose entry no member has applied.
+        /// A request whose entry has changed no key, or that no member has applied.
         case request(RequestReceived, arrival: Int)
         case changes([RevisionWritten], isTransaction: Bool)
         /// The empty entry with which a leader begins its term.
         case election(of: MemberID)
-        case members, lease, compaction, other, notRecorded
+        case lease(TypedRequest?)
+        case expiry, members, compaction, other, notRecorded
 
         package var isWrite: Bool {
             switch self {
@@ -37,11 +38,14 @@ package struct LogStates {
     let history: CausalHistory
     /// The events that change a log, in the order of their times.
     let events: [Int]
-    /// For each entry, an `entry-applied`, or else the `request-received` of its write.
-    private var sources: [Entry: Int] = [:]
+    /// For each entry, an `entry-applied`, and the `request-received` of its write.
+    private var applications: [Entry: Int] = [:]
+    private var arrivals: [Entry: Int] = [:]
+    /// The entries that a leader has proposed without a request.
+    private var unrequested: Set<Entry> = []
     /// The terms of the entries that any member has applied.
     private(set) var applied: [LogIndex: Term] = [:]
-    private var leaders: [Term: MemberID] = [:]
+    private(set) var leaders: [Term: MemberID] = [:]
 
     private static let kinds = EventKinds(
         RaftStarted.kind, RoleChanged.kind, EntriesAppended.kind, EntriesTruncated.kind, CommitAdvanced.kind,
@@ -50,19 +54,35 @@ package struct LogStates {
 
     package init(_ history: CausalHistory) {
         self.history = history
-        events = history.shown().map(\.event).filter { history.isAny(of: Self.kinds, $0) && !history.isSuspended($0) }
+        events = Chronicle(history, only: Self.kinds).remainingEvents
+        // A follower that forwards a write knows only the ID of its entry.
+        var forwarded: [UInt64: Int] = [:]
         for event in 0..<history.count {
-            if let entry = history.payload(EntryApplied.self, at: event) {
-                sources[Entry(index: entry.index, term: entry.term)] = event
+            if let application = history.payload(EntryApplied.self, at: event) {
+                let entry = Entry(index: application.index, term: application.term)
+                applications[entry] = event
                 applied[entry.index] = entry.term
+                arrivals[entry] = arrivals[entry] ?? forwarded.removeValue(forKey: application.id)
             } else if let change = history.payload(RoleChanged.self, at: event), change.role == .leader {
                 leaders[change.term] = history.member(at: event)
-            } else if let proposal = history.payload(RequestProposed.self, at: event), proposal.index != .zero {
-                let entry = Entry(index: proposal.index, term: proposal.term)
-                sources[entry] = sources[entry] ?? history.event(proposal.request, inLane: history.lane(of: event))
+            } else if let proposal = history.payload(RequestProposed.self, at: event) {
+                let arrival = history.event(proposal.request, inLane: history.lane(of: event))
+                if proposal.request == .none {
+                    unrequested.insert(Entry(index: proposal.index, term: proposal.term))
+                } else if proposal.index != .zero {
+                    arrivals[Entry(index: proposal.index, term: proposal.term)] = arrival
+                } else if let entry = history.entry(forwardedAt: event) {
+                    arrivals[Entry(index: entry.index, term: entry.term)] = arrival
+                } else if proposal.id != 0 {
+                    forwarded[proposal.id] = arrival
+                }
             }
         }
     }
+
+    /// The arrival of the request that has become an entry. Events about the log do not have its content, because Raft does
+    /// not interpret commands.
+    package func arrival(of index: LogIndex, _ term: Term) -> Int? { arrivals[Entry(index: index, term: term)] }
 
     /// Passes each moment, until `visit` returns false.
     func replay(_ visit: (Moment) -> Bool) {
@@ -92,14 +112,25 @@ package struct LogStates {
         if stored?.sizeBytes == 0, log.first(of: term) == index, let leader = leaders[term] {
             return .election(of: leader)
         }
-        guard let source = sources[Entry(index: index, term: term)] else { return .notRecorded }
-        let request = history.payload(RequestReceived.self, at: source)
-        let method = request?.method ?? history.payload(EntryApplied.self, at: source)?.method
-        if method == .lease { return .lease }
+        let application = applications[Entry(index: index, term: term)]
+        let arrival = arrival(of: index, term)
+        let request = arrival.flatMap(history.request(at:))
+        guard let method = history.payload(EntryApplied.self, at: application)?.method ?? request?.method else {
+            return .notRecorded
+        }
+        if let application, unrequested.contains(Entry(index: index, term: term)),
+            history.events(before: application, limit: 1).contains(where: {
+                history.payload(LeaseRevoked.self, at: $0) != nil
+            })
+        {
+            return .expiry
+        }
+        if method == .lease { return .lease(arrival.flatMap(history.typedRequest)) }
         if method == .compact { return .compaction }
         guard [.put, .deleteRange, .txn].contains(method) else { return .other }
-        return request.map { .request($0, arrival: source) }
-            ?? .changes(history.changes(appliedAt: source), isTransaction: method == .txn)
+        let changes = application.map(history.changes) ?? []
+        if changes.isEmpty, let request, let arrival { return .request(request, arrival: arrival) }
+        return .changes(changes, isTransaction: method == .txn)
     }
 
     /// How one entry reached all logs.

@@ -10,15 +10,24 @@ package struct ReadEpisode {
     package let path: ReadPath
     package let client: ClientRequest
     package let members: Participants
+    /// Whether the client gave up while the member was frozen, or before it got through to a leader. What the member did
+    /// afterwards was of no use.
+    package let isAbandoned: Bool
     private let history: CausalHistory
 
     package init(_ path: ReadPath, in history: CausalHistory) {
         self.history = history
         self.path = path
         client = ClientRequest(path.received, end: path.rejected ?? path.replied, in: history)
-        let question = path.messages.compactMap(history.content).last { $0.type == .readIndex }
-        let leader = path.roundStarted.map(history.member) ?? question?.to
-        members = Participants(at: path.received, leader: leader, in: history)
+        let hasGivenUp = client.reply.isFailure && !client.isReplyRecorded
+        let deadline = hasGivenUp ? history.typedRequest(at: path.received)?.time.upperBound ?? .max : .max
+        let question = path.messages.last {
+            history.content($0)?.type == .readIndex && history.time(of: $0)?.wall ?? .min <= deadline
+        }
+        let isLate = [path.roundStarted, path.known].contains { $0.flatMap(history.time)?.wall ?? .min > deadline }
+        isAbandoned = isLate || hasGivenUp && history.ownFaults(after: path.received).contains(where: history.isPause)
+        let leader = path.roundStarted.map(history.member) ?? question.flatMap(history.content)?.to
+        members = Participants(at: path.received, leader: isAbandoned ? nil : leader, in: history)
     }
 
     /// What became of the messages of a type, by receiver. Of several attempts, one that arrived counts.
@@ -42,15 +51,15 @@ package struct ReadEpisode {
         members.voters == [members.leader] || path.roundConfirmed != nil && agreeing.count >= members.majority
     }
 
-    /// Whether the client gave up while the member was frozen, or before its ReadIndex arrived. What the member did
-    /// afterwards was of no use.
-    package var isAbandoned: Bool {
-        guard client.reply.isFailure, !client.isReplyRecorded else { return false }
-        if members.obstacles[members.asked] == .frozen { return true }
-        guard let typed = history.typedRequest(at: path.received), let known = path.known.flatMap(history.time) else {
+    /// Whether complete traces show that the member had applied every entry that any member had.
+    package var wasUpToDate: Bool {
+        guard let own = members.replicas[members.asked], !history.isExcerpt, members.voters.count > 1 else {
             return false
         }
-        return known.wall > typed.time.upperBound
+        return members.voters.allSatisfy { voter in
+            !history.isInferred(voter) && history.isRecorded(voter, at: path.received)
+                && members.replicas[voter].map { $0.isWhole && $0.last <= own.applied } == true
+        }
     }
 
     package var round: ReadRoundStarted? { history.payload(ReadRoundStarted.self, at: path.roundStarted) }
@@ -68,6 +77,7 @@ package struct ReadEpisode {
     }
 
     package var claims: [Claim] {
+        if isAbandoned { return [] }
         let messages = path.fates.map { Claim.message($0.value, at: $0.key) }
         return messages + (path.roundConfirmed.map { [.confirmed(members.leader, by: path.confirming, at: $0)] } ?? [])
     }

@@ -38,6 +38,68 @@ package struct RepairEpisode {
         return alike.map(\.member).filter { obstacles[$0] == obstacle }.sorted()
     }
 
+    /// What kept members from the leader that created an entry, at that time.
+    private func obstacles(atCreationOf index: LogIndex, in holder: Replica) -> [MemberID: Obstacle] {
+        guard let term = holder.term(at: index),
+            let creation = logs.first(from: 0, where: { $0.values.contains { $0.term(at: index) == term } }),
+            creation.state[history.member(at: creation.event)]?.role == .leader
+        else { return [:] }
+        return history.obstacles(
+            towards: history.member(at: creation.event), among: history.faults(lastingAt: creation.event))
+    }
+
+    /// The obstacle with which the difference began, if it differs from `obstacle`.
+    package var firstObstacle: Obstacle? {
+        obstacles(atCreationOf: min(first, leader.last), in: leader)[log.member].flatMap { $0 == obstacle ? nil : $0 }
+    }
+
+    /// Whether this member has created the conflicting entry itself, as the leader of its term.
+    package var hasOwnConflict: Bool { hasConflict && logs.leaders[log.term(at: first) ?? .zero] == log.member }
+
+    /// The leader that has created the conflicting entry, and what kept others from receiving it.
+    package var originOfConflict: (leader: MemberID, obstacles: [MemberID: Obstacle])? {
+        guard hasConflict, let creator = logs.leaders[log.term(at: first) ?? .zero] else { return nil }
+        let obstacles = obstacles(atCreationOf: first, in: log).filter { history.voters(of: leader).contains($0.key) }
+        return obstacles.isEmpty ? nil : (creator, obstacles)
+    }
+
+    /// What kept a majority from the first missing entry, if something did.
+    package var obstaclesToCommit: [MemberID: Obstacle] {
+        let voters = history.voters(of: leader)
+        let obstacles = obstacles(atCreationOf: first, in: leader).filter { voters.contains($0.key) }
+        let creator = leader.term(at: first).flatMap { logs.leaders[$0] } ?? leader.member
+        return creator == leader.member && 2 * obstacles.count >= voters.count ? obstacles : [:]
+    }
+
+    /// The first index at which each log differs from the leader's, if it does.
+    package var differences: [MemberID: LogIndex] {
+        moment.state.filter { !$0.value.isRemoved }.compactMapValues {
+            logs.firstDifference($0, leader, isOfDisk: obstacles[$0.member]?.isOfDisk == true)
+        }
+    }
+
+    /// `obstacles`, except the cut links of members that have missed nothing: it may be the leader that is cut off by now.
+    package var relevantObstacles: [MemberID: Obstacle] {
+        obstacles.filter { $0.value != .cutOff || differences[$0.key] != nil }
+    }
+
+    /// The members that had the first missing entry, and have been removed since.
+    package var formerHolders: [MemberID] {
+        if log.last == .zero { return [] }
+        let current = history.voters(of: leader) + leader.configuration.learners
+        return moment.state.values.filter { $0.last >= first && !hasConflict && !current.contains($0.member) }.map(
+            \.member)
+    }
+
+    /// Why members lack entries, although their faults have ended.
+    package var endedObstacles: [MemberID: Obstacle] {
+        var ended: [MemberID: Obstacle] = [:]
+        for (member, index) in differences where obstacles[member] == nil {
+            ended[member] = obstacles(atCreationOf: index, in: leader)[member]
+        }
+        return ended
+    }
+
     /// Nil if the traces do not show what all the missed entries are.
     package var missedWrites: Int? {
         guard first <= leader.last, leader.last.rawValue - first.rawValue < 100_000 else { return nil }
@@ -77,6 +139,11 @@ package struct RepairEpisode {
         /// The appends that it rejected, and as the last one the append or the snapshot that it accepted.
         package let attempts: [TraceMessage]
         package let isBySnapshot: Bool
+        /// The message that has completed its log, and whether that arrived while it was still frozen.
+        package let lastMessage: TraceMessage?
+        package let hasWaited: Bool
+        /// Whether the link to the old leader was still cut, so that a new leader has brought it up to date.
+        package let isDespiteCut: Bool
     }
 
     /// Nil if the member has not caught up when the traces end.
@@ -88,19 +155,29 @@ package struct RepairEpisode {
             return log.durable >= kept && log.term(at: kept) == leader.term(at: kept) || log.first > kept
         }
         guard let end else { return nil }
-        func place(of kinds: EventKinds) -> Int? {
-            (moment.place + 1...end.place).first {
+        func places(of kinds: EventKinds) -> [Int] {
+            (moment.place + 1...end.place).filter {
                 history.member(at: logs.events[$0]) == member && history.isAny(of: kinds, logs.events[$0])
             }
         }
-        let change = obstacle?.isOfDisk == true ? nil : place(of: LogStates.changes)
+        // A leader that wakes up may first append the proposals that have waited for it.
+        let changes = places(of: LogStates.changes).filter { place in
+            let term = history.payload(EntriesAppended.self, at: logs.events[place])?.entries.last?.term
+            return obstacle?.isOfDisk != true && !(log.role == .leader && obstacle == .frozen && term == log.term)
+        }
+        let change = changes.first
+        let lasting = history.faults(lastingAt: end.event).filter(faults.contains)
+        let last = changes.last.map { logs.events[$0] }
         return CatchingUp(
             member: member, end: end,
             settled: logs.first(from: end.place) { $0[member]?.commit ?? .zero >= kept } ?? end,
-            deletion: place(of: EventKinds(EntriesTruncated.kind)).flatMap { logs.first(from: $0) },
+            deletion: places(of: EventKinds(EntriesTruncated.kind)).first.flatMap { logs.first(from: $0) },
             before: change.flatMap { logs.first(from: $0 - 1) },
             attempts: change.map { logs.attempts(before: logs.events[$0]) } ?? [],
-            isBySnapshot: place(of: EventKinds(SnapshotRestored.kind)) != nil)
+            isBySnapshot: !places(of: EventKinds(SnapshotRestored.kind)).isEmpty,
+            lastMessage: last.flatMap { logs.attempts(before: $0).last },
+            hasWaited: last.map(history.ownFaults)?.contains(where: history.isPause) ?? false,
+            isDespiteCut: obstacle == .cutOff && Fault.isCut(member, from: leader.member, by: lasting))
     }
 }
 
@@ -110,9 +187,10 @@ extension LogStates {
     fileprivate func attempts(before change: Int) -> [TraceMessage] {
         var attempts: [TraceMessage] = []
         var rejected: LogIndex?
+        let member = history.member(at: change)
         for message in history.earlier(than: change, within: 500).compactMap(history.content) {
-            if message.type == .appResp { rejected = message.reject ? message.index : nil }
-            guard message.type == .app || message.type == .snap else { continue }
+            if message.type == .appResp, message.from == member { rejected = message.reject ? message.index : nil }
+            guard message.to == member, message.type == .app || message.type == .snap else { continue }
             if let next = attempts.last, message.index != rejected || message.term != next.term { break }
             if attempts.last?.index != message.index { attempts.append(message) }
         }
@@ -192,7 +270,13 @@ extension LogStates {
 
     /// The most remarkable difference among the members that `faults` have kept from the leader.
     private func repair(at moment: Moment, after faults: [Fault]) -> RepairEpisode? {
-        let newest = moment.state.values.max {
+        // Entries that are discarded later are not what the others have missed.
+        let sound = moment.state.values.filter { log in
+            !applied.contains {
+                $0.key <= log.last && !log.entries.isEmpty && $0.value > log.term(at: log.last) ?? .zero
+            }
+        }
+        let newest = (sound.isEmpty ? Array(moment.state.values) : sound).max {
             ($0.term(at: $0.last) ?? .zero, $0.last, $0.member) < ($1.term(at: $1.last) ?? .zero, $1.last, $1.member)
         }
         guard let newest else { return nil }
@@ -214,13 +298,14 @@ extension LogStates {
         guard log.isWhole || !log.entries.isEmpty,
             let first = firstDifference(log, leader, isOfDisk: obstacles[log.member]?.isOfDisk == true)
         else { return nil }
+        if first > leader.last, leader.role != .leader { return nil }
         if let term = leader.term(at: first), term != .zero, applied[first] ?? term != term { return nil }
         return RepairEpisode(
             logs: self, moment: moment, leader: leader, log: log, first: first, obstacles: obstacles, faults: faults)
     }
 
-    private func firstDifference(_ log: Replica, _ leader: Replica, isOfDisk: Bool) -> LogIndex? {
-        if let conflict = log.indexes.first(where: { log.conflicts(at: $0, with: leader) }) { return conflict }
+    fileprivate func firstDifference(_ log: Replica, _ leader: Replica, isOfDisk: Bool) -> LogIndex? {
+        if let conflict = log.conflicts(with: leader).first { return conflict }
         var last = isOfDisk && log.durable != .zero ? log.durable : log.last
         // A killed member may not have recorded the last entries that it received.
         if log.activity == .down { last = max(last, history.lastEntry(acknowledgedBy: log.member)) }

@@ -88,7 +88,8 @@ package struct WriteEpisode {
 
     /// The working followers that stored the entry, although the leader did not count their copies.
     package var lateHolders: [MemberID] {
-        let stored = led.followers.filter { $0.synced != nil }.map(\.member)
+        let stored = led.followers.filter { $0.synced != nil }.map(\.member).filter(
+            (members.voters + members.learners).contains)
         return stored.filter { isCommitted && !holders.contains($0) && members.obstacles[$0]?.isOfDisk != false }
     }
 

@@ -15,8 +15,6 @@ package struct CutLinks: Sendable {
     private var paused: Set<MemberID> = []
     private var removed: Set<MemberID> = []
 
-    package init() {}
-
     /// The members from which this one is cut off. A member that has left the cluster has no links.
     package func peers(of member: MemberID) -> Set<MemberID> {
         if removed.contains(member) { return [] }
@@ -24,22 +22,42 @@ package struct CutLinks: Sendable {
         return unreachable[member, default: []].union(reporters).subtracting(removed)
     }
 
-    /// Applies the next event of any member. Returns false if it cannot have changed a link.
-    package mutating func apply(_ record: TraceRecord) -> Bool {
+    /// What the report of one member has changed.
+    package enum Change: Sendable {
+        /// The first list has the members that have lost most links. If n3 is isolated, n2 reports only that it cannot reach n3.
+        case cut([MemberID], from: [MemberID])
+        case healed(MemberID, towards: [MemberID])
+        case allHealed
+    }
+
+    /// Applies the next event of any member.
+    mutating func apply(_ record: TraceRecord) -> Change? {
         let member = record.member
         switch record.event {
         case .faultInjected(let report) where report.isAboutLinks:
+            let old = peers(of: member)
             unreachable[member] = Set(report.unreachable)
             for peer in paused where !report.unreachable.contains(peer) { unreachable[peer]?.remove(member) }
+            return change(at: member, from: old)
         case .faultInjected(let fault) where fault.fault == .pause: paused.insert(member)
         case .faultInjected(let fault) where fault.fault == .resume: paused.remove(member)
         case .faultInjected(let fault) where fault.fault.isCrash: end(member)
         case .memberStopped(let stopped):
-            if stopped.reason == "removed from the cluster" { removed.insert(member) }
+            if stopped.isRemoval { removed.insert(member) }
             end(member)
-        default: return false
+        default: break
         }
-        return true
+        return nil
+    }
+
+    private func change(at member: MemberID, from old: Set<MemberID>) -> Change? {
+        let new = peers(of: member)
+        guard old != new else { return nil }
+        let members = Set(unreachable.values.joined()).union(unreachable.keys).sorted()
+        if members.allSatisfy({ peers(of: $0).isEmpty }) { return .allHealed }
+        if new.isSubset(of: old) { return .healed(member, towards: old.subtracting(new).sorted()) }
+        let most = ([member] + new.subtracting(old).sorted()).map(peers).max { $0.count < $1.count } ?? new
+        return .cut(members.filter { peers(of: $0) == most }, from: most.sorted())
     }
 
     private mutating func end(_ member: MemberID) {
@@ -51,4 +69,8 @@ package struct CutLinks: Sendable {
 extension FaultInjected {
     /// Whether it lists all members that its member cannot reach.
     package var isAboutLinks: Bool { fault == .linksCut || fault == .linksHealed }
+}
+
+extension MemberStopped {
+    var isRemoval: Bool { reason == "removed from the cluster" }
 }

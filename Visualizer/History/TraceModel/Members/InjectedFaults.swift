@@ -37,6 +37,8 @@ package struct Fault: Hashable, Sendable {
     package let target: Target
     /// The event with which it began.
     package let begin: Int
+    /// When it began. If the member was paused then, its event is shown later.
+    package let since: Int64
     /// The event with which it ended, if the traces have one.
     package fileprivate(set) var end: Int?
 
@@ -53,11 +55,9 @@ extension CausalHistory {
         faults.filter { isActive($0, at: moments[event]) && isShown($0.begin, before: event) }
     }
 
-    /// The faults that begin before a position in `order`, and do not end before it.
-    package func faults(before position: Int) -> [Fault] {
-        let ends = Set(faults.flatMap { [$0.begin, $0.end ?? $0.begin] })
-        let past = Set(order.prefix(position).lazy.map(Int.init).filter(ends.contains))
-        return faults.filter { past.contains($0.begin) && !past.contains($0.end ?? -1) }
+    /// The faults of an event's own member just after it.
+    package func ownFaults(after event: Int) -> [Fault] {
+        faults.filter { $0.member == member(at: event) && $0.begin <= event && event < $0.end ?? .max }
     }
 
     /// Whether the traces show that a member crashed at some time.
@@ -76,8 +76,14 @@ extension CausalHistory {
         }
     }
 
+    /// What happens during a pause is shown at its end (DisplayOrder.swift). This is when it was recorded.
+    func realMoment(of event: Int, in pause: Fault?) -> Int64 {
+        guard let pause, let time = elapsed(from: pause.begin, to: event) else { return moments[event] }
+        return min(moments[event], moments[pause.begin] &+ time)
+    }
+
     func isActive(_ fault: Fault, at moment: Int64) -> Bool {
-        moments[fault.begin] <= moment && fault.end.map { moment < moments[$0] } ?? true
+        fault.since <= moment && fault.end.map { moment < moments[$0] } ?? true
     }
 
     /// All faults, oldest first.
@@ -94,13 +100,14 @@ extension CausalHistory {
                     faults[slot].end = event
                 }
                 active.removeAll { faults[$0].end != nil }
+                let since = realMoment(of: event, in: active.map { faults[$0] }.first(where: isPause))
                 for target in after where !before.contains(target) {
                     active.append(faults.count)
-                    faults.append(Fault(member: lane.member, target: target, begin: event))
+                    faults.append(Fault(member: lane.member, target: target, begin: event, since: since))
                 }
             }
         }
-        return faults.sorted { (moments[$0.begin], $0.begin) < (moments[$1.begin], $1.begin) }
+        return faults.sorted { ($0.since, $0.begin) < ($1.since, $1.begin) }
     }
 
     private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)

@@ -14,7 +14,7 @@
 // `unknownKeys` counts them.
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap.
-// READ NEXT  RequestPaths.swift
+// READ NEXT  Watchers.swift
 
 package import Bytes
 package import Identifiers

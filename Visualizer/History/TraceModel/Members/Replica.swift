@@ -27,6 +27,8 @@ package enum Activity: String, Hashable, Sendable {
 package struct Replica: Hashable, Sendable {
     package let member: MemberID
     package private(set) var activity = Activity.running
+    /// Whether it has stopped because it is no longer a member.
+    package private(set) var isRemoved = false
     package private(set) var role = TraceRole.follower
     package private(set) var term = Term.zero
     /// The candidate that received this member's vote in the current term.
@@ -96,7 +98,9 @@ package struct Replica: Hashable, Sendable {
         case .configurationChanged(let changed): adopt(changed.configuration, at: changed.index)
         case .snapshotRestored(let snapshot): restore(snapshot)
         case .logCompacted(let compacted): compact(compacted)
-        case .memberStopped: activity = .down
+        case .memberStopped(let stopped):
+            activity = .down
+            isRemoved = stopped.isRemoval
         case .faultInjected(let fault) where fault.fault.isCrash: activity = .down
         case .faultInjected(let fault) where fault.fault == .pause: activity = .paused
         case .faultInjected(let fault) where fault.fault == .resume: activity = .running
@@ -104,8 +108,7 @@ package struct Replica: Hashable, Sendable {
         }
     }
 
-    /// For an excerpt of a trace. A log contains what is committed, even if the events that appended it are missing.
-    package mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
+    mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
 
     private mutating func start(_ started: RaftStarted) {
         (activity, isWhole, hasTimedOut) = (.running, true, false)

@@ -75,7 +75,7 @@ package struct CausalHistory: Sendable {
     /// Whether that part may end before the traces do, so that a later outcome is not known.
     package internal(set) var mayContinue = false
 
-    let sequences: [UInt64]
+    package let sequences: [UInt64]
     let kinds: [UInt8]
     /// Where each event's record begins in `records`. Has one element more than there are events.
     let offsets: [Int]

@@ -14,7 +14,7 @@
 // To get the STATE AT A CUT, the events of each member are replayed up to the cut. `Replica` replays Raft's events
 // and `Keyspace` replays changes of keys.
 //
-// RULES    TraceModel-U1  `state(at:)` accepts only consistent cuts.
+// RULES    TraceModel-U1  `state(at:)` replays no effect without its cause.
 // READ NEXT  Replica.swift
 
 package import Identifiers
@@ -57,19 +57,27 @@ extension CausalHistory {
     package var wholeCut: Cut { Cut(ends: lanes.map(\.events.upperBound)) }
 
     /// Whether every effect in the cut has its cause in the cut.
-    package func isConsistent(_ cut: Cut) -> Bool {
-        for (lane, end) in zip(lanes, cut.ends) {
-            for event in lane.events.lowerBound..<end where arrows[event] >= 0 {
-                let cause = Int(arrows[event])
-                if cause >= cut.ends[self.lane(of: cause)] { return false }
+    package func isConsistent(_ cut: Cut) -> Bool { consistentPart(of: cut) == cut }
+
+    private func consistentPart(of cut: Cut) -> Cut {
+        var part = cut
+        var previous: Cut
+        repeat {
+            previous = part
+            for (number, lane) in lanes.enumerated() {
+                let effect = (lane.events.lowerBound..<part.ends[number]).first { event in
+                    arrows[event] >= 0 && arrows[event] >= part.ends[self.lane(of: Int(arrows[event]))]
+                }
+                part.ends[number] = effect ?? part.ends[number]
             }
-        }
-        return true
+        } while part != previous
+        return part
     }
 
-    /// The state of all members at a consistent cut.
-    package func state(at cut: Cut) -> ClusterState {
-        precondition(isConsistent(cut), "TraceModel-U1: a cut has an effect without its cause")
+    /// The state of all members at a cut.
+    package func state(at wanted: Cut) -> ClusterState {
+        // If a damaged trace lacks the end of a pause, the order has effects before their causes (TraceModel-U1).
+        let cut = consistentPart(of: wanted)
         var state = ClusterState()
         for (lane, end) in zip(lanes, cut.ends) {
             for event in lane.events.lowerBound..<end { state.apply(record(at: event)) }

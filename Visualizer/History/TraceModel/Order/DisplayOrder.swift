@@ -65,6 +65,11 @@ extension CausalHistory {
             })
     }
 
+    /// Everything that happened up to a moment.
+    func cut(upTo moment: Int64) -> Cut {
+        Cut(ends: lanes.map { lane in lane.events.partitioningIndex { moments[$0] > moment } })
+    }
+
     /// Computes the moments, and moves what happened during pauses.
     mutating func arrange() {
         moments = hasTimes ? correctedTimes() : steps()

@@ -33,6 +33,8 @@ package struct HistoryLoader: ~Copyable {
     package var isComplete = false
     /// Whether only a part of the traces is read, so that it is no problem if events are missing.
     package var isExcerpt = false
+    /// Whether events that were not read may change the outcome.
+    var mayContinue = false
     /// The names of members that are known to run. Their silence is no sign of a crash.
     package var running: Set<String> = []
 
@@ -242,7 +244,7 @@ package struct HistoryLoader: ~Copyable {
             kinds: sorted, offsets: movedOffsets, records: moved.slice(),
             partners: ends.partners, arrows: clocks.before, lamport: clocks.numbers,
             times: times, releases: releases, unsent: ends.contents)
-        history.mayContinue = isExcerpt && !isComplete
+        history.mayContinue = mayContinue
         history.arrange()
         (history.faults, history.watchers) = (history.findFaults(), history.findWatchers())
         let newest = history.moments.max() ?? 0
@@ -354,15 +356,15 @@ package struct HistoryLoader: ~Copyable {
         var ends = Ends(partners: Array(repeating: -1, count: kinds.count))
         var sendings: [MessageName: Int32] = [:]
         sendings.reserveCapacity(messages.count / 2)
-        /// For each connection, the last recorded position and the sender's lane.
-        var lastSent: [ConnectionID: (ordinal: UInt64, lane: Int)] = [:]
+        /// For each connection, the last recorded position and its sending.
+        var lastSent: [ConnectionID: (ordinal: UInt64, event: Int)] = [:]
         let traced = Set(lanes.filter { !$0.isInferred }.map(\.member))
         let isReceipt = { (event: Int32) in kinds[Int(event)] == RaftMessageReceived.kind.number }
         for (old, name, _) in messages {
             let event = position[Int(old)]
             guard event >= 0, !isReceipt(event), let name = name ?? transmitted[old] else { continue }
             if name.ordinal > lastSent[name.connection]?.ordinal ?? 0 {
-                lastSent[name.connection] = (name.ordinal, CausalOrder.lane(of: Int(event), in: lanes))
+                lastSent[name.connection] = (name.ordinal, Int(event))
             }
             if sendings.updateValue(event, forKey: name) != nil {
                 note(old) { "the message of event \($0) has the same name as another one" }
@@ -375,10 +377,10 @@ package struct HistoryLoader: ~Copyable {
                 guard traced.contains(peer) else { continue }
                 ends.unsent[peer, default: (0, 0)].all += 1
                 if let content = receivedMessage(old) { ends.contents.insert(content) }
-                // If the sender was killed, its trace ends before it sent the message.
+                // If the sender was killed, its trace lacks the message, but may have the later crash.
                 if let sender = lastSent[name.connection], name.ordinal > sender.ordinal {
                     ends.unsent[peer]?.late += 1
-                    ends.arrows.append((Int(event), lanes[sender.lane].events.upperBound - 1))
+                    ends.arrows.append((Int(event), sender.event))
                 }
                 continue
             }
@@ -484,5 +486,7 @@ extension RoleChanged {
 }
 
 extension TraceFault {
+    /// Whether the fault ends an earlier one.
+    package var isEnd: Bool { [.resume, .linksHealed, .diskNormal, .messagesNormal].contains(self) }
     package var isCrash: Bool { self == .crash || self == .tornWrite }
 }

@@ -106,6 +106,27 @@ struct LongTrace: Sendable {
         return faults + [change]
     }
 
+    /// The last fault of the newest run, or its end, if it is in the last few files.
+    func lastFault(on disk: some Disk) -> (fault: TraceFault, time: Int64, isLasting: Bool)? {
+        for file in files.suffix(HistoryLoader.recentFiles).reversed() {
+            if let record = records(of: ["fault-injected"], in: file.bytes, on: disk).last,
+                case .faultInjected(let report) = record.event
+            {
+                return (report.fault, record.time?.wall ?? 0, !report.fault.isEnd)
+            }
+            if file.path.hasSuffix("-000001.ndjson") { break }
+        }
+        return nil
+    }
+
+    /// The `request-received` that a typed request has caused at this member.
+    func arrival(of typed: TypedRequest, except prefix: String?, on disk: some Disk) -> TraceRecord? {
+        let span = bytes(from: typed.time.lowerBound, to: typed.latestArrival, on: disk)
+        return records(of: ["request-received"], in: span, except: prefix, on: disk).last { record in
+            RequestReceived.payload(of: record.event).map { typed.matches($0, at: record.time?.wall ?? 0) } ?? false
+        }
+    }
+
     /// The time of the first event in a file. The newest file has the age 0.
     func beginning(ofAge age: Int, on disk: some Disk) -> Int64? {
         age < files.count ? sample(at: files[files.count - 1 - age].bytes.lowerBound, on: disk)?.time : nil
@@ -140,6 +161,14 @@ struct LongTrace: Sendable {
             if let sample = sample(at: position, on: disk), sample.term > .zero || position == 0 { return sample }
         }
         return nil
+    }
+
+    /// The last event of each run that ends in a part of the trace.
+    func endsOfRuns(in span: Range<Int>, on disk: some Disk) -> [TraceRecord] {
+        let lastFiles = files.indices.filter { $0 + 1 == files.count || files[$0 + 1].path.hasSuffix("-000001.ndjson") }
+        return lastFiles.map { files[$0].bytes }.filter { span.contains($0.upperBound - 1) }.compactMap {
+            records(within: max($0.lowerBound, $0.upperBound - Self.probeBytes), on: disk, atMost: .max).last
+        }
     }
 
     /// When the member started last.
@@ -214,7 +243,7 @@ struct LongTrace: Sendable {
     }
 
     /// Finds the lines of these kinds that end in a part of the trace, in their order.
-    private func scan(_ bytes: Range<Int>, for kinds: [String], on disk: some Disk, _ found: (ByteView) -> Void) {
+    func scan(_ bytes: Range<Int>, for kinds: [String], on disk: some Disk, _ found: (ByteView) -> Void) {
         let patterns = kinds.map { BytePattern("\"event\":\"\($0)") }
         var text = ByteBuffer()
         for file in files where file.bytes.overlaps(bytes) {

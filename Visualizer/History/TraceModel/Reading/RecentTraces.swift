@@ -5,8 +5,8 @@
 //
 //     n1   ...................[.............]......      write, read    when it happened last
 //     n2   ...................[.............]......      election       when the first member entered the newest term
-//     n3   ..........                 [.....]......      repair         when a member last replaced entries, or
-//                                     started again                     received many at once
+//     n3   ..........                 [.....]......      repair         when a member last replaced entries, received
+//                                     started again                     many at once, or woke up; now, if a fault lasts
 //
 // The part is as long as `bytes` allow. Before an election, nothing is written for a while, so it reaches back to the
 // reason. What is needed of earlier times comes from a search for certain kinds of events (LongTrace.swift):
@@ -14,12 +14,15 @@
 //     faults     They explain what happens in the part. A paused member would even seem to act, because it still
 //                records what it receives.
 //     members    Without the configuration, a member that was removed would seem to be down.
+//     roles      An election may be the last of many attempts.
 //     a repair   The logs began to differ long before it. The entries since then are added to the part.
 //     keys       All changes of keys are read from one trace.
 //
+// Later events that decide the outcome are found in the same way (Outcomes.swift).
+//
 // This compares the clocks of the members, so they must run on one machine, as those of a playground do.
 //
-// READ NEXT  LongTrace.swift
+// READ NEXT  Outcomes.swift
 
 import Bytes
 package import Disk
@@ -31,8 +34,8 @@ package enum RecentPart: Hashable, Sendable {
     /// The last write or read. Nil: of any key.
     case write(of: String?), read(of: String?)
     case election, repair
-    /// A request that has no key or may be in no trace, by its time on the wall clock.
-    case request(at: Int64)
+    /// A request that has no key, has failed, or may be in no trace.
+    case request(TypedRequest)
 
     /// How much of the part comes before its moment. A request has its effects afterwards, an election its reasons before.
     fileprivate var thirdsBefore: Int64 { self == .election || self == .repair ? 2 : 1 }
@@ -64,34 +67,56 @@ extension HistoryLoader {
                 let (first, end) = (spans[number].lowerBound, spans[number].upperBound)
                 spans[number] = trace.lineEnd(at: first, on: disk)..<trace.lineEnd(at: end, on: disk)
                 if let pause = trace.pause(before: spans[number].lowerBound, on: disk) { add(pause) }
-                for event in trace.lastingEvents(before: spans[number].lowerBound, on: disk) { add(event) }
+                if part == .election {
+                    addElectionSteps(of: trace, in: 0..<spans[number].lowerBound, on: disk)
+                } else {
+                    for event in trace.lastingEvents(before: spans[number].lowerBound, on: disk) { add(event) }
+                }
             }
         }
         for (trace, span) in zip(traces, spans) { try load(span, of: trace, on: disk) }
-        guard part == .repair, isExcerpt else { return }
-        let changes = zip(traces, spans).flatMap { $0.records(of: Self.logChanges, in: $1, on: disk) }
-        guard let first = changes.compactMap(\.event.firstChanged).min() else { return }
-        for (trace, span) in zip(traces, spans) where !span.isEmpty {
-            addEarlierEntries(of: trace, before: span.lowerBound, since: first, on: disk)
+        guard isExcerpt else { return }
+        mayContinue = !addOutcome(of: part, except: prefix, in: Array(zip(traces, spans)), on: disk)
+        guard part == .repair else { return }
+        let read = zip(traces, spans).filter { !$1.isEmpty }
+        let firsts = read.compactMap { trace, span in
+            let earlier = Self.logChanges(of: trace, before: span.lowerBound, since: LogIndex(rawValue: .max), on: disk)
+            return (earlier.suffix(1) + trace.records(of: Self.logChanges, in: span, on: disk)).compactMap(
+                \.event.firstChanged
+            ).min()
         }
+        guard let first = firsts.min() else { return }
+        for (trace, span) in read { addEarlierEntries(of: trace, before: span.lowerBound, since: first, on: disk) }
     }
 
     private static let logChanges = ["entries-appended", "entries-truncated", "raft-started", "snapshot-restored"]
+
+    /// The changes of the log in one run, back to shortly before an index. What a paused member has recorded is left out.
+    private static func logChanges(of trace: LongTrace, before end: Int, since index: LogIndex, on disk: some Disk)
+        -> [TraceRecord]
+    {
+        let pause = trace.pause(before: end, on: disk)?.sequence ?? EventSequence(rawValue: .max)
+        var changes: [TraceRecord] = []
+        for file in trace.files.reversed() where file.bytes.lowerBound < end {
+            let earlier = trace.records(of: logChanges, in: file.bytes.clamped(to: 0..<end), on: disk).filter {
+                $0.sequence < pause
+            }
+            changes.insert(contentsOf: earlier, at: 0)
+            let isEnough = earlier.contains { $0.event.firstChanged?.rawValue ?? .max < index.rawValue &- 2 }
+            if isEnough || file.path.hasSuffix("-000001.ndjson") { break }
+        }
+        return changes
+    }
 
     /// Adds one event with the entries that a member had before a place in its trace, from shortly before an index on.
     /// The event follows the first one of the run, in the gap that was not read.
     private mutating func addEarlierEntries(
         of trace: LongTrace, before end: Int, since index: LogIndex, on disk: some Disk
     ) {
-        var changes: [TraceRecord] = []
-        let files = trace.files.filter { $0.bytes.lowerBound < end }
-        guard let path = files.last?.path, var record = trace.firstRecord(of: path, on: disk) else { return }
-        for file in files.reversed() {
-            let earlier = trace.records(of: Self.logChanges, in: file.bytes.clamped(to: 0..<end), on: disk)
-            changes.insert(contentsOf: earlier.filter { $0.epoch == record.epoch }, at: 0)
-            let isEnough = earlier.contains { $0.event.firstChanged?.rawValue ?? .max < index.rawValue &- 2 }
-            if isEnough || file.path.hasSuffix("-000001.ndjson") { break }
-        }
+        guard let path = trace.files.last(where: { $0.bytes.lowerBound < end })?.path,
+            var record = trace.firstRecord(of: path, on: disk)
+        else { return }
+        let changes = Self.logChanges(of: trace, before: end, since: index, on: disk)
         var replica = Replica(record.member)
         for change in changes { replica.apply(change.event) }
         if replica.entries.isEmpty { return }
@@ -162,7 +187,9 @@ extension HistoryLoader {
         case .write(let key):
             return last([request + "put", request + "txn", request + "delete"], of: key, files: .max)
                 ?? last(["revision-written"], of: key, files: recentFiles) ?? newest
-        case .request(let time): return time
+        case .request(let typed):
+            return traces.compactMap { $0.arrival(of: typed, except: prefix, on: disk)?.time?.wall }.max()
+                ?? typed.time.lowerBound
         case .read(let key): return last([request + "range"], of: key, files: recentFiles) ?? newest
         case .repair:
             // A line of 4 KB appends about a hundred entries.
@@ -172,7 +199,11 @@ extension HistoryLoader {
             ) { line in
                 line.count > 4096 || !append.occurs(in: line)
             }
-            if let repair { return repair }
+            let faults = traces.compactMap { $0.lastFault(on: disk) }
+            if faults.contains(where: \.isLasting) { return newest }
+            // A member that was paused, or whose disk hung, has received its entries one by one.
+            let ends = faults.filter { $0.fault == .resume || $0.fault == .diskNormal }.map(\.time)
+            if let latest = (ends + [repair].compactMap(\.self)).max() { return latest }
         case .election: break
         }
         let term = traces.compactMap { $0.last(on: disk)?.term }.max() ?? .zero

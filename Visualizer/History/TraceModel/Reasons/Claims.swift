@@ -5,9 +5,10 @@
 // random simulated runs with what the simulator knows.
 //
 // SHOWN BY   ClaimTests
-// READ NEXT  Tally.swift
+// READ NEXT  Messages.swift
 
 package import Identifiers
+import Trace
 
 /// A statement of a picture. `at` is the position of the event at which it holds.
 package enum Claim: Hashable, Sendable {
@@ -36,10 +37,19 @@ extension Replica {
     package func conflicts(at index: LogIndex, with leader: Replica) -> Bool {
         // If the beginning of the leader's trace is missing, only a part of its log is known.
         guard let own = term(at: index), leader.member != member, index > commit,
-            leader.isWhole || (index >= leader.first && index <= leader.last)
+            leader.isWhole
+                || index >= leader.first && (index <= leader.last || own < leader.entries.last?.term ?? .zero)
         else { return false }
         if index > leader.last { return own < leader.term }
         // An entry of a later term comes from a leader whose election is not in these traces yet.
         return own <= leader.term && leader.term(at: index).map { $0 != own } == true
+    }
+
+    /// The entries that conflict with the leader's, oldest first.
+    package func conflicts(with leader: Replica) -> [LogIndex] {
+        // If the last entry matches, all earlier ones do (the Log Matching Property).
+        guard term(at: last) != leader.term(at: last) else { return [] }
+        let backwards = entries.indices.reversed().lazy.map { LogIndex(rawValue: first.rawValue &+ UInt64($0)) }
+        return Array(backwards.prefix { $0 > commit }).filter { conflicts(at: $0, with: leader) }.reversed()
     }
 }

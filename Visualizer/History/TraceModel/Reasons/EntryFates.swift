@@ -1,7 +1,7 @@
 // EntryFates.swift: what became of the entry of a write beyond the member that received the request.
 //
 // A follower forwards a write, and learns its index only when it applies the entry. With that index, the write can be
-// followed through the leader, too.
+// followed through the leader, too. If no member applies it, the message to the leader shows which entry it has become.
 //
 // READ NEXT  Applied.swift
 
@@ -12,8 +12,11 @@ extension CausalHistory {
     /// A forwarded write as its leader saw it, from the append to the apply. Nil if the write was not forwarded, or if the
     /// traces do not show its entry or its leader.
     package func leaderPath(of forwarded: WritePath) -> WritePath? {
-        guard forwarded.index == .zero, let entry = payload(EntryApplied.self, at: application(of: forwarded)) else {
-            return nil
+        guard forwarded.index == .zero else { return nil }
+        guard let entry = payload(EntryApplied.self, at: application(of: forwarded)) else {
+            return forwarded.proposed.flatMap(entry(forwardedAt:)).map {
+                path(ofEntry: $0.index, $0.term, appendedAt: $0.appended, for: forwarded.request)
+            }
         }
         let leads = { (event: Int) in
             payload(RaftMessageSent.self, at: event).map { $0.message.type == .app && $0.message.term == entry.term }
@@ -25,6 +28,19 @@ extension CausalHistory {
             })
         else { return nil }
         return path(ofEntry: entry.index, entry.term, appendedAt: appended, for: forwarded.request)
+    }
+
+    /// The entry that a leader has made of a proposal, if the message with it contained no other.
+    func entry(forwardedAt proposal: Int) -> (index: LogIndex, term: Term, appended: Int)? {
+        guard
+            let sending = earlier(than: proposal, within: 1).first(where: {
+                payload(RaftMessageSent.self, at: $0)?.message.type == .prop
+            }),
+            let receipt = partner(of: sending), let next = events(after: receipt, limit: 1).first, !isSuspended(next),
+            let appended = payload(EntriesAppended.self, at: next),
+            appended.entries.map(\.sizeBytes) == [payload(RequestProposed.self, at: proposal)?.sizeBytes]
+        else { return nil }
+        return (appended.first, appended.entries[0].term, next)
     }
 
     func path(ofEntry index: LogIndex, _ term: Term, appendedAt appended: Int, for request: RequestReceived)
@@ -55,6 +71,11 @@ extension CausalHistory {
             lane(of: reply) == lane(of: issued)
         else { return false }
         return !(issued..<max(issued, reply)).contains { isAny(of: Self.syncs, $0) }
+    }
+
+    /// The nanoseconds that the log writer has measured for a sync, or 0.
+    package func syncTime(at event: Int) -> Int64 {
+        Int64(clamping: payload(LogSynced.self, at: event)?.nanoseconds ?? 0)
     }
 
     private static let syncs = EventKinds(LogSynced.kind, WriteDurable.kind)

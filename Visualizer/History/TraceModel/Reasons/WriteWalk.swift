@@ -12,7 +12,7 @@
 //                 entry.
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap. A step that is not in the trace is nil.
-// READ NEXT  Episodes.swift
+// READ NEXT  Chronicle.swift
 
 import Identifiers
 import Trace

@@ -18,51 +18,34 @@
 //          keys or requests, nothing is computed.
 // READ NEXT  RequestChoice.swift
 
-import Bytes
-import Identifiers
-package import Trace
-import TraceModel
+package import Identifiers
+import Trace
 
 /// The log entries of selected requests, and the events about them.
-struct Selection: Sendable {
+package struct Selection: Sendable {
     /// The `request-received` events of the selected requests.
     private var arrivals: Set<Int> = []
     /// The terms of the selected entries, by index. One index can have had entries of several terms.
     private var terms: [LogIndex: Set<Term>] = [:]
     /// The indexes of the selected entries, sorted.
-    private(set) var indexes: [LogIndex] = []
+    package private(set) var indexes: [LogIndex] = []
     private var events: Set<Int> = []
     private let filter: Filter
 
     /// Nil if the filter selects neither keys nor a request.
-    init?(_ filter: Filter, in history: CausalHistory) throws(PictureError) {
+    package init?(_ filter: Filter, in history: CausalHistory) {
         if filter.keys.isEmpty, filter.request == nil { return nil }
         self.filter = filter
-        arrivals = Set(RequestChoice.matching(filter, in: history))
+        arrivals = Set(history.requests(matching: filter))
         for lane in history.lanes { findEntries(of: lane, history) }
-        let isWatched = { (event: Int) in history.payload(WatcherCreated.self, at: event).map(filter.selects) ?? false }
-        guard !arrivals.isEmpty || !terms.isEmpty || (0..<history.count).contains(where: isWatched) else {
-            var words: [String] = []
-            if let number = filter.request { words.append("has the number \(number)") }
-            if !filter.keys.isEmpty {
-                words.append("is about keys that begin with `\(filter.keys.joined(separator: "` or `"))`")
-            }
-            throw PictureError("no request in these traces \(words.joined(separator: " and "))")
-        }
         indexes = terms.keys.sorted()
         findEvents(history)
     }
 
     /// Whether an event is about a selected request or entry.
-    func isAbout(_ event: Int) -> Bool { events.contains(event) }
+    package func isAbout(_ event: Int) -> Bool { events.contains(event) }
 
-    /// Throws if no log entry was selected, because `picture` would be empty.
-    func requireEntries(for picture: PictureKind) throws(PictureError) {
-        guard terms.isEmpty else { return }
-        throw PictureError(
-            "the selected requests have no log entries, because only writes do, so `\(picture.rawValue)` cannot show "
-                + "them; use `timeline` or `read`")
-    }
+    package var isEmpty: Bool { events.isEmpty }
 
     private func has(_ index: LogIndex, _ term: Term) -> Bool { terms[index]?.contains(term) ?? false }
 
@@ -207,30 +190,18 @@ struct Selection: Sendable {
     private static let kinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 }
 
-extension Filter {
-    /// Whether a key begins with one of the selected prefixes.
-    package func allows(key: TraceBytes) -> Bool {
-        if keys.isEmpty, hiddenKeys.isEmpty { return true }
-        let slice = key.slice
-        let text = slice.view.lossyText
-        if keys.isEmpty { return !hiddenKeys.contains { text.hasPrefix($0) } }
-        return keys.contains { text.hasPrefix($0) }
-    }
-
-    /// Whether a range contains keys that begin with one of the selected prefixes.
-    package func allows(_ key: TraceBytes, upTo rangeEnd: TraceBytes) -> Bool {
-        if keys.isEmpty { return allows(key: key) }
-        return keys.contains { KeyRange(key, rangeEnd).overlaps(prefix: ByteSlice(utf8: $0)) }
-    }
-
-    /// Whether the filter asks for keys that a watcher watches.
-    func selects(_ watcher: WatcherCreated) -> Bool {
-        request == nil && !keys.isEmpty && allows(watcher.key, upTo: watcher.rangeEnd)
-    }
-}
-
 extension LogIndex {
     /// The previous index, or 0.
     fileprivate var before: LogIndex { LogIndex(rawValue: rawValue == 0 ? 0 : rawValue - 1) }
     fileprivate func advanced(by count: Int) -> LogIndex { LogIndex(rawValue: rawValue &+ UInt64(count)) }
+}
+
+/// The sender and the receiver of a message.
+private struct Route: Hashable {
+    var from: MemberID
+    var to: MemberID
+}
+
+extension TraceMessage {
+    fileprivate var route: Route { Route(from: from, to: to) }
 }

@@ -13,7 +13,7 @@
 // CLOCKS. A duration is the difference of two times from the same member. Times of different members are never
 // subtracted.
 //
-// This is the last file of the module. The program that uses it begins in visualizer/visualizer.swift.
+// READ NEXT  Canvas.swift
 
 import Identifiers
 import Trace
@@ -162,7 +162,7 @@ private struct Stopwatch {
         guard let synced = path.synced, synced > measured, let all = history.elapsed(from: measured, to: synced) else {
             return
         }
-        let sync = min(all, Int64(clamping: history.payload(LogSynced.self, at: synced)?.nanoseconds ?? 0))
+        let sync = min(all, history.syncTime(at: synced))
         if sync == 0 { return add("log: write + sync", upTo: synced, Palette.syncing) }
         waterfall.add("log: wait and write", all - sync, Palette.idle)
         waterfall.add("log: sync", sync, Palette.syncing)

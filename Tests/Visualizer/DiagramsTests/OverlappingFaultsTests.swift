@@ -1,0 +1,130 @@
+// OverlappingFaultsTests.swift: if faults overlap, a picture names the right one, at the right member and time.
+
+import Diagrams
+import Simulation
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Pictures of overlapping faults")
+struct OverlappingFaultsTests {
+    /// Runs the commands in a cluster that n1 leads.
+    private func records(_ commands: String, members: Int = 3) throws -> [TraceRecord] {
+        let trace = ClusterTrace()
+        let start = "members " + (1...members).map { "n\($0)" }.joined(separator: " ") + "; elect n1; run 20; "
+        _ = try Scenario(tracingTo: trace).run((start + commands).split(separator: "; ").joined(separator: "\n"))
+        return trace.records
+    }
+
+    /// What a prompt would draw, as one line.
+    private func words(_ kind: PictureKind, _ records: [TraceRecord]) throws -> String {
+        var request = PictureRequest(Played.history(records))
+        request.level = .plain
+        request.prefersLatest = true
+        return try kind.draw(request, width: 80).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+    }
+
+    @Test("a write stays before the crash of a follower that could not record its last replies")
+    func lostEvents() throws {
+        var records = try records("tick 3; put n1 x=1; run 20; crash n2; tick 3")
+        let crash = try #require(records.firstIndex { FaultInjected.payload(of: $0.event) != nil })
+        let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(18)
+        records[crash].sequence = records[lost[lost.startIndex]].sequence
+        for place in lost.reversed() { records.remove(at: place) }
+        let picture = try words(.election, records)
+        #expect(picture.hasPrefix("n2 crashed.") && !picture.contains("`put x"))
+    }
+
+    @Test("a frozen leader steps down in the picture, although another fault began before it woke up")
+    func sequel() throws {
+        let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
+        let picture = try words(.election, run)
+        #expect(picture.contains("n5 crashed") && picture.contains("n1 stepped down"))
+    }
+
+    @Test("two faults that end shortly after each other are told in their order")
+    func ends() throws {
+        let run = try records(
+            "partition n5 | n1 n2 n3 n4; run 20; crash n4; run 20; restart n4; run 200; heal; tick 3", members: 5)
+        #expect(try words(.election, run).contains("n4 started again and 200 ms later the network was repaired"))
+    }
+
+    @Test("one repair is one step, also in the moment of a crash")
+    func sameMoment() throws {
+        let run = try records("partition n3 | n1 n2; tick 5; crash n1; heal; campaign n3; tick 30")
+        #expect(try words(.election, run).ranges(of: "network was repaired").count == 1)
+    }
+
+    @Test("a leader that survives a short partition is not said to have worked during it")
+    func shortPartition() throws {
+        let picture = try words(.election, records("partition n1 | n2 n3; tick 3; heal; tick 3"))
+        #expect(picture.contains("n1 reached too few of them to commit writes, but that ended"))
+    }
+
+    @Test("the isolated member is called cut off, and not the majority")
+    func isolated() throws {
+        let picture = try words(.write, records("partition n1 | n2 n3; run 5; put n1 x=1; tick 5"))
+        #expect(picture.contains("The network separated n1 from n2 and n3") && picture.ranges(of: "cut off").count == 1)
+    }
+
+    @Test("a missed write is blamed on the fault that lasted at its time")
+    func firstObstacle() throws {
+        let run = try records(
+            "partition n3 | n1 n2; run 5; put n1 x=1; tick 9; crash n3; tick 1; heal; tick 9; restart n3; tick 5")
+        #expect(try words(.replication, run).hasPrefix("n3 was cut off (later down) and missed 1 write."))
+    }
+
+    @Test("a short lack of a majority is told with its length")
+    func shortShortage() throws {
+        let picture = try words(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
+        #expect(picture.contains("For 100 ms, no 2 of them were both working and connected."))
+    }
+
+    @Test("a fault that an election has overcome is told as a state")
+    func earlierFault() throws {
+        let picture = try words(.election, records("crash n1; tick 30; crash n2; tick 30"))
+        #expect(picture.hasPrefix("n1 was still down, and "))
+    }
+
+    @Test("a forwarded write is followed to its entry, although no member applies it")
+    func forwarded() throws {
+        let run = try records("partition n1 n2 | n3 n4 n5; run 5; put n2 x=1; tick 30; heal; tick 10", members: 5)
+        let picture = try words(.write, run)
+        #expect(picture.contains("It was discarded.") && picture.contains("a copy on 2 of 5 disks"))
+    }
+
+    @Test("an old leader that is still frozen is introduced in the picture of a later election")
+    func oldRival() throws {
+        let picture = try words(
+            .election,
+            records(
+                "pause n1; tick 30; " + (2...5).map { "crash n\($0); restart n\($0); " }.joined() + "tick 30",
+                members: 5))
+        #expect(picture.contains("n1, the leader of term 2, still believed that it led"))
+    }
+
+    @Test("a handover that does not reach the successor is said to have failed")
+    func failedTransfer() throws {
+        let picture = try words(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
+        #expect(picture.contains("began to hand over to n3. That failed."))
+    }
+
+    @Test("a trace that lacks the end of a pause can be drawn")
+    func lostResume() throws {
+        let run = try records("pause n2; tick 3; resume n2; tick 3; put n1 x=1; tick 3")
+        #expect(
+            try words(.write, run.filter { FaultInjected.payload(of: $0.event)?.fault != .resume }).contains("`put x"))
+    }
+
+    @Test("a fault is measured against the members of its time")
+    func laterChange() throws {
+        let picture = try words(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
+        #expect(picture.contains("3 of the 4 members"))
+    }
+
+    @Test("an entry that is discarded comes with the reason why no other member had it")
+    func conflict() throws {
+        let run = try records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; restart n3; elect n2; tick 5")
+        #expect(try words(.replication, run).contains("added its entry 5, n2 and n3 were down."))
+    }
+}

@@ -1,0 +1,89 @@
+// VotingDetails.swift: the third level of an election, with every step and the votes that each candidate counted.
+//
+// All episodes follow each other, unless a prompt or `--episode` has chosen one. A filter selects among their steps.
+//
+// READ NEXT  RepairSteps.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+extension VotingSteps {
+    static func drawDetails(of episodes: [ElectionEpisode], _ request: PictureRequest) throws(PictureError)
+        -> StepPicture
+    {
+        let excerpt = try Excerpt(request)
+        try excerpt.requireEntries(for: .election)
+        let isOne = request.episode != nil || request.prefersLatest
+        let selected = select(from: isOne ? [try choose(among: episodes, request).episode] : episodes, excerpt)
+        let shown = selected.suffix(excerpt.stepLimit)
+        guard let first = shown.first else { throw PictureError("no step of an election matches the filter") }
+        // The answer is that of the most remarkable episode. With a filter for terms, its election must be shown.
+        let candidates = shown.reversed().filter { request.filter.terms == nil || $0.step.isElection }
+        let main = candidates.map(\.episode).max { $0.weight < $1.weight } ?? first.episode
+        var drawing = VotingSteps(words: PlainWords(request), episode: main)
+        let involved = drawing.members.filter(excerpt.members.contains)
+        drawing.columns.groups = (involved + excerpt.members.filter { !involved.contains($0) }).map { [$0] }
+        var picture = drawing.frame(request)
+        picture.isLong = true
+        picture.summary += drawing.outage
+        if shown.last?.episode.start != main.start {
+            picture.summary.append("The picture goes on with later episodes.")
+        }
+        var parts = [drawing.opening(before: first.step)]
+        for (episode, step) in shown {
+            drawing.episode = episode
+            parts += drawing.parts(of: step, since: first.step)
+        }
+        drawing.fill(&picture, with: parts)
+        let tallies = request.history.tallies(in: shown.map(\.step)).filter(\.isWhole)
+        picture.notes = tallies.map(drawing.sentence)
+        if tallies.contains(where: { $0.replies.count < $0.halves[0].count }) {
+            picture.notes.append("–: the candidate counted no reply.")
+        }
+        picture.claims += tallies.flatMap(\.claims)
+        if shown.count < selected.count {
+            picture.notes.append(
+                "Left out: \(Lettering.counted(selected.count - shown.count, "earlier step")); see --all.")
+        }
+        picture.notes.append("Heartbeats and repeated pre-votes are in the picture `timeline`, with --all.")
+        return picture
+    }
+
+    private static func select(from episodes: [ElectionEpisode], _ excerpt: Excerpt)
+        -> [(episode: ElectionEpisode, step: ElectionStep)]
+    {
+        let events = excerpt.events
+        let writes = excerpt.history.newestRequests([.put, .deleteRange], excerpt.filter, at: excerpt.members)
+        let all: [(episode: ElectionEpisode, step: ElectionStep)] = episodes.flatMap { episode in
+            let own = episode.steps(withWritesAmong: writes.reversed(), all: excerpt.selection != nil)
+            return (own + (episodes.count == 1 ? episode.sequel : [])).map { (episode, $0) }
+        }
+        // The steps in between belong to the picture, too. A filter uses the causal order, which is not that of time.
+        let lastTerm = excerpt.filter.terms?.upperBound ?? .max
+        let places = all.prefix { $0.step.term?.rawValue ?? 0 <= lastTerm }.indices.filter {
+            all[$0].step.events.contains(where: events.contains)
+        }
+        guard let first = places.first, let last = places.last else { return [] }
+        return Array(all[first...last])
+    }
+
+    /// How long clients could not write.
+    private var outage: [String] {
+        guard episode.predecessor != nil, episode.shortage == nil, let write = episode.outage.firstWrite,
+            history.hasTimes
+        else { return [] }
+        let time = Waterfall.spelled(history.moment(of: write) &- history.moment(of: episode.outage.begin))
+        return ["The cluster confirmed its next write after \(time)."]
+    }
+
+    private func sentence(of tally: Tally) -> String {
+        let halves = tally.halves.map { half in
+            let votes = half.map { "\(names[$0]) \(tally.replies[$0].map { $0 ? "yes" : "no" } ?? "–")" }
+            return votes.sorted().joined(separator: ", ")
+        }
+        return "Votes for \(names[tally.candidate]) in term \(tally.term): "
+            + halves.joined(separator: "; in the outgoing configuration ")
+            + (tally.isWon.map { $0 ? ": a majority." : ": no majority." } ?? ": no majority yet.")
+    }
+}

@@ -1,0 +1,122 @@
+// VotingFaults.swift: the sentences about what surrounds an election: faults, their ends, new members and writes.
+//
+// READ NEXT  VotingDetails.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+extension VotingSteps {
+    func sentence(before step: ElectionStep) -> String {
+        let leader = step.before.values.leader
+        let giver = history.handover(before: step.events[0]).map(history.member)
+        let origin =
+            giver.flatMap { $0 == leader?.member ? nil : ", because \(names[$0]) had just handed over" }
+            ?? leader.flatMap { episode.leader(before: $0.member) }.map { ", as the successor of \(names[$0])" } ?? ""
+        let state = leader.map { "\(names[$0.member]) led in term \($0.term)\(origin)." } ?? "There was no leader."
+        let faults = episode.faults(before: step)
+        var clauses = words.beginnings(of: faults, leader: nil)
+        let lost = step.before.values.filter { log in
+            log.role == .preCandidate && !faults.contains { $0.member == log.member }
+        }
+        if leader != nil, !lost.isEmpty {
+            clauses.append("\(words.list(lost.map(\.member))) had lost contact with the leader")
+        }
+        return state + " Each election begins a new term."
+            + (clauses.isEmpty ? "" : " Earlier, \(PlainWords.list(clauses)).")
+    }
+
+    func sentence(ofDisturbance step: ElectionStep) -> String {
+        let member = history.member(at: step.events[0])
+        if let successor = episode.successor(in: step) {
+            return "The leader \(names[member]) began to hand over to \(names[successor])\(reason(for: step))."
+                + (episode.hasFailed(step) ? " That failed." : "")
+        }
+        if step.kind == .newMembers, let new = step.after[member]?.configuration {
+            let voters = words.list(new.voters)
+            if !new.outgoing.isEmpty {
+                return "Decisions now needed a majority of \(words.list(new.outgoing)), and one of \(voters)."
+            }
+            let isSame = step.before[member]?.configuration.voters == new.voters && !new.learners.isEmpty
+            return PlainWords.sentence(clause(ofChange: step))
+                + (isSame
+                    ? " A learner copies the data, and does not vote." : " The voting members were now \(voters).")
+        }
+        let leader = step.before.values.leader?.member
+        let faults = history.faults.filter { step.events.contains($0.begin) && !history.wasAlreadyCut($0) }
+        // A cut may complete a partition, together with those that last.
+        let all = words.beginnings(
+            of: faults + step.faults.filter(\.isOfLink), leader: leader)
+        return PlainWords.sentence(PlainWords.list(all.count == 1 ? all : words.beginnings(of: faults, leader: leader)))
+    }
+
+    func clause(ofChange step: ElectionStep) -> String {
+        let leader = history.member(at: step.events[0])
+        return switch episode.change(in: step) {
+        case .removal(let member): "\(member == leader ? "the leader " : "")\(names[member]) was removed"
+        case .newLearner(let member): "\(names[member]) was added as a learner"
+        case .newVoter(let member): "\(names[member]) became a voting member"
+        case nil: "the members changed"
+        }
+    }
+
+    /// The step in a few words, if a picture has no space for it and later rows show its effect.
+    func mention(of step: ElectionStep) -> String? {
+        switch step.kind {
+        case .fault, .cut: sentence(ofDisturbance: step)
+        case .newMembers: PlainWords.sentence(clause(ofChange: step))
+        case .repair: sentence(ofEnds: step)
+        case .stepDown: telling(step).sentence
+        default: nil
+        }
+    }
+
+    /// Which faults have ended, in their order.
+    private func sentence(ofEnds step: ElectionStep) -> String {
+        var clauses: [String] = []
+        var previous = step.events[0]
+        for (obstacle, members, event) in episode.ends(in: step) {
+            let isLater = history.moment(of: event) &- history.moment(of: previous) > 50_000_000
+            let delay = isLater ? words.time("", from: previous, to: event, " later ") : ""
+            clauses.append(delay + words.clause(ending: obstacle, of: members))
+            previous = event
+        }
+        return PlainWords.sentence(PlainWords.list(clauses))
+    }
+
+    func telling(repair step: ElectionStep) -> Part {
+        var part = Part(sentence: sentence(ofEnds: step))
+        // The next step tells how an old leader has become a follower.
+        for old in step.before.values
+        where old.role == .leader && old.activity != .down && step.after[old.member]?.role != .leader {
+            part.marks[old.member] = .neutral("old leader")
+        }
+        guard let leader = step.after.values.leader?.member else { return part }
+        let joined = step.after.values.filter { $0.leader == leader && $0.member != leader && $0.activity == .running }
+            .map(\.member)
+            .filter {
+                part.marks[$0] == nil && (step.before[$0]?.leader != leader || step.before[$0]?.activity == .down)
+            }
+        if !joined.isEmpty { part.sentence += " Then \(words.list(joined)) followed \(names[leader])." }
+        return part
+    }
+
+    func telling(write step: ElectionStep) -> Part {
+        guard let path = history.writePath(from: step.events[0]) else { return Part(sentence: "") }
+        let write = WriteEpisode(path, in: history)
+        let leader = write.members.leader
+        let command = "`\(words.command(write))`"
+        let share = PlainWords.share(write.holders.count, of: write.members.voters.count)
+        var marks: [MemberID: StepPicture.Tile] = [:]
+        for member in write.holders + write.lateHolders { marks[member] = .outlined("has a copy", path.term) }
+        if write.isCommitted {
+            marks[leader] = .filled("committed", path.term)
+            return Part(sentence: "\(command) was committed (final) as soon as \(share) had a copy.", marks: marks)
+        }
+        marks[leader] = .fault("only \(write.holders.count) of \(write.members.voters.count) copies")
+        var sentence = "\(names[leader]) could not commit \(command): only \(share) reported a copy."
+        if write.effect == .applied { sentence += " It was committed later." }
+        if write.effect == .discarded { sentence += " The write was discarded later." }
+        return Part(sentence: sentence, marks: marks)
+    }
+}
