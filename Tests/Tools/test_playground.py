@@ -198,7 +198,7 @@ def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(des
                       "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
     assert "confirmed writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without a confirmed write was (.*)\.\n", output).group(1))
-    drawn = seconds(re.search(r"next write after (\S+ \w+)", " ".join(output.split())).group(1))
+    drawn = seconds(re.search(r"next put after (\S+ \w+)", " ".join(output.split())).group(1))
     assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
     picture = output[output.index("> draw election"):output.index("> draw write")]
     # A split vote, or an earlier election, changes the numbers of the terms.
@@ -218,7 +218,7 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     assert "put color blue" in picture and not re.search("when [012] of 5", picture), f"a majority should have committed the write:\n{picture}"
     assert desk.run("draw write").startswith("`put color blue` succeeded"), "the writes of the load should be passed over"
     keys = desk.run("draw mvcc")
-    assert "color" in keys and "load/" not in keys, f"the keys of the load should be left out:\n{keys}"
+    assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
     old = re.match(r"\w+", desk.run("isolate leader"))[0]
     wait_for(lambda: "a majority." in (picture := desk.run("draw election --details")) and f"{old} led in term" in picture, "another leader")
     time.sleep(2)

@@ -183,7 +183,7 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
         assert not hurried(prompt, "put color red", follower)
 
         def written():
-            return sum(file.stat().st_size for file in pathlib.Path(prompt.directory, "trace").iterdir())
+            return sum(file.stat().st_size for file in pathlib.Path(prompt.directory, "trace").glob("*.ndjson"))
         size = written()
         wait_for(lambda: written() > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")

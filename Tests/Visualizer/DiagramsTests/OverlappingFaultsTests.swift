@@ -35,14 +35,14 @@ struct OverlappingFaultsTests {
         #expect(picture.hasPrefix("n2 crashed.") && !picture.contains("`put x"))
     }
 
-    @Test("a frozen leader steps down in the picture, although another fault began before it woke up")
+    @Test("a frozen leader steps down in the picture, although another fault began during its pause")
     func sequel() throws {
         let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
         let picture = try words(.election, run)
         #expect(picture.contains("n5 crashed") && picture.contains("n1 stepped down"))
     }
 
-    @Test("two faults that end shortly after each other are told in their order")
+    @Test("two faults that end shortly after each other appear in their order")
     func ends() throws {
         let run = try records(
             "partition n5 | n1 n2 n3 n4; run 20; crash n4; run 20; restart n4; run 200; heal; tick 3", members: 5)
@@ -55,7 +55,7 @@ struct OverlappingFaultsTests {
         #expect(try words(.election, run).ranges(of: "network was repaired").count == 1)
     }
 
-    @Test("a leader that survives a short partition is not said to have worked during it")
+    @Test("a leader that survives a short partition could not commit during it")
     func shortPartition() throws {
         let picture = try words(.election, records("partition n1 | n2 n3; tick 3; heal; tick 3"))
         #expect(picture.contains("n1 reached too few of them to commit writes, but that ended"))
@@ -74,13 +74,13 @@ struct OverlappingFaultsTests {
         #expect(try words(.replication, run).hasPrefix("n3 was cut off (later down) and missed 1 write."))
     }
 
-    @Test("a short lack of a majority is told with its length")
+    @Test("a short lack of a majority appears with its length")
     func shortShortage() throws {
         let picture = try words(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
         #expect(picture.contains("For 100 ms, no 2 of them were both working and connected."))
     }
 
-    @Test("a fault that an election has overcome is told as a state")
+    @Test("a fault that an election has overcome appears as a state")
     func earlierFault() throws {
         let picture = try words(.election, records("crash n1; tick 30; crash n2; tick 30"))
         #expect(picture.hasPrefix("n1 was still down, and "))
@@ -103,7 +103,7 @@ struct OverlappingFaultsTests {
         #expect(picture.contains("n1, the leader of term 2, still believed that it led"))
     }
 
-    @Test("a handover that does not reach the successor is said to have failed")
+    @Test("a handover that does not reach the successor is reported as failed")
     func failedTransfer() throws {
         let picture = try words(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
         #expect(picture.contains("began to hand over to n3. That failed."))
@@ -120,6 +120,14 @@ struct OverlappingFaultsTests {
     func laterChange() throws {
         let picture = try words(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
         #expect(picture.contains("3 of the 4 members"))
+    }
+
+    @Test("a change of members appears, although the trace of the leader lacks it")
+    func unrecordedChange() throws {
+        var run = try records("change n1 -n4; run 30", members: 4)
+        let change = run.lastIndex { $0.member == run[0].member && ConfigurationChanged.payload(of: $0.event) != nil }
+        run.remove(at: try #require(change))
+        #expect(try words(.election, run).hasPrefix("n4 was removed."))
     }
 
     @Test("an entry that is discarded comes with the reason why no other member had it")

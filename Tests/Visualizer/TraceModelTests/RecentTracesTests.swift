@@ -100,6 +100,9 @@ struct RecentTracesTests {
         #expect(lastWrite(keys.finish()) == lastWrite(whole))
         var none = HistoryLoader()
         try none.loadKeys(of: directory, except: "x", on: FileSystem())
-        #expect(lastWrite(none.finish()) == nil)
+        // Of hidden keys, only the last changes before a restart are read, so that the restart shows no gap.
+        let hidden = none.finish()
+        let space = try #require(hidden.state(at: hidden.wholeCut).keyspaces.values.first)
+        #expect(space.records.count < 5 && space.untraced.isEmpty && lastWrite(hidden) != lastWrite(whole))
     }
 }

@@ -65,7 +65,8 @@ extension Canvas {
         else { return String(line) }
         var text = String(line[line.index(after: start)...].dropLast(7))
         for (entity, character) in [
-            ("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#45;", "-"), ("&#160;", " "), ("&amp;", "&"),
+            ("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&#45;", "-"), ("&#160;", " "),
+            ("&amp;", "&"),
         ]
         where text.contains("&") { text = text.replacing(entity, with: character) }
         // The widths of rare characters are only estimates. In a short text, they could do more harm than another font.

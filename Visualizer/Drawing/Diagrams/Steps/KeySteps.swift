@@ -216,7 +216,9 @@ struct KeySteps {
             picture.notes.append("The traces lack \(Lettering.counted(space.unknownKeys, "earlier key")).")
         }
         for range in space.untraced.suffix(2) {
-            picture.notes.append("The traces lack the revisions \(range.lowerBound) to \(range.upperBound).")
+            picture.notes.append(
+                "The traces\(words.history.isExcerpt ? " that were read" : "") lack the revisions \(range.lowerBound) to \(range.upperBound)."
+            )
         }
     }
 

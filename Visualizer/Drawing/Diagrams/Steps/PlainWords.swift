@@ -23,7 +23,9 @@ struct PlainWords {
 
     /// `a, b and c`.
     static func list(_ words: [String]) -> String {
-        words.count < 2 ? words.joined() : words.dropLast().joined(separator: ", ") + " and " + (words.last ?? "")
+        if words.count < 2 { return words.joined() }
+        let hasInnerList = words.contains { $0.split(separator: " ").contains("and") }
+        return words.dropLast().joined(separator: ", ") + (hasInnerList ? ", and " : " and ") + (words.last ?? "")
     }
 
     func list(_ members: [MemberID]) -> String { Self.list(Set(members).map { names[$0] }.sorted()) }

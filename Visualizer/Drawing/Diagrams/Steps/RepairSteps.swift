@@ -120,9 +120,8 @@ struct RepairSteps {
             return tellAttempts(end, log, leader)
         }
         showEntries(around: repair.first, of: repair.log, repair.leader)
-        let labels = repair.relevantObstacles.mapValues(\.rawValue).merging(
-            repair.endedObstacles.mapValues { "earlier: " + $0.rawValue }
-        ) { $1 }
+        var labels = repair.relevantObstacles.mapValues(\.rawValue)
+        for (member, obstacle) in repair.endedObstacles { labels[member] = "earlier: " + obstacle.rawValue }
         picture.step(
             situation(repair),
             rows(repair.moment.state, leader: repair.leader, labels: labels, former: repair.formerHolders))
@@ -260,7 +259,7 @@ struct RepairSteps {
         let informed = spread.holders.filter { $0.member != leader.member && min($0.commit, $0.durable) >= index }
         guard let log = informed.first else { return }
         picture.step(
-            "The followers learned that from \(words.say("", or: "leaderCommit in "))a later message.",
+            "\(words.list(informed.map(\.member))) stored it, and learned of the commit from \(words.say("", or: "leaderCommit in "))a later message.",
             row(words.names.sortedList(informed.map(\.member)), log, leader: leader))
     }
 

@@ -54,7 +54,7 @@ extension VotingSteps {
         let faults = shortage.faults.filter {
             voters.contains($0.member) && (!$0.target.isDisk || $0.target == .hangingDisk)
         }
-        // The cluster had got over the faults of earlier episodes, so these are told as a state.
+        // The cluster had survived the faults of earlier episodes, so the headline says only that they last.
         let isNew = { (fault: Fault) in fault.since >= episode.start }
         let hasNewCut = faults.contains { $0.isOfLink && isNew($0) }
         let new = faults.filter { $0.isOfLink ? hasNewCut : isNew($0) }

@@ -28,7 +28,7 @@ extension VotingSteps {
         picture.isLong = true
         picture.summary += drawing.outage
         if shown.last?.episode.start != main.start {
-            picture.summary.append("The picture goes on with later episodes.")
+            picture.summary.append("The picture continues with later episodes.")
         }
         var parts = [drawing.opening(before: first.step)]
         for (episode, step) in shown {
@@ -57,7 +57,7 @@ extension VotingSteps {
         let writes = excerpt.history.newestRequests([.put, .deleteRange], excerpt.filter, at: excerpt.members)
         let all: [(episode: ElectionEpisode, step: ElectionStep)] = episodes.flatMap { episode in
             let own = episode.steps(withWritesAmong: writes.reversed(), all: excerpt.selection != nil)
-            return (own + (episodes.count == 1 ? episode.sequel : [])).map { (episode, $0) }
+            return (own + (episodes.count == 1 ? episode.sequel : [])).map { (episode: episode, step: $0) }
         }
         // The steps in between belong to the picture, too. A filter uses the causal order, which is not that of time.
         let lastTerm = excerpt.filter.terms?.upperBound ?? .max
@@ -68,13 +68,13 @@ extension VotingSteps {
         return Array(all[first...last])
     }
 
-    /// How long clients could not write.
+    /// If clients write all the time, this is how long they could not.
     private var outage: [String] {
         guard episode.predecessor != nil, episode.shortage == nil, let write = episode.outage.firstWrite,
             history.hasTimes
         else { return [] }
         let time = Waterfall.spelled(history.moment(of: write) &- history.moment(of: episode.outage.begin))
-        return ["The cluster confirmed its next write after \(time)."]
+        return ["The cluster confirmed its next put after \(time)."]
     }
 
     private func sentence(of tally: Tally) -> String {

@@ -51,7 +51,7 @@ extension VotingSteps {
     }
 
     func clause(ofChange step: ElectionStep) -> String {
-        let leader = history.member(at: step.events[0])
+        let leader = step.before.values.leader?.member
         return switch episode.change(in: step) {
         case .removal(let member): "\(member == leader ? "the leader " : "")\(names[member]) was removed"
         case .newLearner(let member): "\(names[member]) was added as a learner"
@@ -76,7 +76,7 @@ extension VotingSteps {
         var clauses: [String] = []
         var previous = step.events[0]
         for (obstacle, members, event) in episode.ends(in: step) {
-            let isLater = history.moment(of: event) &- history.moment(of: previous) > 50_000_000
+            let isLater = history.isNoticeablyLater(event, than: previous)
             let delay = isLater ? words.time("", from: previous, to: event, " later ") : ""
             clauses.append(delay + words.clause(ending: obstacle, of: members))
             previous = event

@@ -211,9 +211,7 @@ struct VotingSteps {
     private static func roles(_ state: [MemberID: Replica], _ faults: [Fault], _ history: CausalHistory) -> [MemberID:
         StepPicture.Tile]
     {
-        let configuration =
-            state.values.leader?.configuration ?? state.values.max { $0.newestChange < $1.newestChange }?
-            .newestConfiguration ?? TraceConfiguration()
+        let configuration = state.values.configuration
         return state.mapValues { replica in
             let member = replica.member
             let term = replica.term == .zero ? "" : "\nterm \(replica.term)"

@@ -211,7 +211,9 @@ struct WriteSteps {
             picture.step(
                 "The client cannot know whether its write will still take effect.",
                 .init(tiles: [0: .neutral("undecided")]))
-        case .notProposed, .refused: break
+        case .refused:
+            picture.summary.append("The error came only when the members applied the entry, so it changed nothing.")
+        case .notProposed: break
         }
     }
 

@@ -153,7 +153,7 @@ extension ElectionEpisode {
             guard case .link(let peer) = cut.target else { return false }
             return !Fault.isCut(cut.member, from: peer, by: step.faults.filter { $0.since < cut.since })
         }
-        return last.flatMap { $0.since &- history.moment(of: step.events[0]) > 20_000_000 ? $0.begin : nil }
+        return last.flatMap { history.isNoticeablyLater($0.begin, than: step.events[0]) ? $0.begin : nil }
     }
 
     /// The obstacles that end in a step of the kind `repair`, each with its first event.
@@ -167,7 +167,9 @@ extension ElectionEpisode {
                 case .linksCut, .linksHealed: .cutOff
                 default: .slowDisk
                 }
-            if let known = ends.firstIndex(where: { $0.obstacle == obstacle }) {
+            if let known = ends.lastIndex(where: { $0.obstacle == obstacle }),
+                obstacle != .down || !history.isNoticeablyLater(event, than: ends[known].event)
+            {
                 ends[known].members.append(history.member(at: event))
             } else {
                 ends.append((obstacle, [history.member(at: event)], event))

@@ -53,7 +53,7 @@ package struct ElectionEpisode {
     /// How remarkable the episode is. The end of a whole cluster and its first election are the least so.
     package var weight: Int {
         if isShutdown { return -1 }
-        guard let election else { return workingLeader == nil || shortage != nil ? 3 : 2 }
+        guard let election else { return workingLeader == nil || shortage != nil && shortage?.end == nil ? 3 : 2 }
         // The first entries of a cluster name its members, and are committed without a leader.
         let isFirst =
             oldLeader == nil
@@ -130,7 +130,7 @@ package struct ElectionEpisode {
 
     /// A time in which no majority could work together.
     package struct Shortage {
-        /// The faults with which it began.
+        /// The faults with which it began. If it has not ended, all that last.
         package let faults: [Fault]
         package let begin: ElectionStep
         package let end: Int?
@@ -146,7 +146,8 @@ package struct ElectionEpisode {
             let first = changes[...last].reversed().prefix(while: isShort).last
         else { return nil }
         let end = changes[last...].first { !isShort(after: $0) }
-        return Shortage(faults: first.faults, begin: first, end: end?.events[0])
+        return Shortage(
+            faults: (end == nil ? changes[changes.count - 1] : first).faults, begin: first, end: end?.events[0])
     }
 
     /// Whether a majority was missing, and a fault ended before the election.

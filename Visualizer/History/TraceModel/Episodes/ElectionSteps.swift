@@ -103,7 +103,7 @@ struct ElectionSteps {
             let term = history.payload(VoteDecided.self, at: event)?.term ?? new.term
             return steps.contains { $0.kind == .elected(term) } ? nil : .votes(term)
         case .transfer: return .transfer
-        case .members: return new.role == .leader && old?.configuration != new.configuration ? .newMembers : nil
+        case .members: return old?.configuration != new.configuration && isFirstToChange(new) ? .newMembers : nil
         case .end where history.isRemoval(event): return nil
         // A member that was removed ends its own faults, so that it can stop.
         case .fault where isLeaving(new.member, at: event): return nil
@@ -115,6 +115,18 @@ struct ElectionSteps {
             return history.faults.filter { $0.begin == event }.allSatisfy(history.wasAlreadyCut) ? nil : .cut
         default: return nil
         }
+    }
+
+    /// That is usually the leader. But a leader that is killed may not have recorded its last change.
+    private func isFirstToChange(_ member: Replica) -> Bool {
+        let others = replicas.values.filter { $0.member != member.member }
+        if member.role == .leader {
+            return !others.contains {
+                $0.newestChange == member.newestChange && $0.configuration == member.configuration
+            }
+        }
+        guard others.contains(where: { $0.role == .leader && $0.newestChange > .zero }) else { return false }
+        return replicas.values.allSatisfy { $0.newestChange < member.newestChange }
     }
 
     private func isLeaving(_ member: MemberID, at event: Int) -> Bool {

@@ -99,6 +99,11 @@ extension CausalHistory {
         return moment(of: last) &- moment(of: event) > 300_000_000
     }
 
+    /// Whether a user could have done something else between two events.
+    package func isNoticeablyLater(_ event: Int, than other: Int) -> Bool {
+        moment(of: event) &- moment(of: other) > 20_000_000
+    }
+
     /// The faults that last at an event, including one that begins with it. `endingThen` adds those that end at that moment.
     package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
         let now = moment(of: event)

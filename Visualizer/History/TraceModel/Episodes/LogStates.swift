@@ -159,7 +159,11 @@ package struct LogStates: Sendable {
             let longest = final.values.max(by: { ($0.commit, $0.last, $0.member) < ($1.commit, $1.last, $1.member) }),
             !longest.entries.isEmpty
         else { return nil }
-        let index = longest.indexes.suffix(1000).last { content(at: $0, in: longest).isWrite } ?? longest.last
+        // The traces of an excerpt end at different times, so some of them lack the newest entries.
+        let commits = final.values.filter { $0.activity == .running && $0.commit > .zero }.map(\.commit)
+        let limit = history.mayContinue ? commits.min() ?? longest.last : longest.last
+        let index =
+            longest.indexes.suffix(1000).last { $0 <= limit && content(at: $0, in: longest).isWrite } ?? longest.last
         let has = { (log: Replica) in log.term(at: index) == longest.term(at: index) }
         guard let appended = first(from: 0, where: { $0.values.contains(where: has) }),
             let leader = appended.state.values.first(where: has)

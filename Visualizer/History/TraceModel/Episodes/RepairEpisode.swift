@@ -100,14 +100,17 @@ package struct RepairEpisode {
         return ended
     }
 
-    /// Nil if the traces do not show what all the missed entries are.
+    /// Nil if the traces do not show what all the missed entries are, or if some are writes only in a wider sense.
     package var missedWrites: Int? {
         guard first <= leader.last, leader.last.rawValue - first.rawValue < 100_000 else { return nil }
         var count = 0
         for index in first.rawValue...leader.last.rawValue {
             let content = logs.content(at: LogIndex(rawValue: index), in: leader)
-            if case .notRecorded = content, history.isExcerpt { return nil }
-            if content.isWrite { count += 1 }
+            switch content {
+            case .notRecorded where history.isExcerpt: return nil
+            case .lease, .expiry, .compaction: return nil
+            default: if content.isWrite { count += 1 }
+            }
         }
         return count
     }

@@ -200,6 +200,15 @@ extension Collection where Element == Replica {
     package var leader: Replica? {
         filter { $0.role == .leader && $0.activity != .down }.max { $0.term < $1.term }
     }
+
+    /// The members according to the leader, unless another member has recorded a later change.
+    package var configuration: TraceConfiguration {
+        guard let newest = self.max(by: { ($0.newestChange, $0.member) < ($1.newestChange, $1.member) }) else {
+            return TraceConfiguration()
+        }
+        if let leader, leader.newestChange == newest.newestChange { return leader.configuration }
+        return newest.newestConfiguration
+    }
 }
 
 extension LogIndex {

@@ -87,7 +87,7 @@ package enum Refusal: Hashable, Sendable {
         case .voteDecided(let reply) where !reply.granted:
             let own: (Term, LogIndex) = voter.map { ($0.term(at: $0.last) ?? .zero, $0.last) } ?? (.zero, .zero)
             let isUpToDate = (reply.lastTerm, reply.lastIndex) >= own
-            if isUpToDate, reply.vote != .none, reply.vote != reply.candidate {
+            if isUpToDate || !reply.pre, reply.vote != .none, reply.vote != reply.candidate {
                 self = .votedFor(reply.vote, reply.term)
             } else if isUpToDate, let leader = voter?.leader, leader != .none {
                 self = .follows(leader, reply.term)

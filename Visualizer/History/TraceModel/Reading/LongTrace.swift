@@ -216,11 +216,17 @@ struct LongTrace: Sendable {
     /// fields. Searches one file; the newest has the age 0.
     func last(of kinds: [String], age: Int, on disk: some Disk, where isWanted: (ByteView) -> Bool) -> Int64? {
         guard age < files.count else { return nil }
+        return lastRecord(of: kinds, in: files[files.count - 1 - age].bytes, on: disk, where: isWanted)?.time?.wall
+    }
+
+    func lastRecord(of kinds: [String], in bytes: Range<Int>, on disk: some Disk, where isWanted: (ByteView) -> Bool)
+        -> TraceRecord?
+    {
         var last: ByteSlice?
-        scan(files[files.count - 1 - age].bytes, for: kinds, on: disk) { line in
+        scan(bytes, for: kinds, on: disk) { line in
             if isWanted(line) { last = ByteSlice(copying: line) }
         }
-        return last.flatMap { (try? TraceRecord(line: $0.view))?.time?.wall }
+        return last.flatMap { try? TraceRecord(line: $0.view) }
     }
 
     /// Whether the files have been deleted in which the member entered a term.

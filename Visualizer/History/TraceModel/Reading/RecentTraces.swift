@@ -135,6 +135,13 @@ extension HistoryLoader {
         guard let trace = Self.shortestCurrent(try Self.traces(in: directory, on: disk), on: disk) else { return }
         let kinds = ["member-started", "store-restored", "revision-written", "lease-revoked", "compaction-"]
         for record in trace.records(of: kinds, in: 0..<trace.size, except: prefix, on: disk) { add(record) }
+        // Without the last revision before a restart, the hidden ones would seem to be missing from the trace.
+        let newestRun = trace.files.lastIndex { $0.path.hasSuffix("-000001.ndjson") } ?? 0
+        for file in trace.files[..<newestRun] {
+            if let last = trace.lastRecord(of: ["revision-written"], in: file.bytes, on: disk, where: { _ in true }) {
+                add(last)
+            }
+        }
     }
 
     /// Every member applies every write, so one trace is enough to find one.
