@@ -110,7 +110,7 @@ def test_transactions_leases_long_values_and_new_members_are_named():
         expect(prompt, "mvcc", "`session` was `up`.*deleted when its lease expired")
         prompt.until("del alice", "deleted")
         prompt.until(f"get alice --rev={revision}", "alice = 123")
-        assert printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces)
+        wait_for(lambda: printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces), "the same picture from both folders")
         prompt.type("add")
         expect(prompt, "replication", "n2 joined with an empty log.* caught up in")
 
