@@ -20,7 +20,7 @@ import TLS
 extension Session {
     func cut(_ words: [String]) throws(Problem) {
         let (one, other) = (try member(words[0]), try member(words[1]))
-        // A command that ends with an error must not leave half a cut.
+        // Otherwise the command would cut the link at one end, and then fail at the other.
         for end in [one, other] where end.process == nil {
             throw Problem("\(end.name) is not running")
         }

@@ -1,4 +1,4 @@
-// StepText.swift: a picture of steps in a terminal. The sentences follow the figure.
+// StepText.swift: a picture of steps in a terminal. The sentences follow the figure, unless the picture is long.
 //
 // READ NEXT  StepSlide.swift
 

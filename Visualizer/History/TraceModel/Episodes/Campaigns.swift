@@ -1,4 +1,4 @@
-// Campaigns.swift: the messages of an election's steps, and the reasons for these steps.
+// Campaigns.swift: what each step of an election consists of (messages, votes, faults that end), and why it happened.
 //
 // READ NEXT  Tally.swift
 
@@ -183,7 +183,7 @@ extension ElectionEpisode {
         history.payload(TransferChanged.self, at: step.events[0])?.target
     }
 
-    /// Whether a step is a transfer whose successor did not campaign on the leader's request, which needs no pre-votes.
+    /// Whether a step is a failed transfer. A successor that receives the request campaigns at once, without pre-votes.
     package func hasFailed(_ step: ElectionStep) -> Bool {
         guard let successor = successor(in: step), history.isLongAgo(step.events[0]) else { return false }
         let next = (steps + later).drop { $0.events != step.events }.first(where: \.isCampaign)
@@ -193,7 +193,7 @@ extension ElectionEpisode {
         return history.payload(VoteCounted.self, at: history.cause(of: campaign)?.event) != nil
     }
 
-    /// The reason for the first event of a step. Nil unless Causes.swift knows it.
+    /// The reason for the first event of a step. Nil if the traces do not show it.
     package func motive(of step: ElectionStep) -> Motive? {
         let event = step.events[0]
         if step.isCampaign, waitsForRepair, !steps.contains(where: { $0.kind == .transfer && !hasFailed($0) }) {

@@ -112,7 +112,7 @@ package struct Participants {
     /// The members that the network separates from a majority.
     private let isolated: [MemberID]
 
-    /// What is wrong with a member. Of the two ends of a cut link, the member in the minority counts as cut off.
+    /// What is wrong with a member. Of the two ends of a cut link, an isolated member counts as cut off, or else the follower.
     package func trouble(of member: MemberID) -> Obstacle? {
         // The asked member can also have lost only its link to the leader.
         let isLost =

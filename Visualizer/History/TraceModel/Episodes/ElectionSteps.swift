@@ -72,7 +72,7 @@ struct ElectionSteps {
     /// Returns the position of the event's step.
     private mutating func add(_ event: Int, as kind: ElectionStep.Kind) -> Int {
         let age = { [history] (step: ElectionStep) in history.moment(of: event) &- history.moment(of: step.lastEvent) }
-        // The members report one change one after the other. Meanwhile, a leader that has woken up may step down.
+        // The members report the same change one by one. Meanwhile, a leader that has woken up may step down.
         let between = steps.reversed().prefix { step in
             step.kind != kind
                 && (kind == .repair && step.isStepDown || [.cut, .repair].contains(kind) && age(step) == 0)
@@ -117,7 +117,7 @@ struct ElectionSteps {
         }
     }
 
-    /// That is usually the leader. But a leader that is killed may not have recorded its last change.
+    /// Whether no other member has recorded this change of members yet. The leader is usually first, unless it was killed.
     private func isFirstToChange(_ member: Replica) -> Bool {
         let others = replicas.values.filter { $0.member != member.member }
         if member.role == .leader {

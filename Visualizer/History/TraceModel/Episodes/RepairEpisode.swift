@@ -100,7 +100,7 @@ package struct RepairEpisode {
         return ended
     }
 
-    /// Nil if the traces do not show what all the missed entries are, or if some are writes only in a wider sense.
+    /// Nil if the traces do not show what all the missed entries are, or if they include a lease or a compaction.
     package var missedWrites: Int? {
         guard first <= leader.last, leader.last.rawValue - first.rawValue < 100_000 else { return nil }
         var count = 0

@@ -1,7 +1,8 @@
 // Outcomes.swift: the few later events that decide how an episode ends, if only a part of long traces is read.
 //
 // A write that timed out may take effect a minute later, and the winner of an election may be killed. A picture states the
-// outcome at the end of the traces, so the rest is searched for such events, unless that would take too long.
+// outcome at the end of the traces, so the rest is searched for such events, unless that would take too long. For an election,
+// the same search also finds the steps before the part that is read.
 //
 // READ NEXT  LongTrace.swift
 
