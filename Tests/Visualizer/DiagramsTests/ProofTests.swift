@@ -189,7 +189,7 @@ struct ProofTests {
             let source = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)
             var readers = [".payload(", "EventKinds", ".shown()"]
             // A sentence needs the fields of the event that it is about.
-            if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause("] }
+            if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause(", "switch step.record"] }
             if file.hasPrefix("Steps/") { readers += ["history.content(", "Chronicle"] }
             #expect(readers.filter { source.contains($0) } == [], "\(file)")
         }

@@ -31,8 +31,8 @@ struct StoreFacts: Sendable {
         let subject = { (main: Revision, sub: Int) in
             Facts.Subject(member: step.member, first: Int(clamping: main.rawValue), second: sub)
         }
-        switch step.record.event {
-        case .revisionWritten(let written):
+        switch keyspaces[step.member, default: Keyspace()].apply(step.record.event) {
+        case .added(let written):
             guard script.filter.allows(key: written.key) else { break }
             revisions.set(
                 subject(written.main, Int(written.sub)), at: step.number,
@@ -42,16 +42,11 @@ struct StoreFacts: Sendable {
                     "value": .text(script.narrator.value(written)), "isDeletion": Cell(written.change != .put),
                     "lease": .text(written.lease.rawValue == 0 ? "" : Self.name(written.lease)),
                 ])
-        case .storeRestored(let restored):
-            revisions.end(of: step.member, at: step.number) { $0.first > restored.revision.rawValue }
-        case .compactionStep(let compaction):
-            for removed in compaction.removed {
-                revisions.end(subject(removed.main, Int(removed.sub)), at: step.number)
-            }
-        case .compactionScheduled: break
-        default: return
+        case .rewound(let last): revisions.end(of: step.member, at: step.number) { $0.first > last.rawValue }
+        case .compacted(let removed):
+            for record in removed { revisions.end(subject(record.main, Int(record.sub)), at: step.number) }
+        case nil: return
         }
-        keyspaces[step.member, default: Keyspace()].apply(step.record.event)
         guard let keyspace = keyspaces[step.member] else { return }
         let untraced = keyspace.untraced.map { "\($0.lowerBound) to \($0.upperBound)" }
         stores.set(
@@ -68,18 +63,14 @@ struct StoreFacts: Sendable {
         let subject = { (lease: LeaseID) in
             Facts.Subject(member: step.member, first: Int(truncatingIfNeeded: lease.rawValue))
         }
-        switch step.record.event {
-        case .leaseGranted(let granted):
+        switch step.occurrence.leaseChange {
+        case .began(let lease, let seconds):
             leases.set(
-                subject(granted.lease), at: step.number,
-                [
-                    "member": Cell(step.member), "lease": .text(Self.name(granted.lease)),
-                    "ttl": .number(Int64(granted.ttl)),
-                ])
-        case .leaseRevoked(let revoked): leases.end(subject(revoked.lease), at: step.number)
-        // No event says which leases a snapshot contains.
-        case .snapshotRestored: leases.end(of: step.member, at: step.number)
-        default: break
+                subject(lease), at: step.number,
+                ["member": Cell(step.member), "lease": .text(Self.name(lease)), "ttl": .number(seconds)])
+        case .ended(let lease): leases.end(subject(lease), at: step.number)
+        case .replaced: leases.end(of: step.member, at: step.number)
+        case nil: break
         }
     }
 

@@ -14,7 +14,7 @@
 // `unknownKeys` counts them.
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap.
-// READ NEXT  Watchers.swift
+// READ NEXT  LeaseChange.swift
 
 package import Bytes
 package import Identifiers
@@ -33,6 +33,13 @@ package struct Keyspace: Hashable, Sendable {
         package var key: ByteSlice { written.key.slice }
     }
 
+    package enum Change {
+        case added(RevisionWritten)
+        /// The store was read from a file, and has no later revisions.
+        case rewound(to: Revision)
+        case compacted(removing: [TraceRevision])
+    }
+
     /// Sorted by revision. Includes removed records.
     package private(set) var records: [Record] = []
     /// The latest revision of the store.
@@ -46,14 +53,23 @@ package struct Keyspace: Hashable, Sendable {
 
     package init() {}
 
-    /// Applies the next event of the member.
-    package mutating func apply(_ event: Event) {
+    /// Applies the next event of the member, and returns its effect on the records.
+    @discardableResult
+    package mutating func apply(_ event: Event) -> Change? {
         switch event {
-        case .storeRestored(let restored): restore(restored)
-        case .revisionWritten(let written): write(written)
-        case .compactionScheduled(let scheduled): compacted = max(compacted, scheduled.revision)
-        case .compactionStep(let step): remove(step.removed)
-        default: break
+        case .storeRestored(let restored):
+            restore(restored)
+            return .rewound(to: restored.revision)
+        case .revisionWritten(let written):
+            write(written)
+            return .added(written)
+        case .compactionScheduled(let scheduled):
+            compacted = max(compacted, scheduled.revision)
+            return .compacted(removing: [])
+        case .compactionStep(let step):
+            remove(step.removed)
+            return .compacted(removing: step.removed)
+        default: return nil
         }
     }
 
