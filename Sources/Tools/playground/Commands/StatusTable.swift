@@ -40,7 +40,8 @@ struct MemberStatus {
     }
 
     private var health: String {
-        guard let reply else { return isConnected ? "no reply" : "stopped" }
+        // After its start, a member serves no client until it has found a leader.
+        guard let reply else { return isConnected ? "no reply" : member.process == nil ? "stopped" : "starting" }
         if reply.leader == .none { return "no leader" }
         return !reply.errors.isEmpty ? "alarm" : isLagging ? "lagging" : "ok"
     }
