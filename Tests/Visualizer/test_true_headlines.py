@@ -56,6 +56,11 @@ def settle(prompt):
     wait_for(is_settled, "equal logs", 3 * PATIENCE)
 
 
+def written(prompt):
+    """The bytes of all traces."""
+    return sum(file.stat().st_size for file in pathlib.Path(prompt.directory, "trace").glob("*.ndjson"))
+
+
 def expire(prompt, key):
     """Writes a key with a lease, and waits until it is gone."""
     def attach():
@@ -96,7 +101,7 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
         prompt.type(f"kill {follower}")
         assert f"{follower} is not running" in prompt.type(f"cut {other} {follower}")
         assert not hurried(prompt, "put color green", follower)
-        expect(prompt, "write", "`put color green` ended with an error. No member recorded it. The client tried only n., which was down")
+        expect(prompt, "write", "`put color green` ended with an error. No member recorded its arrival. The client tried only n., which was down")
 
 
 def test_transactions_leases_long_values_and_new_members_are_named():
@@ -139,11 +144,53 @@ def test_a_read_is_not_drawn_with_a_confirmation_that_came_after_its_client_gave
         assert "still leader" not in prompt.type("draw read")
 
 
+def test_an_error_is_drawn_before_the_commit_that_came_later():
+    with Prompt("gave-up") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        leader, (follower, _) = roles(prompt)
+        prompt.type(f"kill {follower}")
+        prompt.until(f"hang-disk {leader}", "heal")
+        assert not hurried(prompt, "put color red", leader)
+        settle(prompt)
+        picture = flat(prompt.type("draw write"))
+        # On a busy machine, another leader may commit the entry, or discard it.
+        assert "so the entry was committed" not in picture or re.search("The client ended with.* recovered.* wrote the entry", picture), picture
+
+
+@pytest.mark.night
+def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
+    with Prompt("keys", 5) as prompt:
+        prompt.until("put first 1", "ok, revision")
+        leader, followers = roles(prompt)
+        prompt.until(f"partition {' '.join(followers[:2])} | {leader} {' '.join(followers[2:])}", "heal")
+        prompt.type("load")
+        wait_for(lambda: written(prompt) > 10e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.until("put second 2", "ok, revision")
+        prompt.type("load stop")
+        picture = prompt.until("draw mvcc", r".*\nsecond +2.*")[0]
+        assert re.search(r"\nfirst +1", picture), picture
+
+
+@pytest.mark.night
+def test_two_faults_that_end_together_are_one_repair():
+    with Prompt("together") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        _, (frozen, successor) = roles(prompt)
+        prompt.until(f"cut {frozen} {successor}", "heal")
+        prompt.until(f"pause {frozen}", "heal")
+        for value in range(3):
+            prompt.until(f"put color {value}", "ok, revision")
+        prompt.type(f"transfer {successor}")
+        settle(prompt)
+        expect(prompt, "replication", rf".*{frozen} .*(missed \d writes|discarded)")
+
+
 @pytest.mark.night
 def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
     with Prompt("restarted") as prompt:
         prompt.until("isolate n1", "heal")
         prompt.type("restart n1")
+        prompt.until("status", r"\nn1 [- ]*starting")
         prompt.until("heal", "All faults have ended")
 
 
@@ -181,11 +228,8 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
         _, (follower, _) = roles(prompt)
         prompt.until(f"pause {follower}", "heal")
         assert not hurried(prompt, "put color red", follower)
-
-        def written():
-            return sum(file.stat().st_size for file in pathlib.Path(prompt.directory, "trace").glob("*.ndjson"))
-        size = written()
-        wait_for(lambda: written() > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
+        size = written(prompt)
+        wait_for(lambda: written(prompt) > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")
         prompt.type("load stop")
         settle(prompt)

@@ -17,9 +17,9 @@ struct OverlappingFaultsTests {
     }
 
     /// What a prompt would draw, as one line.
-    private func words(_ kind: PictureKind, _ records: [TraceRecord]) throws -> String {
+    private func words(_ kind: PictureKind, _ records: [TraceRecord], _ level: PictureLevel = .plain) throws -> String {
         var request = PictureRequest(Played.history(records))
-        request.level = .plain
+        request.level = level
         request.prefersLatest = true
         return try kind.draw(request, width: 80).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
     }
@@ -134,5 +134,91 @@ struct OverlappingFaultsTests {
     func conflict() throws {
         let run = try records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; restart n3; elect n2; tick 5")
         #expect(try words(.replication, run).contains("added its entry 5, n2 and n3 were down."))
+    }
+
+    @Test("an election is blamed on the fault that took the leader's majority, and not on a change of members")
+    func lastStraw() throws {
+        let run = try records(
+            "cut n1 -> n2; cut n2 -> n1; tick 3; change n1 -n5; tick 3; pause n3; tick 60", members: 5)
+        #expect(try words(.election, run).contains(/^The network cut .*, and n3 froze\. n. was elected/))
+    }
+
+    @Test("an election is blamed on the cut that isolated the leader, and not on one that it had survived")
+    func secondCut() throws {
+        let run = try records("cut n1 -> n2; cut n2 -> n1; tick 40; partition n1 | n2 n3; tick 9; campaign n2; tick 40")
+        #expect(try words(.election, run).hasPrefix("The network cut the leader n1 off from n2 and n3."))
+    }
+
+    @Test("a disk that begins to hang during a pause is not dated at the end of that pause")
+    func faultDuringPause() throws {
+        let run = try records("pause n2; tick 3; disk n2 hangs; tick 20; resume n2; tick 1; disk n2 normal; tick 3")
+        #expect(try words(.election, run).contains("n2 froze. During that pause, the disk of n2 began to hang."))
+    }
+
+    @Test("a fault that ends while a write waits for it has a step")
+    func endedFault() throws {
+        let run = try records("crash n3; disk n1 hangs; put n1 x=1; tick 2; disk n1 normal; tick 3")
+        #expect(
+            try words(.write, run).contains(/only n2 stored it.*Later, the disk of n1 recovered.*n1 wrote the entry/))
+    }
+
+    @Test("a member whose disk hangs does not seem to confirm a write")
+    func noReplyFromHangingDisk() throws {
+        let run = try records("disk n3 hangs; put n1 x=1; tick 3; disk n3 normal; tick 3")
+        #expect(try !words(.write, run, .lecture).contains(/late success|not waited for/))
+        #expect(try words(.replication, run, .lecture).contains("*: only in memory"))
+    }
+
+    @Test("a time without a majority is drawn, although an election came before it and none after it")
+    func laterShortage() throws {
+        let run = try records("crash n1; tick 30; pause n2; pause n3; tick 5; resume n2; resume n3; tick 3")
+        #expect(try words(.election, run).contains("no 2 of them were both working and connected"))
+    }
+
+    @Test("two members that return together are both named")
+    func twoRepairs() throws {
+        let run = try records(
+            "crash n4; put n1 x=1; tick 1; crash n5; put n1 x=2; tick 1; restart n4; run 5; restart n5; tick 5",
+            members: 5)
+        #expect(
+            try words(.replication, run).contains(/n5 was down and missed 1 write.*n4 was down and missed 2 writes/))
+    }
+
+    @Test("a member that has lost one link is not called cut off")
+    func oneLink() throws {
+        let run = try records("cut n1 -> n3; cut n3 -> n1; run 5; put n1 x=1; tick 3; heal; tick 3")
+        #expect(try words(.replication, run).hasPrefix("n3 had no link to n1 and missed 1 write."))
+        #expect(try words(.write, run).contains("no link to n1") && !words(.write, run).contains("cut off"))
+    }
+
+    @Test("a member that was removed while it was down is no longer called down")
+    func removedWhileDown() throws {
+        let run = try records(
+            "crash n4; tick 5; change n1 -n4; tick 5; put n1 x=1; tick 3; crash n1; tick 40", members: 4)
+        #expect(try !words(.election, run).contains(/n4 (crashed|was still down)|down down/))
+        let lasting = try words(
+            .election, records("crash n4; tick 5; change n1 -n4; tick 5; put n1 x=1; tick 3", members: 4))
+        #expect(lasting.ranges(of: "down").count == 1)
+    }
+
+    @Test("the faults of a removed member do not appear in later pictures, and do not seem to end")
+    func removedWhileCutOff() throws {
+        let run = try records(
+            "partition n3 | n1 n2; tick 25; change n1 -n3; tick 3; crash n3; tick 3; "
+                + "disk n1 hangs; put n1 x=1; tick 3; disk n1 normal; tick 3")
+        #expect(try !words(.write, run).contains("n3") && !words(.election, run).contains("n3"))
+    }
+
+    @Test("the reply of a slow follower is drawn after the client's, if it came later")
+    func lateReply() throws {
+        let picture = try words(.write, records("disk n3 slow 50; put n1 x=1; tick 3"), .lecture)
+        #expect(picture.contains(/on disk only later.*OK, revision 2.*late success/))
+    }
+
+    @Test("a write that has waited for a majority is dated at its commit")
+    func lateCommit() throws {
+        let picture = try words(
+            .election, records("crash n2; run 20; pause n3; run 20; put n1 x=1; run 300; resume n3; tick 3"))
+        #expect(picture.contains(/n3 woke up.*`put x 1` was committed/))
     }
 }

@@ -98,7 +98,8 @@ struct MemberFacts: Sendable {
         let own = script.history.ownFaults(after: step.event)
         let id = step.record.member
         let links = own.contains(where: \.isOfLink) ? "links cut" : nil
-        let disk = script.history.obstacle(of: id, towards: id, among: own.filter(\.target.isDisk))?.rawValue
+        let disk = script.history.obstacle(of: id, towards: id, among: own.filter(\.target.isDisk)).map(
+            script.names.label)
         for (part, word) in [links, disk].enumerated() {
             let subject = Facts.Subject(member: step.member, first: part)
             if let word {

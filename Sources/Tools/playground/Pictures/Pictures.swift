@@ -28,6 +28,10 @@ extension Session {
         }
         if words[0] == "key", key == nil { throw Problem("name a key, such as `draw key color`") }
         var history = try readTraces(for: kind, about: key)
+        // If no log was repaired, the picture follows the last write, which may be in another part of long traces.
+        if kind == .replication, history.isExcerpt, LogStates(history).repairs.isEmpty {
+            history = try readTraces(for: .write, about: nil)
+        }
         history.typedRequests = cluster.typedRequests
         let request = PictureRequest(latest: kind, in: history, key: key, level: level)
         let width = StandardStream.output.columns ?? 80

@@ -86,7 +86,7 @@ struct KeySteps {
         let readable = revisions.dropLast().filter { $0 >= space.compacted }
         let own = lives.lookups.map(\.request.revision).last(where: readable.contains)
         let newest = space.records(of: subject).last
-        let old = readable.last { space.record(of: subject, at: $0).map { $0 != newest } == true }
+        let old = readable.last { space.record(of: subject, at: $0).map { result($0) != newest.map(result) } == true }
         let read =
             own ?? old ?? readable.last { revision in keys.contains { space.record(of: $0, at: revision) != nil } }
         for start in stride(from: 0, to: revisions.count, by: Self.blockSize) {
@@ -163,7 +163,7 @@ struct KeySteps {
         let lease = first.lease == .none ? "" : ", with a lease"
         return (
             "put",
-            "`\(PlainWords.command(first))` \(first.version == 1 ? "created the key" : "gave the key a new value")\(lease)"
+            "`\(PlainWords.command(first))` \(first.version == 1 ? "created the key" : "added a new version of the key")\(lease)"
         )
     }
 
@@ -202,7 +202,8 @@ struct KeySteps {
         if !names.prefix.isEmpty { picture.notes.append("All keys begin with \(names.prefix).") }
         if words.level != .plain {
             picture.notes.append(
-                "v2: version 2, the second value since the key was created. 5.1: revision 5, second change.")
+                "v1, v2: the versions of a key since its creation. A record such as 5.0 is the first change of revision 5."
+            )
         }
         if shown.contains(where: \.isRemoved) {
             picture.notes.append("(In parentheses): removed by the compaction, the double line.")

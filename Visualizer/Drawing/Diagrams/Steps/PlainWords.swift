@@ -5,7 +5,7 @@
 import Bytes
 import Identifiers
 import Trace
-import TraceModel
+package import TraceModel
 
 struct PlainWords {
     let history: CausalHistory
@@ -125,7 +125,8 @@ struct PlainWords {
         return switch obstacle {
         case .hangingDisk: "the \(isOne ? "disk" : "disks") of \(who) hung"
         case .slowDisk: "the \(isOne ? "disk" : "disks") of \(who) \(isOne ? "was" : "were") slow"
-        default: "\(who) \(isOne ? "was" : "were") \(obstacle.rawValue)"
+        case .noLink: "\(who) had \(names.label(obstacle))"
+        default: "\(who) \(isOne ? "was" : "were") \(names.label(obstacle))"
         }
     }
 
@@ -133,16 +134,16 @@ struct PlainWords {
         switch obstacle {
         case .down, .removed: "\(list(members)) started again"
         case .frozen: "\(list(members)) woke up"
-        case .cutOff: "the network was repaired"
+        case .cutOff, .noLink: "the network was repaired"
         case .hangingDisk, .slowDisk: "the \(Set(members).count == 1 ? "disk" : "disks") of \(list(members)) recovered"
         }
     }
 
     /// One clause for each kind of obstacle that has kept members from `leader`.
     func clauses(_ obstacles: [MemberID: Obstacle], towards leader: MemberID) -> [String] {
-        Obstacle.allCases.compactMap { kind in
-            let members = obstacles.filter { $0.value == kind }.map(\.key)
-            if members.isEmpty { return nil }
+        let kinds = obstacles.mapValues { $0.isOfLink ? .cutOff : $0 }
+        return Set(kinds.values).sorted().map { kind in
+            let members = kinds.filter { $0.value == kind }.map(\.key)
             guard kind == .cutOff else { return clause(kind, of: members) }
             return "the network separated \(names[leader]) from \(list(members))"
         }
@@ -154,7 +155,7 @@ struct PlainWords {
             history.obstacle(of: fault.member, towards: fault.member, among: [fault]).map { obstacle in
                 obstacle.isOfDisk
                     ? "the disk of \(names[fault.member]) was still faulty"
-                    : "\(names[fault.member]) was still \(obstacle.rawValue)"
+                    : "\(names[fault.member]) was still \(names.label(obstacle))"
             }
         }
         return (faults.contains(where: \.isOfLink) ? ["the network was still cut"] : []) + clauses
@@ -171,7 +172,7 @@ struct PlainWords {
             case .process where history.isRemoval(fault.begin): "\(name) was removed"
             case .process where history.isPause(fault): "\(name) froze"
             case .process where fault.member != leader && history.handover(before: fault.begin) != nil:
-                "the old leader \(name) stopped"
+                "the old leader \(name) stopped after a handover"
             case .process:
                 name + (history.isOrderlyStop(fault.begin) ? " stopped" : " crashed")
             }
@@ -190,6 +191,20 @@ struct PlainWords {
             most.count > 2 && most.count + side.count == names.members.count ? "the other \(most.count)" : list(most)
         return ["the network cut \(list(side, leader: leader)) off from \(others)"]
             + cuts(faults, among: rest, leader: leader)
+    }
+}
+
+extension MemberNames {
+    package func label(_ obstacle: Obstacle) -> String {
+        switch obstacle {
+        case .down: "down"
+        case .frozen: "frozen"
+        case .removed: "removed"
+        case .cutOff: "cut off"
+        case .noLink(let peer): "no link to \(self[peer])"
+        case .hangingDisk: "disk hangs"
+        case .slowDisk: "slow disk"
+        }
     }
 }
 

@@ -28,7 +28,7 @@ struct RepairSteps {
         ]
         if let warning = drawing.words.warning { drawing.picture.summary = [warning] }
         if repairs.isEmpty, request.episode == nil {
-            if let spread = drawing.logs.lastSpread { drawing.tell(spread) }
+            if let spread = drawing.logs.lastSpread(request.filter) { drawing.tell(spread, request.filter) }
         } else {
             let (repair, others) = try request.choose(among: repairs) { repair in
                 if request.prefersLatest || repair.hasConflict { return 2 }
@@ -37,6 +37,12 @@ struct RepairSteps {
                 drawing.trouble($0)
             }
             drawing.tell(repair)
+            if request.prefersLatest, let other = repairs.last(where: repair.isSimultaneous) {
+                let isOver = repair.differences[other.log.member] == nil
+                drawing.picture.summary.append(
+                    "Another case at that time: \(drawing.trouble(other))"
+                        + (isOver ? " The table is from after that repair." : ""))
+            }
             drawing.picture.others = others
         }
         if request.level == .details { try drawing.tellEveryChange(Excerpt(request)) }
@@ -45,6 +51,7 @@ struct RepairSteps {
             drawing.words.say(
                 "Committed (final): the member knows that a majority has the entry on disk.",
                 or: "In brackets: the member knows that the entry is committed."))
+        if drawing.picture.hasUnsavedEntries { drawing.picture.notes.append("*: only in memory, not on this disk.") }
         return drawing.picture
     }
 
@@ -56,7 +63,7 @@ struct RepairSteps {
         let succession = earlier == nil ? repair.succession : nil
         var clause = (earlier ?? repair.obstacle).map { words.clause($0, of: repair.members, leader: succession?.old) }
         if earlier?.isOfDisk == false, let last = repair.obstacle, !last.isOfDisk {
-            clause? += " (later \(last.rawValue))"
+            clause? += " (later \(words.names.label(last)))"
         }
         let entries = { (log: Replica) in
             Lettering.counted(Int(clamping: log.last.rawValue &- repair.first.rawValue &+ 1), "log entry")
@@ -107,21 +114,23 @@ struct RepairSteps {
             picture.summary.append(
                 "An earlier leader had added the entries that differ, but was replaced before it could commit them.")
         }
-        if !isPlain, let end = ends.first, let state = end.before?.state, let log = state[end.member],
+        // Before the first member catches up, all of them still lack the entries.
+        let earliest = ends.min {
+            history.moment(of: ($0.before ?? $0.end).event) < history.moment(of: ($1.before ?? $1.end).event)
+        }
+        if !isPlain, let end = earliest, let state = end.before?.state, let log = state[end.member],
             let leader = end.attempts.last.flatMap({ state[$0.from] })
         {
             showEntries(around: repair.first, of: log, leader)
-            let newer =
-                leader.last > repair.leader.last
-                ? " The entries after index \(repair.leader.last) were added only later." : ""
-            picture.step(
-                "From index \(repair.first) on, \(words.names[log.member]) lacks the leader's entries." + newer,
-                rows(state, leader: leader, labels: [:]))
+            picture.step(situation(repair, end, leader), rows(state, leader: leader, labels: [:]))
             return tellAttempts(end, log, leader)
         }
         showEntries(around: repair.first, of: repair.log, repair.leader)
-        var labels = repair.relevantObstacles.mapValues(\.rawValue)
-        for (member, obstacle) in repair.endedObstacles { labels[member] = "earlier: " + obstacle.rawValue }
+        var labels = repair.relevantObstacles.mapValues(words.names.label)
+        let visible = repair.differences.filter { indexes.contains($0.value) || $0.value < repair.first }
+        for (member, obstacle) in repair.endedObstacles where visible[member] != nil {
+            labels[member] = "earlier: " + words.names.label(obstacle)
+        }
         picture.step(
             situation(repair),
             rows(repair.moment.state, leader: repair.leader, labels: labels, former: repair.formerHolders))
@@ -129,13 +138,27 @@ struct RepairSteps {
         tellRepair(repair, end, of: ends.filter { $0.isBySnapshot == end.isBySnapshot }.map(\.member))
     }
 
+    /// Just before the first append. `leader` is its sender.
+    private func situation(_ repair: RepairEpisode, _ end: RepairEpisode.CatchingUp, _ leader: Replica) -> String {
+        var sentences: [String] = []
+        if let obstacle = repair.obstacle, !end.isDespiteCut {
+            sentences.append(PlainWords.sentence(words.clause(ending: obstacle, of: repair.members)))
+        }
+        if leader.term > repair.leader.term { sentences.append("\(words.names[leader.member]) won a new election.") }
+        sentences.append("From index \(repair.first) on, \(words.names[end.member]) lacks the leader's entries.")
+        if leader.last > repair.leader.last {
+            sentences.append("The entries after index \(repair.leader.last) were added only later.")
+        }
+        return sentences.joined(separator: " ")
+    }
+
     private func situation(_ repair: RepairEpisode) -> String {
         let name = words.list(repair.members)
         let when = repair.obstacle.map { "while " + words.clause($0, of: repair.members) } ?? "before \(name) caught up"
         let them = repair.obstacle?.isOfDisk == true ? "on the other disks" : "without \(name)"
         let who = words.warning == nil ? "A majority" : "The leader"
-        let limit = repair.leader.commit < repair.leader.last ? "up to \(repair.leader.commit) " : ""
-        let isCommitted = repair.leader.commit >= repair.first
+        let limit = repair.commit < repair.leader.last ? "up to \(repair.commit) " : ""
+        let isCommitted = repair.commit >= repair.first
         var sentences = [
             "The logs \(when).",
             isCommitted ? "\(who) had committed entries \(limit)\(them)." : "The new entries were not committed yet.",
@@ -143,7 +166,9 @@ struct RepairSteps {
         let waiting = words.clauses(repair.obstaclesToCommit, towards: repair.leader.member)
         if !isCommitted, !waiting.isEmpty { sentences.append("When they were added, \(PlainWords.list(waiting)).") }
         if repair.leader.isWhole, repair.moment.state.values.leader == nil {
-            sentences.append("By this time, the cluster had no leader.")
+            let isDown = repair.leader.role == .leader && repair.leader.activity == .down
+            let reason = isDown ? "\(words.names[repair.leader.member]) had gone down, so " : ""
+            sentences.append("By this time, \(reason)the cluster had no leader.")
         }
         if !isPlain, repair.obstacle?.isOfDisk == true {
             sentences.append("Entries from \(repair.first) on were not on the disk of \(name).")
@@ -222,7 +247,7 @@ struct RepairSteps {
 
     // MARK: No log differs
 
-    private mutating func tell(_ spread: LogStates.Spread) {
+    private mutating func tell(_ spread: LogStates.Spread, _ filter: Filter) {
         let leader = spread.leader
         let index = spread.index
         let name = words.names[leader.member]
@@ -232,12 +257,16 @@ struct RepairSteps {
         var subject = content.isWrite ? "`\(command(content))`" : "Entry \(index)"
         if case .changes(let changes, _) = content, changes.isEmpty { subject = "A write that changed no key" }
         picture.answer = "\(subject) was copied to \(share)."
+        if filter.keys.isEmpty, content.isHidden(by: filter) {
+            picture.summary.append(
+                "This is a write of `load`. Your own writes are not among the recent entries.")
+        }
         if spread.holders.contains(where: { $0.newestChange > index }), content.isWrite {
             picture.summary.append("The members have changed since then.")
         }
         picture.step(
             "\(name) added entry \(index) to its log first.",
-            rows(spread.appended.state, leader: leader, labels: spread.obstacles.mapValues(\.rawValue)))
+            rows(spread.appended.state, leader: leader, labels: spread.obstacles.mapValues(words.names.label)))
         if !isPlain, let append = spread.appends.first {
             let sentence =
                 "It sent the entry to \(words.list(spread.appends.map(\.to))). This message has \(PlainWords.previous(append))."
@@ -255,7 +284,7 @@ struct RepairSteps {
         }
         picture.step(
             sentence,
-            rows(commit.state, leader: leader, labels: spread.obstacles.mapValues(\.rawValue)))
+            rows(commit.state, leader: leader, labels: spread.obstacles.mapValues(words.names.label)))
         let informed = spread.holders.filter { $0.member != leader.member && min($0.commit, $0.durable) >= index }
         guard let log = informed.first else { return }
         picture.step(
@@ -304,15 +333,32 @@ struct RepairSteps {
         let span = { (low: UInt64, high: UInt64) in low == high ? "entry \(low)" : "entries \(low) to \(high)" }
         let hidden = (first > 1 ? [span(1, first - 1)] : []) + (end < last ? [span(end + 1, last)] : [])
         if !hidden.isEmpty { picture.notes = ["Not shown: \(PlainWords.list(hidden))."] }
+        if let index = indexes.last(where: { logs.isIdleTransaction(at: $0, in: leader) }) {
+            picture.notes.append("The transaction in entry \(index) changed no key, but needed an entry.")
+        }
     }
 
     mutating func show(_ columns: [LogIndex], of leader: Replica) {
         indexes = columns
         picture.heads = columns.map { index in
-            let content = logs.content(at: index, in: leader)
-            let command = index <= leader.last && (isPlain || content.isWrite) ? command(content) : ""
             let noun = picture.isLong ? "" : words.say("entry ", or: "index ")
-            return .init(text: "\(noun)\(index)\n\(isPlain || command.count < 20 ? command : "a write")")
+            return .init(
+                text: "\(noun)\(index)\n\(index <= leader.last ? heading(logs.content(at: index, in: leader)) : "")")
+        }
+    }
+
+    /// Each level has more columns than the one before, and less space for words.
+    private func heading(_ content: LogStates.Content) -> String {
+        let command = command(content)
+        switch (words.level, content) {
+        case (.plain, _), (_, .notRecorded): return command
+        case (.details, _): return !content.isWrite ? "" : command.count < 20 ? command : "a write"
+        case (_, .election(let leader)): return "\(words.names[leader]) elected"
+        case (_, .members): return "members"
+        case (_, .lease): return "lease"
+        case (_, .expiry): return "lease expired"
+        case (_, .compaction): return "compaction"
+        default: return content.isWrite ? PlainWords.beginning(of: command, limit: 19) : "not a write"
         }
     }
 
@@ -332,7 +378,8 @@ struct RepairSteps {
         for member in [leader.member] + words.names.members.filter({ $0 != leader.member && known.contains($0) }) {
             guard let log = state[member] else { continue }
             let leads = member == leader.member && leader.role == .leader
-            let roles = [leads ? "leader" : nil, former.contains(member) ? "removed since" : labels[member]].compactMap(
+            let title = leader.activity == .down ? "old leader" : "leader"
+            let roles = [leads ? title : nil, former.contains(member) ? "removed since" : labels[member]].compactMap(
                 \.self)
             let row = row(roles.isEmpty ? "" : " (\(roles.joined(separator: ", ")))", log, leader: leader)
             if known.count > 3,
@@ -364,6 +411,7 @@ struct RepairSteps {
             return isUnknown ? unknown : .quiet(words.say("missing", or: "·"))
         }
         let isDurable = index <= log.durable || log.durable == .zero
+        let unsaved = isDurable || picture.isLong ? "" : "*"
         let isOtherCommit =
             index <= log.commit && index >= leader.first && leader.term(at: index) ?? term != term
         if isPlain, isOtherCommit { return .fault("committed another entry") }
@@ -373,13 +421,16 @@ struct RepairSteps {
             guard isPlain else { return .outlined(cell(term), term, isDurable: isDurable) }
             return .fault(command.isEmpty ? "differs" : "differs:\n" + command)
         }
+        if !isDurable, log.activity == .down, !picture.isLong { return .quiet("maybe lost") }
         if index <= log.commit {
             picture.claims.append(.known(index, term, by: log.member))
             if isDurable { return .filled(words.say("committed", or: "[\(cell(term))]"), term) }
-            return .outlined(words.say("committed, not on this disk", or: "[\(cell(term))]"), term, isDurable: false)
+            return .outlined(
+                words.say("committed,\nin memory", or: "[\(cell(term))]" + unsaved), term, isDurable: false)
         }
         let place = log.durable == .zero ? "in its log" : "on disk"
-        return .outlined(words.say(isDurable ? place : "in memory", or: cell(term)), term, isDurable: isDurable)
+        return .outlined(
+            words.say(isDurable ? place : "in memory", or: cell(term) + unsaved), term, isDurable: isDurable)
     }
 
     /// An append: the entry that the follower must have, and the entries that follow it.

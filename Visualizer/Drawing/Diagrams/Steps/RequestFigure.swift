@@ -32,14 +32,14 @@ struct RequestFigure {
         for member in others {
             let alike = columns.groups.indices.dropFirst(1 + first.count).first { column in
                 let other = columns.groups[column][0]
-                return part(other) == part(member) && members.obstacles[other] == members.obstacles[member]
+                return part(other) == part(member) && members.trouble(of: other) == members.trouble(of: member)
                     && role(other) == role(member)
             }
             if isCrowded, let alike { columns.groups[alike].append(member) } else { columns.groups.append([member]) }
         }
         for group in columns.groups.dropFirst() {
             let name = words.names.list(group)
-            let trouble = members.trouble(of: group[0])?.rawValue
+            let trouble = members.trouble(of: group[0]).map(words.names.label)
             if let replica = members.replicas[group[0]], group.count == 1, replica.role == .leader,
                 replica.activity != .down
             {
@@ -102,9 +102,13 @@ extension StepPicture {
         let faults = history.faults(during: typed)
         let members = words.names.members
         let reason =
-            history.mayContinue ? "It is not in the part of the traces that was read." : "No member recorded it."
+            history.mayContinue
+            ? "It is not in the part of the traces that was read." : "No member recorded its arrival."
         self.init(answer: "`\(PlainWords.command(typed))` \(typed.reply.verb). \(reason)")
-        if typed.reply.isFailure {
+        // A prompt knows the message of its own errors, and not of those of etcdctl.
+        if case .failure(_?) = typed.reply {
+            summary = ["The prompt sends a request only when it has found a leader."]
+        } else if typed.reply.isFailure {
             summary = members.filter { words.names[$0] == typed.endpoints }.map {
                 "The client tried only \(words.names[$0])."
             }
@@ -113,17 +117,15 @@ extension StepPicture {
         heads = (["client"] + members.map { words.names[$0] }).map { Tile(text: $0, isBold: true) }
         var row = Row()
         for (place, member) in members.enumerated() {
-            row.tiles[place + 1] = history.obstacle(of: member, towards: member, among: faults).map {
-                .fault($0.rawValue)
-            }
+            row.tiles[place + 1] = history.obstacle(of: member, during: typed).map { .fault(words.names.label($0)) }
         }
         if !faults.isEmpty { step("Earlier, \(PlainWords.list(words.beginnings(of: faults, leader: nil))).", row) }
         if let place = members.firstIndex(where: { words.names[$0] == typed.endpoints }),
-            let obstacle = history.obstacle(of: members[place], towards: members[place], among: faults),
+            let obstacle = history.obstacle(of: members[place], during: typed),
             [.down, .removed].contains(obstacle), typed.reply.isFailure
         {
             let name = words.names[members[place]]
-            summary = ["The client tried only \(name), which was \(obstacle.rawValue)."]
+            summary = ["The client tried only \(name), which was \(words.names.label(obstacle))."]
             let attempt = Row(messages: .init(label: "request", hub: 0, fates: [place + 1: .lost]))
             // A prompt no longer knows the address of a member that was removed.
             if obstacle == .down { step("The client tried to reach \(name).", attempt) }

@@ -93,6 +93,12 @@ struct StepPicture {
     var rows: [Row] { [Row(tiles: headTiles)] + table + steps.flatMap(\.rows) }
     /// Whether its columns are the many indexes of a log.
     var isNarrow: Bool { isLong && !hasLanes }
+    /// Whether the second level of the logs marks an entry with a star.
+    var hasUnsavedEntries: Bool {
+        steps.flatMap(\.rows).contains {
+            $0.tiles.values.contains { $0.look?.stroke == .dashed && $0.text.hasSuffix("*") }
+        }
+    }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
     var headTiles: [Int: Tile] { Dictionary(uniqueKeysWithValues: heads.enumerated().map { ($0, $1) }) }
 
@@ -102,6 +108,12 @@ struct StepPicture {
     mutating func step(_ sentence: String, _ rows: [Row]) {
         let shown = rows.filter { !$0.tiles.isEmpty || !$0.label.isEmpty || $0.messages?.tiers.isEmpty == false }
         steps.append(Step(sentence: sentence, rows: shown))
+    }
+
+    /// Adds a sentence and its rows to the last step.
+    mutating func continueStep(_ sentence: String, _ rows: Row...) {
+        guard let last = steps.popLast() else { return step(sentence, rows) }
+        step(last.sentence + " " + sentence, last.rows + rows)
     }
 
     func picture(_ request: PictureRequest, width: Int) -> Picture {

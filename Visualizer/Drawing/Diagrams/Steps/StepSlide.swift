@@ -13,7 +13,7 @@ extension StepPicture {
         let looks = table.isEmpty ? rows.flatMap { $0.tiles.values }.compactMap(\.look) : []
         let colors = Set(looks.compactMap(\.line)).subtracting([Palette.fault, Palette.head.line].compactMap(\.self))
         return (colors.count > 1 ? ["Each leader's term has its own colour."] : [])
-            + (looks.contains { $0.stroke == .dashed } ? ["Dashed box: only in memory."] : [])
+            + (looks.contains { $0.stroke == .dashed } && !hasUnsavedEntries ? ["Dashed box: only in memory."] : [])
     }
 }
 

@@ -39,13 +39,24 @@ extension VotingSteps {
 
     private var disturbance: String? {
         if let causesOfShortage { return causesOfShortage }
-        guard let culprit = episode.culprit else { return nil }
-        if election == nil, culprit.kind == .fault || culprit.kind == .cut {
+        guard let culprit = episode.culprit else { return stepDown }
+        if election == nil || culprit.events == episode.isolation?.events,
+            culprit.kind == .fault || culprit.kind == .cut
+        {
             let faults = culprit.faults.filter { $0.since >= episode.start }
             if let all = Self.headline(words.beginnings(of: faults, leader: episode.oldLeader?.member)) { return all }
         }
         return culprit.kind == .newMembers
             ? PlainWords.sentence(clause(ofChange: culprit)) : sentence(ofDisturbance: culprit)
+    }
+
+    /// Nil unless the episode begins with a leader that gives up, because of the faults of an earlier episode.
+    private var stepDown: String? {
+        let first = episode.steps[0]
+        guard first.isStepDown else { return nil }
+        let lasting = words.states(of: episode.faults(before: first).filter { voters.contains($0.member) })
+        let clause = "the leader \(names[history.member(at: first.events[0])]) stepped down"
+        return Self.headline(lasting + [clause]) ?? PlainWords.sentence(clause)
     }
 
     /// The faults that together left no majority, if there are several.

@@ -17,7 +17,8 @@ extension VotingSteps {
         let faults = episode.faults(before: step)
         var clauses = words.beginnings(of: faults, leader: nil)
         let lost = step.before.values.filter { log in
-            log.role == .preCandidate && !faults.contains { $0.member == log.member }
+            log.role == .preCandidate && !history.isRemoved(log.member, at: episode.start)
+                && !faults.contains { $0.member == log.member }
         }
         if leader != nil, !lost.isEmpty {
             clauses.append("\(words.list(lost.map(\.member))) had lost contact with the leader")
@@ -50,6 +51,12 @@ extension VotingSteps {
         return PlainWords.sentence(PlainWords.list(all.count == 1 ? all : words.beginnings(of: faults, leader: leader)))
     }
 
+    /// Empty, or a sentence with a space before it.
+    func sentence(duringPauseOf step: ElectionStep) -> String {
+        let clauses = words.beginnings(of: episode.diskFaults(duringPauseOf: step), leader: nil)
+        return clauses.isEmpty ? "" : " During that pause, \(PlainWords.list(clauses))."
+    }
+
     func clause(ofChange step: ElectionStep) -> String {
         let leader = step.before.values.leader?.member
         return switch episode.change(in: step) {
@@ -63,7 +70,7 @@ extension VotingSteps {
     /// The step in a few words, if a picture has no space for it and later rows show its effect.
     func mention(of step: ElectionStep) -> String? {
         switch step.kind {
-        case .fault, .cut: sentence(ofDisturbance: step)
+        case .fault, .cut: sentence(ofDisturbance: step) + sentence(duringPauseOf: step)
         case .newMembers: PlainWords.sentence(clause(ofChange: step))
         case .repair: sentence(ofEnds: step)
         case .stepDown: telling(step).sentence
@@ -102,7 +109,7 @@ extension VotingSteps {
     }
 
     func telling(write step: ElectionStep) -> Part {
-        guard let path = history.writePath(from: step.events[0]) else { return Part(sentence: "") }
+        guard let path = history.writePath(from: step.lastEvent) else { return Part(sentence: "") }
         let write = WriteEpisode(path, in: history)
         let leader = write.members.leader
         let command = "`\(words.command(write))`"

@@ -79,7 +79,7 @@ struct VotingSteps {
         picture.heads = names.members.map { .init(text: names[$0], isBold: true) }
         picture.step(
             state.values.leader.map { "\(names[$0.member]) led in term \($0.term)." } ?? "No member asked for votes.",
-            Columns(groups: names.members.map { [$0] }).row(roles(state, [], request.history)))
+            Columns(groups: names.members.map { [$0] }).row(roles(state, [], PlainWords(request))))
         return picture
     }
 
@@ -138,7 +138,7 @@ struct VotingSteps {
         let faults = episode.faults(before: step)
         return Part(
             sentence: sentence(before: step), importance: 10, time: "before",
-            roles: Self.roles(step.before, faults, history), faults: faults)
+            roles: Self.roles(step.before, faults, words), faults: faults)
     }
 
     /// Times are counted from the step `first`.
@@ -150,7 +150,7 @@ struct VotingSteps {
         part.time = words.time("", from: first.events[0], to: step.events[0])
         part.faults = step.faults
         // Which followers receive the request for votes first is chance. They appear with its result.
-        part.roles = Self.roles(step.after, part.faults, history).filter { !step.isCampaign || $0.value.look != nil }
+        part.roles = Self.roles(step.after, part.faults, words).filter { !step.isCampaign || $0.value.look != nil }
         if case .removal(let member) = episode.change(in: step) { part.marks[member] = .neutral("removed") }
         // A cut that does not split the cluster has no wall.
         if step.kind == .cut, walls(part.faults).isEmpty {
@@ -208,18 +208,19 @@ struct VotingSteps {
         }
     }
 
-    private static func roles(_ state: [MemberID: Replica], _ faults: [Fault], _ history: CausalHistory) -> [MemberID:
+    private static func roles(_ state: [MemberID: Replica], _ faults: [Fault], _ words: PlainWords) -> [MemberID:
         StepPicture.Tile]
     {
         let configuration = state.values.configuration
         return state.mapValues { replica in
             let member = replica.member
             let term = replica.term == .zero ? "" : "\nterm \(replica.term)"
-            let trouble = history.obstacle(of: member, towards: member, among: faults.filter(\.target.isDisk))?.rawValue
+            let trouble = words.history.obstacle(of: member, towards: member, among: faults.filter(\.target.isDisk))
+                .map(words.names.label)
             let isOutside =
                 !configuration.voters.isEmpty && !(configuration.voters + configuration.outgoing).contains(member)
             return switch (replica.activity, replica.role) {
-            case (.down, _) where replica.isRemoved: .neutral("removed")
+            case _ where replica.isRemoved || isOutside && words.history.isRemoved(member): .neutral("removed")
             case (.down, _): .fault("down")
             case (.paused, _): .fault(replica.role == .leader ? "frozen leader" : "frozen")
             case (_, .leader) where isOutside: .neutral("removed")
@@ -229,7 +230,7 @@ struct VotingSteps {
             case _ where isOutside && replica.configuration == configuration && replica.newestChange > .zero:
                 .neutral("removed")
             case _ where isOutside: .quiet("no member")
-            case (_, .preCandidate): .quiet("has no leader")
+            case (_, .preCandidate): trouble.map { .fault($0) } ?? .quiet("has no leader")
             case (_, .follower): trouble.map { .fault($0) } ?? .quiet("follower" + term)
             }
         }

@@ -13,7 +13,7 @@ extension VotingSteps {
         case .fault, .cut, .transfer, .newMembers:
             let delay = words.time(
                 " The last link was cut ", from: step.events[0], to: episode.lateCut(in: step), " after the first.")
-            return Part(sentence: sentence(ofDisturbance: step) + delay)
+            return Part(sentence: sentence(ofDisturbance: step) + delay + sentence(duringPauseOf: step))
         case .repair: return telling(repair: step)
         case .asking: return telling(asking: step)
         case .campaign(let term): return telling(campaign: step, term)
@@ -40,6 +40,8 @@ extension VotingSteps {
         case .stopping: ", before it stopped"
         case .overdueDisk: ", because its disk did not finish a write"
         case .lostMajority: ", because it no longer heard from a majority"
+        case .laterTerm(let term, let sender) where step.before[sender]?.activity == .down:
+            ", because an old message from \(names[sender]) showed that term \(term) had begun"
         case .laterTerm(let term, let sender):
             ", because a message from \(names[sender]) showed that term \(term) had begun"
         case nil: ""

@@ -11,6 +11,7 @@ struct WriteSteps {
     private let write: WriteEpisode
     private let columns: Columns
     private var picture = StepPicture()
+    private var hasDrawnError = false
     private var led: WritePath { write.led }
     private var leader: MemberID { write.members.leader }
     private var look: ArrowLook { Palette.message(ofTerm: led.term) }
@@ -64,8 +65,13 @@ struct WriteSteps {
         arrive()
         // A leader that is killed right after its reply may not have recorded the commit.
         let isCutShort = write.client.reply == .success && !write.client.isReplyRecorded && !write.isCommitted
-        if led.index != .zero { send() }
+        if led.index != .zero {
+            wait(isFailing: write.hasFailedBeforeAppend, for: write.endedObstacles(beforeAppend: true))
+            send()
+        }
         if led.index != .zero, !isCutShort {
+            storeEarly()
+            wait(isFailing: write.hasFailedBeforeCommit, for: write.endedObstacles(beforeAppend: false))
             store()
             count()
         }
@@ -101,6 +107,22 @@ struct WriteSteps {
             columns.send(words.say("write", or: "proposal"), from: asked, [leader: fate], Palette.message))
     }
 
+    /// While a write waits, its client may give up, and faults may end. Both share a step, so that the picture fits a slide.
+    private mutating func wait(isFailing: Bool, for ended: [MemberID: Obstacle]) {
+        let drawsError = isFailing && !hasDrawnError
+        if drawsError {
+            picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded)
+            hasDrawnError = true
+        }
+        if ended.isEmpty { return }
+        let clauses = Set(ended.values).sorted().map { obstacle in
+            words.clause(ending: obstacle, of: ended.filter { $0.value == obstacle }.map(\.key))
+        }
+        let sentence = "Later, \(PlainWords.list(clauses))."
+        let row = columns.row(ended.mapValues { _ in .neutral("works again") })
+        if drawsError { picture.continueStep(sentence, row) } else { picture.step(sentence, row) }
+    }
+
     private mutating func send() {
         let entry = words.say("entry \(led.index)", or: "index \(led.index)\nterm \(led.term)")
         var sentence = words.say(
@@ -116,23 +138,36 @@ struct WriteSteps {
             columns.send(words.say(entry, or: "AppendEntries"), from: leader, write.appends, look))
     }
 
+    private func replies(from members: [MemberID]) -> StepPicture.Row {
+        columns.replies(words.say("I have it", or: "success"), from: members, to: leader, look)
+    }
+
+    private mutating func storeEarly() {
+        let early = write.earlyHolders
+        if early.isEmpty { return }
+        let tiles = Dictionary(uniqueKeysWithValues: early.map { ($0, StepPicture.Tile.outlined("on disk", led.term)) })
+        picture.continueStep("At first, only \(words.list(early)) stored it.", columns.row(tiles), replies(from: early))
+    }
+
     private mutating func store() {
         func time(_ member: MemberID) -> String {
             words.level == .details ? write.diskTime(of: member).map { "\n" + Waterfall.spelled($0) } ?? "" : ""
         }
-        let holders = write.holders
-        var tiles = [
-            leader: StepPicture.Tile.quiet(led.synced == nil ? "not on disk" : "on disk only later" + time(leader))
-        ]
+        let holders = write.holders.filter { !write.earlyHolders.contains($0) }
+        var tiles: [MemberID: StepPicture.Tile] = [:]
+        if !write.holders.contains(leader) {
+            tiles[leader] = .quiet(led.synced == nil ? "not on disk" : "on disk only later" + time(leader))
+        }
         for member in write.lateHolders {
-            tiles[member] = .quiet((time(member).isEmpty ? "on disk" : time(member)) + "\nnot waited for")
+            let place = write.members.obstacles[member] == nil ? "on disk" : "on disk only later"
+            tiles[member] = .quiet((time(member).isEmpty ? place : time(member)) + "\nnot waited for")
         }
         for member in holders { tiles[member] = .outlined("on disk" + time(member), led.term) }
         var sentence =
             holders.isEmpty
             ? "No disk reported that it had the entry." : "\(words.list(holders)) wrote the entry to disk."
-        if write.isCommitted, holders.count < write.members.voters.count {
-            sentence += " The leader did not wait for \(holders.contains(leader) ? "more" : "its own disk")."
+        if write.isCommitted, write.holders.count < write.members.voters.count {
+            sentence += " The leader did not wait for \(write.holders.contains(leader) ? "more" : "its own disk")."
         }
         picture.step(sentence, columns.row(tiles))
     }
@@ -140,7 +175,7 @@ struct WriteSteps {
     private mutating func count() {
         let members = write.members
         let share = "\(write.holders.count) of \(members.voters.count)"
-        let replies = columns.replies(words.say("I have it", or: "success"), from: write.holders, to: leader, look)
+        let replies = replies(from: write.holders.filter { !write.earlyHolders.contains($0) })
         guard write.isCommitted else {
             picture.summary = ["The leader knew of a copy on \(share) disks, and needed \(members.majority)."]
             let sentence = "A write is committed (final) only when a majority of the members has it on disk."
@@ -165,18 +200,21 @@ struct WriteSteps {
             or:
                 "The matchIndex of \(share) members reached \(led.index), and the entry is of the leader's own term, so commitIndex advanced (§5.3, §5.4.2)."
         )
-        let late = led.followers.filter { $0.replyReceived != nil && words.level != .plain }.map(\.member)
         let isTold = write.forwarding != nil && write.path.applied != nil && members.obstacles[members.asked] == nil
         let news = columns.send(
             words.say("committed", or: "leaderCommit"), from: leader, isTold ? [members.asked: .received] : [:], look)
-        picture.step(
-            sentence, replies, commit, news,
-            columns.replies("success", from: late.filter(write.lateHolders.contains), to: leader, look))
+        picture.step(sentence, replies, commit, news, lateReplies(beforeResponse: true))
+    }
+
+    private func lateReplies(beforeResponse: Bool) -> StepPicture.Row {
+        let senders = words.level == .plain ? [] : write.lateReplies(beforeResponse: beforeResponse)
+        return columns.replies("late success", from: senders, to: leader, look)
     }
 
     private mutating func succeed() {
         let start = write.isCommittedLater ? "A later leader committed it. " : ""
         let isFailure = write.decision?.branch.succeeded == false
+        let late = lateReplies(beforeResponse: false)
         guard let revision = write.changes.first?.main else {
             let nothing =
                 switch write.path.request.method {
@@ -185,27 +223,37 @@ struct WriteSteps {
                 default: "The request changed no key."
                 }
             return picture.step(
-                start + nothing + " The client got its reply.", RequestFigure.response(isFailure ? "FAILURE" : "OK"))
+                start + nothing + " The client got its reply.", RequestFigure.response(isFailure ? "FAILURE" : "OK"),
+                late)
         }
         let sentence = words.say(
             "Only then did the data change. Changes are numbered:",
             or: "\(words.names[write.members.asked]) applied the entry to its state machine:")
         picture.step(
             "\(start)\(sentence) this is revision \(revision).",
-            RequestFigure.response(isFailure ? "FAILURE" : "OK, revision \(revision)"))
+            RequestFigure.response(isFailure ? "FAILURE" : "OK, revision \(revision)"), late)
     }
 
     private mutating func fail() {
-        picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded)
-        if write.client.reply == .success { return }
+        // If the commit came first, the effect is drawn before the error.
+        let isEffectFirst = write.isCommitted && write.effect == .applied
+        if write.client.reply != .success, isEffectFirst { conclude() }
+        if !hasDrawnError { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
+        if write.client.reply != .success, !isEffectFirst { conclude() }
+    }
+
+    private mutating func conclude() {
         switch write.effect {
         case .discarded:
             picture.step(
                 "A new leader committed other entries, so this write never takes effect.",
                 columns.row([leader: .fault("discarded")]))
         case .applied:
+            let asked = write.members.asked
+            let isStuck = asked != leader && write.members.obstacles[asked] != nil
+            let reason = isStuck ? " \(words.names[asked]) replies only when it has applied the entry itself." : ""
             picture.step(
-                "The entry took effect, although the client got no confirmation.",
+                "The entry took effect, although the client got no confirmation." + reason,
                 columns.row([leader: .neutral("took effect")]))
         case .undecided:
             picture.step(

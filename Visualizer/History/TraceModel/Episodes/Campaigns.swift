@@ -156,6 +156,14 @@ extension ElectionEpisode {
         return last.flatMap { history.isNoticeablyLater($0.begin, than: step.events[0]) ? $0.begin : nil }
     }
 
+    /// The faults of a disk that began during the pause with which a step begins.
+    package func diskFaults(duringPauseOf step: ElectionStep) -> [Fault] {
+        history.faults.filter { fault in
+            fault.target.isDisk
+                && history.ownFaults(after: fault.begin).contains { history.isPause($0) && $0.begin == step.events[0] }
+        }
+    }
+
     /// The obstacles that end in a step of the kind `repair`, each with its first event.
     package func ends(in step: ElectionStep) -> [(obstacle: Obstacle, members: [MemberID], event: Int)] {
         var ends: [(obstacle: Obstacle, members: [MemberID], event: Int)] = []

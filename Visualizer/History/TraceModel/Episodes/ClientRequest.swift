@@ -71,6 +71,8 @@ package struct ClientRequest {
     package let isReplyRecorded: Bool
     /// How long the client waited.
     package let nanoseconds: Int64?
+    /// The moment of its error, if it got one.
+    let failure: Int64?
 
     init(_ arrival: Int, end: Int?, in history: CausalHistory) {
         var recorded = ClientReply.missing
@@ -87,10 +89,12 @@ package struct ClientRequest {
             reply = typed.reply
             isReplyRecorded = false
             nanoseconds = typed.time.upperBound &- typed.time.lowerBound
+            failure = typed.reply.isFailure ? typed.time.upperBound : nil
         } else {
             reply = recorded
             isReplyRecorded = end != nil
             nanoseconds = history.elapsed(from: arrival, to: end)
+            failure = recorded.isFailure ? end.map(history.moment) : nil
         }
     }
 }
@@ -114,13 +118,14 @@ package struct Participants {
 
     /// What is wrong with a member. Of the two ends of a cut link, an isolated member counts as cut off, or else the follower.
     package func trouble(of member: MemberID) -> Obstacle? {
-        // The asked member can also have lost only its link to the leader.
-        let isLost =
-            lacksLeader
-            && replicas.values.leader.map { obstacles[$0.member] == .cutOff && !isolated.contains($0.member) } == true
-        let cutOff = isolated + (isLost ? [asked] : [])
-        if cutOff.contains(member) { return obstacles[member] ?? .cutOff }
-        return obstacles[member] == .cutOff && cutOff.contains(leader) ? nil : obstacles[member]
+        if let own = obstacles[member], !own.isOfLink { return own }
+        if isolated.contains(member) { return .cutOff }
+        guard lacksLeader else {
+            return obstacles[member] != nil && !isolated.contains(leader) ? .noLink(to: leader) : nil
+        }
+        // The asked member can have lost only its link to the leader. `obstacles` then has that link at the leader's end.
+        guard member == asked, let head = replicas.values.leader?.member else { return nil }
+        return obstacles[head]?.isOfLink == true && !isolated.contains(head) ? .noLink(to: head) : nil
     }
 
     /// Whether the traces show that no member leads.
@@ -193,5 +198,11 @@ extension CausalHistory {
     /// The faults that lasted when the user got the reply.
     package func faults(during typed: TypedRequest) -> [Fault] {
         faults.filter { isActive($0, at: typed.time.upperBound) }
+    }
+
+    package func obstacle(of member: MemberID, during typed: TypedRequest) -> Obstacle? {
+        if isRemoved(member, at: typed.time.upperBound) { return .removed }
+        let faults = faults(during: typed)
+        return members.compactMap { obstacle(of: member, towards: $0, among: faults) }.min()
     }
 }

@@ -53,7 +53,7 @@ package struct ElectionEpisode {
     /// How remarkable the episode is. The end of a whole cluster and its first election are the least so.
     package var weight: Int {
         if isShutdown { return -1 }
-        guard let election else { return workingLeader == nil || shortage != nil && shortage?.end == nil ? 3 : 2 }
+        guard let election else { return workingLeader == nil || shortage != nil ? 3 : 2 }
         // The first entries of a cluster name its members, and are committed without a leader.
         let isFirst =
             oldLeader == nil
@@ -117,9 +117,21 @@ package struct ElectionEpisode {
         let suspects = faults.filter { $0.kind == .cut || $0.events.map(history.member).contains(old) }
         let ends = history.faults.filter { $0.member == old && $0.target == .process }.map(\.begin)
         let causes = campaigns.compactMap(history.fault(behind:)) + ends.filter { history.handover(before: $0) == nil }
-        if let cause = suspects.last(where: { $0.events.contains(where: causes.contains) }) { return cause }
+        if let cause = suspects.last(where: { $0.events.contains(where: causes.contains) }) {
+            // The winner may have lost its own link long before the leader lost its majority.
+            return cause.kind == .cut ? isolation ?? cause : cause
+        }
         if let transfer = faults.last(where: { successor(in: $0) == winner }) { return transfer }
+        if let isolation { return isolation }
         return shortage == nil ? faults.last { $0.events.map(history.member).contains(old) } : faults.last
+    }
+
+    /// The disturbance after which the old leader reached no majority any more, if the others still did.
+    package var isolation: ElectionStep? {
+        guard shortage == nil, let old = predecessor?.member else { return nil }
+        let disturbances = steps.prefix { !$0.isElection }.filter(\.isDisturbance)
+        let first = disturbances.reversed().prefix { !reachesMajority(old, after: $0, ignoringDisks: true) }.last
+        return first.flatMap { step in step.faults.contains { $0.member == old && !$0.isOfLink } ? nil : step }
     }
 
     /// The last fault after the episode and its sequel, if no member has campaigned since the episode.
@@ -174,20 +186,24 @@ package struct ElectionEpisode {
         for arrival in arrivals.filter({ history.moment(of: $0) >= start && history.moment(of: $0) < end }).prefix(
             all ? .max : 20)
         {
-            guard let path = history.writePath(from: arrival), let proposed = path.proposed, path.index != .zero,
-                let state = steps.last(where: { history.moments[$0.events[0]] <= history.moments[proposed] })?.after
-            else { continue }
+            guard let path = history.writePath(from: arrival), let proposed = path.proposed, path.index != .zero else {
+                continue
+            }
             let leader = history.member(at: arrival)
             let isCommitted = history.isCommittedByItsLeader(path)
+            // A write can wait long for a leader, and then for a majority.
+            let event = isCommitted ? path.committed ?? proposed : proposed
+            guard let state = steps.last(where: { history.moments[$0.events[0]] <= history.moments[event] })?.after
+            else { continue }
             let hasFewCopies = 2 * path.knownCopies(leader: leader).count <= history.voters(of: state[leader]).count
             let isStuck = !isCommitted && history.isLongAgo(arrival) && hasFewCopies
             let kind: ElectionStep.Kind = isStuck ? .stuckWrite : .write
             let isExample = !found.contains { $0.kind == kind } && (isStuck || path.term == final.values.leader?.term)
-            guard isStuck || isCommitted, all || isExample else { continue }
-            let place = found.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: proposed) }
+            guard isStuck || isCommitted, all || isExample, history.moment(of: event) < end else { continue }
+            let place = found.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: event) }
             let step = ElectionStep(
-                kind: kind, events: [arrival, proposed], before: state, after: state,
-                faults: history.faults(lastingAt: proposed))
+                kind: kind, events: [event, arrival], before: state, after: state,
+                faults: history.faults(lastingAt: event))
             found.insert(step, at: place ?? found.count)
         }
         return found

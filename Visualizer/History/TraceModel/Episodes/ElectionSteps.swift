@@ -16,7 +16,7 @@ package struct ElectionStep {
         /// A member without a leader asks for pre-votes.
         case asking
         case campaign(Term), votes(Term), elected(Term), stepDown(Term)
-        /// A write with too few copies, and one that succeeds.
+        /// A write with too few copies, and one that succeeds. The events are its proposal or its commit, and its arrival.
         case stuckWrite, write
     }
 
@@ -104,14 +104,16 @@ struct ElectionSteps {
             return steps.contains { $0.kind == .elected(term) } ? nil : .votes(term)
         case .transfer: return .transfer
         case .members: return old?.configuration != new.configuration && isFirstToChange(new) ? .newMembers : nil
-        case .end where history.isRemoval(event): return nil
+        case .end where history.isRemoval(event) || history.isRemoved(new.member, at: history.moment(of: event)):
+            return nil
         // A member that was removed ends its own faults, so that it can stop.
         case .fault where isLeaving(new.member, at: event): return nil
         case .end, .links, .fault:
             guard let fault = history.faults.first(where: { $0.begin == event }) else {
                 return history.faults.contains { $0.end == event && !history.isStillCut(after: $0) } ? .repair : nil
             }
-            guard case .link = fault.target else { return .fault }
+            // What began during a pause is shown only at its end, so the step of that pause tells it.
+            guard case .link = fault.target else { return fault.since < history.moment(of: event) ? nil : .fault }
             return history.faults.filter { $0.begin == event }.allSatisfy(history.wasAlreadyCut) ? nil : .cut
         default: return nil
         }

@@ -14,14 +14,17 @@
 package import Identifiers
 import Trace
 
-/// What keeps a member from working with another one. The raw value is its label.
-package enum Obstacle: String, CaseIterable {
+/// What keeps a member from working with another one. The most severe comes first.
+package enum Obstacle: Hashable, Comparable {
     case down, frozen, removed
-    case cutOff = "cut off"
-    case hangingDisk = "disk hangs"
-    case slowDisk = "slow disk"
+    /// The network separates it from most of the others.
+    case cutOff
+    /// It still reaches most of the others.
+    case noLink(to: MemberID)
+    case hangingDisk, slowDisk
 
     package var isOfDisk: Bool { self == .hangingDisk || self == .slowDisk }
+    package var isOfLink: Bool { if case .noLink = self { true } else { self == .cutOff } }
 }
 
 /// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A picture of such traces must not
@@ -33,6 +36,9 @@ package enum Breach {
 
 extension Fault {
     package var isOfLink: Bool { target != .process && !target.isDisk }
+
+    /// Its member, and the other end of its link.
+    fileprivate var members: [MemberID] { if case .link(let peer) = target { [member, peer] } else { [member] } }
 
     package static func isCut(_ one: MemberID, from other: MemberID, by faults: [Fault]) -> Bool {
         faults.contains {
@@ -105,10 +111,11 @@ extension CausalHistory {
     }
 
     /// The faults that last at an event, including one that begins with it. `endingThen` adds those that end at that moment.
+    /// The faults of a member and of its links no longer matter once it is removed.
     package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
         let now = moment(of: event)
         return faults.filter { fault in
-            fault.since <= now
+            fault.since <= now && (!fault.members.contains { isRemoved($0, at: now) } || isRemoval(fault.begin))
                 && fault.end.map { now < moment(of: $0) || endingThen && now == moment(of: $0) } ?? true
         }
     }
@@ -133,7 +140,10 @@ extension CausalHistory {
         let own = faults.filter { $0.member == member }
         if own.contains(where: { isRemoval($0.begin) }) { return .removed }
         if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .frozen : .down }
-        if Fault.isCut(member, from: other, by: faults) { return .cutOff }
+        if Fault.isCut(member, from: other, by: faults) {
+            let lost = members.count { Fault.isCut(member, from: $0, by: faults) }
+            return 2 * lost >= members.count ? .cutOff : .noLink(to: other)
+        }
         if own.contains(where: { $0.target == .hangingDisk }) { return .hangingDisk }
         return own.contains(where: \.target.isDisk) ? .slowDisk : nil
     }

@@ -26,6 +26,14 @@ package struct LogStates: Sendable {
             default: false
             }
         }
+
+        package func isHidden(by filter: Filter) -> Bool {
+            switch self {
+            case .request(let request, _): !filter.allows(key: request.key)
+            case .changes(let changes, _): changes.contains { !filter.allows(key: $0.key) }
+            default: false
+            }
+        }
     }
 
     /// The logs after one of `events`.
@@ -83,6 +91,12 @@ package struct LogStates: Sendable {
     /// The arrival of the request that has become an entry. Events about the log do not have its content, because Raft does
     /// not interpret commands.
     package func arrival(of index: LogIndex, _ term: Term) -> Int? { arrivals[Entry(index: index, term: term)] }
+
+    /// Whether an entry is a transaction that was applied, and changed no key.
+    package func isIdleTransaction(at index: LogIndex, in log: Replica) -> Bool {
+        guard case .request(let request, _) = content(at: index, in: log) else { return false }
+        return request.method == .txn && applied[index] == log.term(at: index) && !history.isExcerpt
+    }
 
     /// Passes each moment, until `visit` returns false.
     func replay(_ visit: (Moment) -> Bool) {
@@ -153,8 +167,8 @@ package struct LogStates: Sendable {
         }
     }
 
-    /// The last write, or else the last entry.
-    package var lastSpread: Spread? {
+    /// The last write that the filter does not hide, or else the last write, or else the last entry.
+    package func lastSpread(_ filter: Filter) -> Spread? {
         guard let final = first(from: events.count - 1)?.state,
             let longest = final.values.max(by: { ($0.commit, $0.last, $0.member) < ($1.commit, $1.last, $1.member) }),
             !longest.entries.isEmpty
@@ -162,8 +176,10 @@ package struct LogStates: Sendable {
         // The traces of an excerpt end at different times, so some of them lack the newest entries.
         let commits = final.values.filter { $0.activity == .running && $0.commit > .zero }.map(\.commit)
         let limit = history.mayContinue ? commits.min() ?? longest.last : longest.last
-        let index =
-            longest.indexes.suffix(1000).last { $0 <= limit && content(at: $0, in: longest).isWrite } ?? longest.last
+        let writes = longest.indexes.suffix(1000).reversed().lazy.filter {
+            $0 <= limit && content(at: $0, in: longest).isWrite
+        }
+        let index = writes.first { !content(at: $0, in: longest).isHidden(by: filter) } ?? writes.first ?? longest.last
         let has = { (log: Replica) in log.term(at: index) == longest.term(at: index) }
         guard let appended = first(from: 0, where: { $0.values.contains(where: has) }),
             let leader = appended.state.values.first(where: has)

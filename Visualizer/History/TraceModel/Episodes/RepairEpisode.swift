@@ -27,6 +27,8 @@ package struct RepairEpisode {
     /// Whether the logs were compared at the end of the traces.
     package var isAtEnd: Bool { moment.place == logs.events.count - 1 }
     package var hasConflict: Bool { log.conflicts(at: first, with: leader) }
+    /// The highest commit index that any member knew. An excerpt can lack that of a leader that was frozen.
+    package var commit: LogIndex { hasConflict ? leader.commit : moment.state.values.map(\.commit).max() ?? .zero }
     /// Whether its own entry at `first` can never take effect.
     package var isDiscarded: Bool { hasConflict && history.isDiscarded(first, log.term(at: first) ?? .zero) }
 
@@ -36,6 +38,18 @@ package struct RepairEpisode {
             $0.last == log.last && $0.term(at: log.last) == log.term(at: log.last)
         }
         return alike.map(\.member).filter { obstacles[$0] == obstacle }.sorted()
+    }
+
+    /// Whether the fault of other members ended at most a second before this one.
+    package func isSimultaneous(with other: RepairEpisode) -> Bool {
+        let delay = history.moment(of: moment.event) &- history.moment(of: other.moment.event)
+        return !isAtEnd && (0..<1_000_000_000).contains(delay) && !other.members.contains(where: members.contains)
+    }
+
+    /// Whether a later difference is what remains of this one, while the member catches up.
+    fileprivate func includes(_ later: RepairEpisode) -> Bool {
+        guard hasConflict == later.hasConflict, members.contains(later.log.member) else { return false }
+        return later.first == first || later.first > first && later.first <= leader.last
     }
 
     /// What kept members from the leader that created an entry, at that time.
@@ -80,7 +94,7 @@ package struct RepairEpisode {
 
     /// `obstacles`, except the cut links of members that have missed nothing: it may be the leader that is cut off by now.
     package var relevantObstacles: [MemberID: Obstacle] {
-        obstacles.filter { $0.value != .cutOff || differences[$0.key] != nil }
+        obstacles.filter { !$0.value.isOfLink || differences[$0.key] != nil }
     }
 
     /// The members that had the first missing entry, and have been removed since.
@@ -117,7 +131,10 @@ package struct RepairEpisode {
 
     /// The one of `members` that led when its trouble began, and the first other member that was elected since then.
     package var succession: (old: MemberID, new: MemberID?, isHandover: Bool)? {
-        let own = faults.filter { history.obstacle(of: log.member, towards: leader.member, among: [$0]) == obstacle }
+        let own = faults.filter { fault in
+            let alone = history.obstacle(of: log.member, towards: leader.member, among: [fault])
+            return alone == obstacle || alone?.isOfLink == true && obstacle?.isOfLink == true
+        }
         guard obstacle != nil, let begin = own.first?.begin else { return nil }
         let handover = history.handover(before: begin)
         let start = history.moment(of: handover ?? begin)
@@ -180,7 +197,7 @@ package struct RepairEpisode {
             isBySnapshot: !places(of: EventKinds(SnapshotRestored.kind)).isEmpty,
             lastMessage: last.flatMap { logs.attempts(before: $0).last },
             hasWaited: last.map(history.ownFaults)?.contains(where: history.isPause) ?? false,
-            isDespiteCut: obstacle == .cutOff && Fault.isCut(member, from: leader.member, by: lasting))
+            isDespiteCut: obstacle?.isOfLink == true && Fault.isCut(member, from: leader.member, by: lasting))
     }
 }
 
@@ -234,17 +251,15 @@ extension LogStates {
     /// Oldest first.
     package var repairs: [RepairEpisode] {
         var repairs: [RepairEpisode] = []
+        var healing: Moment?
         replay { moment in
             // The members report the end of one fault one after the other, and the deletion follows.
-            guard let new = repair(at: moment) else { return true }
-            let known = repairs.lastIndex {
-                $0.first == new.first && $0.hasConflict == new.hasConflict && $0.members.contains(new.log.member)
-            }
-            if let known {
+            guard let new = repair(at: moment, healing: &healing) else { return true }
+            if let known = repairs.lastIndex(where: { $0.includes(new) }) {
                 // One fault has ended, but another one has kept the member from catching up.
                 let delay = history.moment(of: moment.event) &- history.moment(of: repairs[known].moment.event)
                 guard new.obstacle != nil, delay > CausalHistory.reportingTime else { return true }
-                repairs.remove(at: known)
+                if repairs[known].first == new.first { repairs.remove(at: known) }
             }
             repairs.append(new)
             return true
@@ -252,7 +267,9 @@ extension LogStates {
         return repairs
     }
 
-    private func repair(at moment: Moment) -> RepairEpisode? {
+    /// `healing` is the moment at which the first of several faults ended. Until a new entry is created, the ends that follow
+    /// at once are judged with the logs of that moment, in which no member has begun to catch up.
+    private func repair(at moment: Moment, healing: inout Moment?) -> RepairEpisode? {
         guard moment.place + 1 < events.count else {
             return repair(at: moment, after: history.faults.filter { $0.end == nil })
         }
@@ -261,7 +278,10 @@ extension LogStates {
         let end = isStart ? history.lanes[history.lane(of: moment.event)].events.lowerBound : moment.event
         let ended = history.faults.filter { $0.end == end }
         if !ended.isEmpty, moment.state[history.member(at: end)]?.activity != .down {
-            return repair(at: moment, after: ended)
+            if isStart || healing.map({ isPartOfHealing(moment, since: $0) }) != true {
+                healing = isStart ? nil : moment
+            }
+            return repair(at: healing ?? moment, after: ended)
         }
         let next = events[moment.place + 1]
         guard history.isAny(of: Self.changes, next), let log = moment.state[history.member(at: next)],
@@ -269,6 +289,11 @@ extension LogStates {
             let leader = moment.state.values.leader, leader.term == log.term
         else { return nil }
         return repair(of: log, by: leader, at: moment, among: history.faults(lastingAt: next))
+    }
+
+    private func isPartOfHealing(_ moment: Moment, since first: Moment) -> Bool {
+        history.moment(of: moment.event) &- history.moment(of: first.event) < CausalHistory.reportingTime
+            && moment.state.values.map(\.last).max() == first.state.values.map(\.last).max()
     }
 
     /// The most remarkable difference among the members that `faults` have kept from the leader.
@@ -285,7 +310,7 @@ extension LogStates {
         guard let newest else { return nil }
         // A frozen leader does not notice that it was replaced.
         let leader = moment.state.values.filter { $0.term >= newest.term(at: newest.last) ?? .zero }.leader ?? newest
-        // A frozen member reports the end of its other faults just after it has woken up.
+        // A frozen member may report the end of its other faults just after it has woken up.
         let pauses = history.faults.filter { history.isPause($0) && $0.end == moment.event - 1 }
         let all = history.faults(lastingAt: moment.event, endingThen: true) + faults + pauses
         let repairs = (history.voters(of: leader) + leader.configuration.learners)

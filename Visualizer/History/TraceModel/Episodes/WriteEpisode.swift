@@ -61,6 +61,43 @@ package struct WriteEpisode {
         history.payload(CommitAdvanced.self, at: led.committed).map { $0.term > led.term } ?? false
     }
 
+    /// Whether the client had its error before the leader appended the entry, or before the leader committed it.
+    package var hasFailedBeforeAppend: Bool { led.index != .zero && hasFailed(before: led.appended) }
+    package var hasFailedBeforeCommit: Bool { isCommitted && hasFailed(before: led.committed) }
+
+    private func hasFailed(before event: Int?) -> Bool {
+        guard let failure = client.failure, let event else { return false }
+        return failure < history.moment(of: event)
+    }
+
+    /// The holders that had the entry long before a commit that waited for the end of a fault, or came after the client's error.
+    package var earlyHolders: [MemberID] {
+        let late = endedObstacles(beforeAppend: false)
+        guard let commit = led.committed, hasFailedBeforeCommit || !late.isEmpty else { return [] }
+        let early = holders.filter { member in
+            let copy =
+                member == members.leader ? led.synced : led.followers.first { $0.member == member }?.replyReceived
+            guard let copy, late[member] == nil, history.isNoticeablyLater(commit, than: copy) else { return false }
+            return hasFailedBeforeAppend || !hasFailed(before: copy)
+        }
+        return early.count < holders.count ? early : []
+    }
+
+    /// The obstacles that ended while the write waited: before its append, or else between that and its commit.
+    package func endedObstacles(beforeAppend: Bool) -> [MemberID: Obstacle] {
+        // A member that the write did not need has not kept it waiting.
+        let relevant = members.obstacles.filter { (holders + [members.asked, members.leader]).contains($0.key) }
+        func remaining(at event: Int?) -> [MemberID: Obstacle] {
+            guard let event else { return relevant }
+            let lasting = history.obstacles(towards: members.leader, among: history.faults(lastingAt: event))
+            return relevant.filter { lasting[$0.key] != nil }
+        }
+        let atAppend = remaining(at: led.appended)
+        if beforeAppend { return relevant.filter { atAppend[$0.key] == nil } }
+        let atCommit = isCommitted ? remaining(at: led.committed) : atAppend
+        return atAppend.filter { atCommit[$0.key] == nil && holders.contains($0.key) }
+    }
+
     /// Whether one member applied the entry, and another entry took its place nevertheless.
     package var isLost: Bool { effect == .applied && led.index != .zero && history.isDiscarded(led.index, led.term) }
 
@@ -90,7 +127,17 @@ package struct WriteEpisode {
     package var lateHolders: [MemberID] {
         let stored = led.followers.filter { $0.synced != nil }.map(\.member).filter(
             (members.voters + members.learners).contains)
-        return stored.filter { isCommitted && !holders.contains($0) && members.obstacles[$0]?.isOfDisk != false }
+        let working = stored.filter { [nil, .slowDisk].contains(members.obstacles[$0]) && appends[$0] != nil }
+        return working.filter { isCommitted && !holders.contains($0) }
+    }
+
+    /// Those of `lateHolders` whose replies reached the leader before the client had its result, or else after that.
+    package func lateReplies(beforeResponse: Bool) -> [MemberID] {
+        let response = client.failure ?? path.replied.map(history.moment) ?? .max
+        return led.followers.filter {
+            $0.replyReceived.map { (history.moment(of: $0) < response) == beforeResponse } ?? false
+        }
+        .map(\.member).filter(lateHolders.contains)
     }
 
     /// How long a member needed to write and sync the entry.

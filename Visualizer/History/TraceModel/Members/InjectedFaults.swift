@@ -110,6 +110,34 @@ extension CausalHistory {
         return faults.sorted { ($0.since, $0.begin) < ($1.since, $1.begin) }
     }
 
+    /// A member that is down or cut off does not learn of its removal, so only the traces of the others show it.
+    func findRemovals() -> [MemberID: Int64] {
+        var removals: [MemberID: Int64] = [:]
+        var newest: (index: LogIndex, members: Set<MemberID>) = (.zero, [])
+        for lane in lanes {
+            var known: Set<MemberID> = []
+            for event in lane.events {
+                let change = payload(ConfigurationChanged.self, at: event)
+                guard let new = change?.configuration ?? payload(RaftStarted.self, at: event)?.configuration else {
+                    continue
+                }
+                let members = Set(new.voters + new.outgoing + new.learners)
+                for member in known.subtracting(members) {
+                    removals[member] = min(removals[member] ?? .max, moments[event])
+                }
+                known = members
+                if let change, change.index > newest.index { newest = (change.index, members) }
+            }
+        }
+        // The simulator can add a member again with the same ID.
+        return removals.filter { !newest.members.contains($0.key) }
+    }
+
+    /// Without a moment: at the end of the traces.
+    package func isRemoved(_ member: MemberID, at moment: Int64 = .max) -> Bool {
+        removals[member].map { $0 <= moment } ?? false
+    }
+
     private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
 
     /// What is broken after an event.

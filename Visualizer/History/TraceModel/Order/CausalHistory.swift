@@ -100,6 +100,8 @@ package struct CausalHistory: Sendable {
     var suspended: [Range<Int>] = []
     /// What experiments did to the members, oldest first (InjectedFaults.swift).
     package internal(set) var faults: [Fault] = []
+    /// For each member that was removed, the moment at which another one first applied that.
+    var removals: [MemberID: Int64] = [:]
     /// What the user of a prompt has asked for, oldest first (ClientRequest.swift).
     package var typedRequests: [TypedRequest] = []
     /// For each event about a watcher, the event that created the watcher.

@@ -247,6 +247,7 @@ package struct HistoryLoader: ~Copyable {
         history.mayContinue = mayContinue
         history.arrange()
         (history.faults, history.watchers) = (history.findFaults(), history.findWatchers())
+        history.removals = history.findRemovals()
         let newest = history.moments.max() ?? 0
         for (member, own) in Dictionary(grouping: lanes.indices, by: { lanes[$0].member }) {
             history.coverage[member] = Coverage(own, in: history, newest: newest, isComplete: isComplete)

@@ -119,6 +119,18 @@ struct LongTrace: Sendable {
         return nil
     }
 
+    /// The member's last change of a key, if it is in the last few files.
+    func lastWrite(on disk: some Disk) -> (revision: Revision, time: Int64)? {
+        for file in files.suffix(HistoryLoader.recentFiles).reversed() {
+            if let record = lastRecord(of: ["revision-written"], in: file.bytes, on: disk, where: { _ in true }),
+                case .revisionWritten(let written) = record.event
+            {
+                return (written.main, record.time?.wall ?? 0)
+            }
+        }
+        return nil
+    }
+
     /// The `request-received` that a typed request has caused at this member.
     func arrival(of typed: TypedRequest, except prefix: String?, on disk: some Disk) -> TraceRecord? {
         let span = bytes(from: typed.time.lowerBound, to: typed.latestArrival, on: disk)

@@ -144,11 +144,14 @@ extension HistoryLoader {
         }
     }
 
-    /// Every member applies every write, so one trace is enough to find one.
+    /// One trace is enough to find all writes, unless its member lags. Under a load, the traces end a moment apart.
     private static func shortestCurrent(_ traces: [LongTrace], on disk: some Disk) -> LongTrace? {
-        let ends = traces.map { $0.last(on: disk)?.time ?? 0 }
-        let current = zip(traces, ends).filter { $0.1 > (ends.max() ?? 0) - 5_000_000_000 }.map(\.0)
-        return current.min { $0.size < $1.size }
+        let ends = traces.map { $0.lastWrite(on: disk) ?? (revision: .zero, time: 0) }
+        guard let newest = ends.max(by: { $0.revision < $1.revision }) else { return nil }
+        let current = zip(traces, ends).filter {
+            $1.revision == newest.revision || ($1.time &- newest.time).magnitude < 100_000_000
+        }
+        return current.map(\.0).min { $0.size < $1.size }
     }
 
     private static func traces(in directory: String, on disk: some Disk) throws(DiskError) -> [LongTrace] {
