@@ -358,7 +358,10 @@ struct RepairSteps {
         case (_, .lease): return "lease"
         case (_, .expiry): return "lease expired"
         case (_, .compaction): return "compaction"
-        default: return content.isWrite ? PlainWords.beginning(of: command, limit: 19) : "not a write"
+        case _ where !content.isWrite: return "not a write"
+        default:
+            let withoutValue = command.split(separator: " ").prefix(2).joined(separator: " ")
+            return [command, withoutValue].first { $0.count < 20 } ?? "a write"
         }
     }
 
