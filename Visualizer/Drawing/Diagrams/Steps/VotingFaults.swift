@@ -118,7 +118,9 @@ extension VotingSteps {
         for member in write.holders + write.lateHolders { marks[member] = .outlined("has a copy", path.term) }
         if write.isCommitted {
             marks[leader] = .filled("committed", path.term)
-            return Part(sentence: "\(command) was committed (final) as soon as \(share) had a copy.", marks: marks)
+            // A student's program does not record when its own disk has an entry.
+            let reason = write.holders.count < write.members.majority ? "" : " as soon as \(share) had a copy"
+            return Part(sentence: "\(command) was committed (final)\(reason).", marks: marks)
         }
         marks[leader] = .fault("only \(write.holders.count) of \(write.members.voters.count) copies")
         var sentence = "\(names[leader]) could not commit \(command): only \(share) reported a copy."
