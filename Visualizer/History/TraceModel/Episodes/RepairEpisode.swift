@@ -2,7 +2,7 @@
 //
 // The logs are compared when a fault ends, before a member deletes entries or receives its first ones, and at the end of
 // the traces. A member that lacks only entries which are discarded later has missed nothing. The episode is then about the
-// member that had them.
+// member that had them. If several faults end together, the logs are compared when the first one ends.
 //
 // READ NEXT  KeyLives.swift
 

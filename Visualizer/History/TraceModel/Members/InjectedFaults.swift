@@ -7,6 +7,7 @@
 //     n2   -- last heartbeat ...... election timeout        n1 was paused for the whole silence
 //
 // A fault of a link or a disk ends with the process of its member at the latest. A crash ends with the next start.
+// This file also finds when members were removed, because their faults no longer matter then.
 //
 // READ NEXT  CutLinks.swift
 
