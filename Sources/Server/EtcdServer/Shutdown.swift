@@ -59,8 +59,7 @@ package final class Shutdown {
         }
         guard self.signal == nil else { ThisProcess.terminate(bySignal: signal.rawValue) }
         self.signal = signal
-        // A member that is paused or whose disk hangs could not shut down.
-        server.faultPage?.endAll()
+        server.faultPage?.prepareForShutdown()
         log.info("closing etcd server") {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)

@@ -213,11 +213,15 @@ final class FaultPage: HTTPService {
     }
 
     /// Returns the faults that have ended.
-    @discardableResult
-    func endAll() -> [Int: Fault] {
+    private func endAll() -> [Int: Fault] {
         let active = faults.active
         _ = end(active.keys.sorted())
         return active
+    }
+
+    /// A member that is paused or whose disk hangs could not shut down. Network faults stay, as a real partition would.
+    func prepareForShutdown() {
+        _ = end(faults.active.filter { ![.cut, .drop, .delay].contains($0.value.kind) }.keys.sorted())
     }
 
     /// What a fault does, in words.
