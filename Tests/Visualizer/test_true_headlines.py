@@ -111,6 +111,8 @@ def test_transactions_leases_long_values_and_new_members_are_named():
         for branch in ("put alice 2", "get alice"):
             assert "FAILURE" in prompt.transaction(f'value("alice") = "{branch[0]}"\n\n{branch}\n\n\n')
             expect(prompt, "write", rf'The transaction on `alice` returned FAILURE.* value\(alice\) = "{branch[0]}": no')
+        assert "SUCCESS" in prompt.transaction("\nput bob 1\n\n\n")
+        expect(prompt, "replication", r"`txn \(put bob 1\)` was copied")
         expire(prompt, "session")
         expect(prompt, "mvcc", "`session` was `up`.*deleted when its lease expired")
         prompt.until("del alice", "deleted")
@@ -203,6 +205,26 @@ def test_a_restart_of_one_end_does_not_repair_a_link_to_a_frozen_member():
         time.sleep(1)
         prompt.type(f"restart {isolated}")
         assert "repaired" not in prompt.until("draw election", ".*More:")[0]
+
+
+def test_a_member_that_stops_does_not_repair_its_links():
+    with Prompt("stop") as prompt:
+        leader, (follower, _) = roles(prompt)
+        prompt.type(f"kill {follower}")
+        prompt.until(f"isolate {leader}", "heal")
+        prompt.type(f"stop {leader}")
+        assert "repaired" not in prompt.until("draw election", f".*{leader} stopped.*More:")[0]
+
+
+@pytest.mark.parametrize(("command", "sentence"), [("stop {last}", "{last} stepped down"), ("start {leader}", "Only after the repair")])
+def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sentence):
+    with Prompt("alone") as prompt:
+        leader, (follower, last) = roles(prompt)
+        prompt.type(f"kill {follower}")
+        prompt.type(f"stop {leader}")
+        prompt.until("status", rf"{last} +follower.*no leader")
+        prompt.type(command.format(leader=leader, last=last))
+        expect(prompt, "election", ".*" + sentence.format(last=last))
 
 
 @pytest.mark.night

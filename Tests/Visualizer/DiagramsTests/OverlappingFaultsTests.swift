@@ -145,8 +145,11 @@ struct OverlappingFaultsTests {
 
     @Test("an election is blamed on the cut that isolated the leader, and not on one that it had survived")
     func secondCut() throws {
-        let run = try records("cut n1 -> n2; cut n2 -> n1; tick 40; partition n1 | n2 n3; tick 9; campaign n2; tick 40")
-        #expect(try words(.election, run).hasPrefix("The network cut the leader n1 off from n2 and n3."))
+        // The winner must be n2, which has waited since the first cut.
+        let run = try records(
+            "cut n1 -> n2; cut n2 -> n1; tick 25; cut n1 -> n3; cut n3 -> n1; lose 9 prevote n3 -> n2; tick 40")
+        let picture = try words(.election, run)
+        #expect(picture.hasPrefix("The network cut the leader n1 off from n2 and n3. n2 was elected"))
     }
 
     @Test("a disk that begins to hang during a pause is not dated at the end of that pause")
@@ -182,6 +185,58 @@ struct OverlappingFaultsTests {
             members: 5)
         #expect(
             try words(.replication, run).contains(/n5 was down and missed 1 write.*n4 was down and missed 2 writes/))
+    }
+
+    @Test(
+        "a member that has caught up before the first table is said to have done so",
+        arguments: [PictureLevel.plain, .lecture])
+    func earlierRepair(level: PictureLevel) throws {
+        let run = try records(
+            "partition n4 n5 | n1 n2 n3; run 5; put n1 x=1; tick 1; crash n5; heal; tick 4; restart n5; tick 5",
+            members: 5)
+        #expect(try words(.replication, run, level).contains("ended just before step 1: n4 was cut off"))
+    }
+
+    @Test("a request for a vote that is lost without a fault gets a sentence, and one that a fault explains gets none")
+    func lostRequest() throws {
+        let lost = try words(.election, records("tick 3; lose 1 vote n2 -> n3; transfer n1 -> n2; tick 3"))
+        #expect(lost.contains("Not every request arrived, and the traces do not show why."))
+        #expect(try !words(.election, records("crash n1; tick 40")).contains("Not every request"))
+    }
+
+    @Test("two columns separate the headings of a table, at every width")
+    func headings() throws {
+        let run = try records("crash n3; put n1 color=1; put n1 shape=2; put n1 sound=3; tick 1; restart n3; tick 5")
+        var request = PictureRequest(Played.history(run))
+        request.level = .lecture
+        for width in 76...90 {
+            let text = try PictureKind.replication.draw(request, width: width).text.plain
+            #expect(text.contains("put shape") && !text.contains(/\S put shape/), "\(width) columns")
+        }
+    }
+
+    @Test("a request that its sender has dropped is lost, although the traces end too early to show that")
+    func droppedAtTheEnd() throws {
+        let run = try records("partition n3 | n1 n2; run 5; campaign n3; run 1")
+        #expect(try words(.election, run).contains("×: it did not arrive") && !words(.election, run).contains("?:"))
+    }
+
+    @Test("an election that waited for a majority is blamed on the fault that took it, and not on a later one")
+    func laterFault() throws {
+        let run = try records("crash n2; tick 30; pause n1; tick 5; resume n1; restart n2; tick 40", members: 2)
+        #expect(try words(.election, run).hasPrefix("n2 crashed. Only after the repair was"))
+    }
+
+    @Test("a slow disk is late with an entry, and has not failed to store it")
+    func slowDisk() throws {
+        let run = try records("disk n3 slow 500; put n1 x=1; tick 1; disk n3 normal; tick 9")
+        #expect(try words(.replication, run).hasPrefix("The disk of n3 was slow, so n3 had not yet stored 1 write."))
+    }
+
+    @Test("an entry that was only in the memory of a crashed member is explained")
+    func maybeLost() throws {
+        let run = try records("crash n3; disk n2 hangs; put n1 x=1; tick 1; crash n2; tick 1")
+        #expect(try words(.replication, run).contains(/maybe lost.*Maybe lost:/))
     }
 
     @Test("a member that has lost one link is not called cut off")

@@ -169,7 +169,7 @@ struct PlainWords {
             case .link: nil
             case .slowDisk: "the disk of \(name) became slow"
             case .hangingDisk: "the disk of \(name) began to hang"
-            case .process where history.isRemoval(fault.begin): "\(name) was removed"
+            case .process where history.isStopAfterRemoval(fault.begin): "\(name) was removed"
             case .process where history.isPause(fault): "\(name) froze"
             case .process where fault.member != leader && history.handover(before: fault.begin) != nil:
                 "the old leader \(name) stopped after a handover"

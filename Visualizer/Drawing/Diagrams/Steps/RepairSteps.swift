@@ -36,13 +36,7 @@ struct RepairSteps {
             } title: {
                 drawing.trouble($0)
             }
-            drawing.tell(repair)
-            if request.prefersLatest, let other = repairs.last(where: repair.isSimultaneous) {
-                let isOver = repair.differences[other.log.member] == nil
-                drawing.picture.summary.append(
-                    "Another case at that time: \(drawing.trouble(other))"
-                        + (isOver ? " The table is from after that repair." : ""))
-            }
+            drawing.tell(repair, besides: request.prefersLatest ? repairs.last(where: repair.isSimultaneous) : nil)
             drawing.picture.others = others
         }
         if request.level == .details { try drawing.tellEveryChange(Excerpt(request)) }
@@ -89,18 +83,20 @@ struct RepairSteps {
         }
         guard let clause else { return "\(who) lacked \(missed)." }
         let isOfDisk = (earlier ?? repair.obstacle)?.isOfDisk == true
+        let failure = (earlier ?? repair.obstacle) == .slowDisk ? "had not yet stored" : "could not store"
         guard let succession, let new = succession.new.map({ words.names[$0] }) else {
             return PlainWords.sentence(
-                isOfDisk ? "\(clause), so \(who) could not store \(missed)" : "\(clause) and missed \(missed)")
+                isOfDisk ? "\(clause), so \(who) \(failure) \(missed)" : "\(clause) and missed \(missed)")
         }
         let handover = "the leader \(words.names[succession.old]) handed over to \(new) and stopped"
         let isReplaced = repair.leader.role == .leader && repair.leader.member != succession.new
         let winners = isReplaced ? "\(new), later \(words.names[repair.leader.member])" : new
         let change = succession.isHandover ? handover : "\(clause), and the others elected \(winners)"
-        return PlainWords.sentence(change) + " \(who) \(isOfDisk ? "could not store" : "missed") \(missed)."
+        return PlainWords.sentence(change) + " \(who) \(isOfDisk ? failure : "missed") \(missed)."
     }
 
-    private mutating func tell(_ repair: RepairEpisode) {
+    /// `other` is the repair of another member at about the same time, which gets only a sentence.
+    private mutating func tell(_ repair: RepairEpisode, besides other: RepairEpisode?) {
         let members = repair.members
         let ends = members.compactMap(repair.catchingUp)
         picture.answer = trouble(repair) + " " + outcome(of: repair, ends)
@@ -118,13 +114,15 @@ struct RepairSteps {
         let earliest = ends.min {
             history.moment(of: ($0.before ?? $0.end).event) < history.moment(of: ($1.before ?? $1.end).event)
         }
-        if !isPlain, let end = earliest, let state = end.before?.state, let log = state[end.member],
-            let leader = end.attempts.last.flatMap({ state[$0.from] })
+        if !isPlain, let end = earliest, let before = end.before, let log = before.state[end.member],
+            let leader = end.attempts.last.flatMap({ before.state[$0.from] })
         {
+            if let other { mention(other, inTableOf: before) }
             showEntries(around: repair.first, of: log, leader)
-            picture.step(situation(repair, end, leader), rows(state, leader: leader, labels: [:]))
+            picture.step(situation(repair, end, leader), rows(before.state, leader: leader, labels: [:]))
             return tellAttempts(end, log, leader)
         }
+        if let other { mention(other, inTableOf: repair.moment) }
         showEntries(around: repair.first, of: repair.log, repair.leader)
         var labels = repair.relevantObstacles.mapValues(words.names.label)
         let visible = repair.differences.filter { indexes.contains($0.value) || $0.value < repair.first }
@@ -136,6 +134,11 @@ struct RepairSteps {
             rows(repair.moment.state, leader: repair.leader, labels: labels, former: repair.formerHolders))
         guard let end = ends.first else { return }
         tellRepair(repair, end, of: ends.filter { $0.isBySnapshot == end.isBySnapshot }.map(\.member))
+    }
+
+    private mutating func mention(_ other: RepairEpisode, inTableOf moment: LogStates.Moment) {
+        let start = other.isOver(at: moment) ? "Another repair ended just before step 1" : "Another case at that time"
+        picture.summary.append("\(start): \(trouble(other))")
     }
 
     /// Just before the first append. `leader` is its sender.
@@ -298,7 +301,8 @@ struct RepairSteps {
     private func command(_ content: LogStates.Content) -> String {
         switch content {
         case .request(let request, let arrival): words.command(request, arrival: arrival)
-        case .changes(let changes, _) where changes.count == 1: PlainWords.command(changes[0])
+        case .changes(let changes, false) where changes.count == 1: PlainWords.command(changes[0])
+        case .changes(let changes, true) where changes.count == 1: "txn (\(PlainWords.command(changes[0])))"
         case .changes(let changes, false) where changes.isEmpty: "write (0 changes)"
         case .changes(let changes, let isTransaction):
             "\(isTransaction ? "txn" : "delete") (\(Lettering.counted(changes.count, "change")))"
@@ -351,6 +355,7 @@ struct RepairSteps {
     private func heading(_ content: LogStates.Content) -> String {
         let command = command(content)
         switch (words.level, content) {
+        case (.plain, .election(let leader)): return "\(words.names[leader]) elected\n(not a write)"
         case (.plain, _), (_, .notRecorded): return command
         case (.details, _): return !content.isWrite ? "" : command.count < 20 ? command : "a write"
         case (_, .election(let leader)): return "\(words.names[leader]) elected"
@@ -358,6 +363,7 @@ struct RepairSteps {
         case (_, .lease): return "lease"
         case (_, .expiry): return "lease expired"
         case (_, .compaction): return "compaction"
+        case (_, .changes(_, isTransaction: true)): return command.count < 20 ? command : "txn"
         case _ where !content.isWrite: return "not a write"
         default:
             let withoutValue = command.split(separator: " ").prefix(2).joined(separator: " ")
@@ -367,7 +373,9 @@ struct RepairSteps {
 
     /// The columns of the third level are narrow.
     private func cell(_ term: Term) -> String { picture.isLong ? "t\(term)" : "term \(term)" }
-    private var snapshot: StepPicture.Tile { .neutral(picture.isLong ? "snap" : "in snapshot") }
+    private var snapshot: StepPicture.Tile {
+        .neutral(picture.isLong ? "snap" : words.say("in snapshot", or: "snapshot"))
+    }
     private var unknown: StepPicture.Tile { .quiet(picture.isLong ? "?" : "not recorded") }
 
     /// Members whose logs look alike share a row.

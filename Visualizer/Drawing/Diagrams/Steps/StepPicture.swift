@@ -157,6 +157,7 @@ struct StepPicture {
             (fates.contains(.notRecorded), "?: not known to have arrived by then."),
             (steps.contains { $0.sentence.contains("§" as Character) }, "§: a section of the Raft paper."),
             (used.contains("frozen"), "Frozen: the member does nothing, but has not crashed."),
+            (texts.contains("maybe lost"), "Maybe lost: not known to be on disk when the member went down."),
             (used.contains("hangs"), "Disk hangs: the member runs, but can store nothing."),
             // A prompt reads only the recent part of long traces, on purpose.
             (history.mayContinue && table.isEmpty, "Only a part of the long traces was read."),

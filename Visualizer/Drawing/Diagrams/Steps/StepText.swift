@@ -46,11 +46,14 @@ private struct TextFigure {
     private let count: Int
     /// In a table, words begin at the left edge of their column, where the bars begin.
     private let isTable: Bool
+    /// The spaces between two columns. Without a lane between them, one space would look like that between two words.
+    private let gap: Int
 
     init(_ picture: StepPicture, width: Int) {
         let labels = picture.rows.flatMap { $0.label.split(separator: "\n") }
         let label = min(width / 4, labels.map { TextPage.columns($0) }.max() ?? 0)
         isTable = !picture.table.isEmpty
+        gap = picture.hasLanes || picture.isNarrow || isTable ? 1 : 2
         margin = 3 + (label > 0 ? label + 1 : 0)
         count = picture.columnCount
         pitch = max(3, min(picture.isNarrow ? 9 : 25, (width - margin) / count))
@@ -78,7 +81,7 @@ private struct TextFigure {
         let labels = StepPicture.lines(row.label) { TextPage.columns($0) <= margin - 4 }
         let texts = row.tiles.mapValues { tile in
             let joined = tile.text.split(separator: "\n").joined(separator: ", ")
-            let fit = { (line: String) in TextPage.columns(line) < pitch * (tile.span ?? 1) }
+            let fit = { (line: String) in TextPage.columns(line) + gap <= pitch * (tile.span ?? 1) }
             return hasLanes && TextPage.columns(joined) < pitch - 2 ? [joined] : StepPicture.lines(tile.text, fit: fit)
         }
         var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))

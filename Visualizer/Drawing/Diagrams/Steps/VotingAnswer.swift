@@ -39,7 +39,9 @@ extension VotingSteps {
 
     private var disturbance: String? {
         if let causesOfShortage { return causesOfShortage }
-        guard let culprit = episode.culprit else { return stepDown }
+        // A later fault adds nothing to one that has already taken the majority.
+        let first = election != nil && episode.waitsForRepair ? episode.shortage?.begin : nil
+        guard let culprit = first ?? episode.culprit else { return stepDown }
         if election == nil || culprit.events == episode.isolation?.events,
             culprit.kind == .fault || culprit.kind == .cut
         {

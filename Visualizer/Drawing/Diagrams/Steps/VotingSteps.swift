@@ -89,7 +89,8 @@ struct VotingSteps {
         if request.prefersLatest, let fault = episode.harmlessFault {
             let isOver = history.faults.allSatisfy { !fault.events.contains($0.begin) || $0.end != nil }
             let end = isOver ? "That is over, and caused no election." : "That has caused no election."
-            picture.summary.append("After this picture: \(sentence(ofDisturbance: fault)) \(end)")
+            let stepDown = episode.laterStepDown.map { telling($0).sentence + " " } ?? ""
+            picture.summary.append("After this picture: \(stepDown)\(sentence(ofDisturbance: fault)) \(end)")
         }
         if episode.failedTerms > 1 {
             picture.summary.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
@@ -124,7 +125,7 @@ struct VotingSteps {
                 episode.steps.contains { $0.kind == .transfer && !episode.hasFailed($0) }
                 && election.map { $0.before.values.leader?.term != term } == true
             return isHandedOver ? nil : 5
-        case .repair where episode.shortage != nil: return 7
+        case .repair where episode.shortage != nil || episode.waitsForRepair: return 7
         case .repair: return words.level == .plain || election == nil ? 4 : 1
         case .votes(let term): return election?.kind == .elected(term) ? nil : 3
         case .asking:

@@ -148,6 +148,10 @@ extension VotingSteps {
         if !stuck.isEmpty {
             sentence += " The requests of \(words.list(stuck)) could not leave while the disk hung."
         }
+        // This happens while a cluster starts, when its members have not opened all their connections yet.
+        if rounds.contains(where: { $0.fates.values.contains(.lost) }), !episode.hasFaults(around: step) {
+            sentence += " Not every request arrived, and the traces do not show why."
+        }
         // The voters compare the ends of the logs.
         let isDecisive = words.level != .plain && election?.kind == .elected(term)
         let ends = (isDecisive ? episode.logEnds(at: step) : [:]).mapValues {

@@ -11,7 +11,6 @@ struct WriteSteps {
     private let write: WriteEpisode
     private let columns: Columns
     private var picture = StepPicture()
-    private var hasDrawnError = false
     private var led: WritePath { write.led }
     private var leader: MemberID { write.members.leader }
     private var look: ArrowLook { Palette.message(ofTerm: led.term) }
@@ -66,12 +65,12 @@ struct WriteSteps {
         // A leader that is killed right after its reply may not have recorded the commit.
         let isCutShort = write.client.reply == .success && !write.client.isReplyRecorded && !write.isCommitted
         if led.index != .zero {
-            wait(isFailing: write.hasFailedBeforeAppend, for: write.endedObstacles(beforeAppend: true))
+            wait(.forAppend)
             send()
         }
         if led.index != .zero, !isCutShort {
             storeEarly()
-            wait(isFailing: write.hasFailedBeforeCommit, for: write.endedObstacles(beforeAppend: false))
+            wait(.forCommit)
             store()
             count()
         }
@@ -108,12 +107,10 @@ struct WriteSteps {
     }
 
     /// While a write waits, its client may give up, and faults may end. Both share a step, so that the picture fits a slide.
-    private mutating func wait(isFailing: Bool, for ended: [MemberID: Obstacle]) {
-        let drawsError = isFailing && !hasDrawnError
-        if drawsError {
-            picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded)
-            hasDrawnError = true
-        }
+    private mutating func wait(_ wait: WriteEpisode.Wait) {
+        let drawsError = write.failedWait == wait
+        if drawsError { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
+        let ended = write.obstacles(endingDuring: wait)
         if ended.isEmpty { return }
         let clauses = Set(ended.values).sorted().map { obstacle in
             words.clause(ending: obstacle, of: ended.filter { $0.value == obstacle }.map(\.key))
@@ -238,7 +235,7 @@ struct WriteSteps {
         // If the commit came first, the effect is drawn before the error.
         let isEffectFirst = write.isCommitted && write.effect == .applied
         if write.client.reply != .success, isEffectFirst { conclude() }
-        if !hasDrawnError { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
+        if write.failedWait == nil { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
         if write.client.reply != .success, !isEffectFirst { conclude() }
     }
 

@@ -140,6 +140,20 @@ package struct ElectionEpisode {
         return later.dropFirst(sequel.count).last { $0.kind == .fault || $0.kind == .cut }
     }
 
+    /// The step in which the leader gave up after this episode and its sequel, before `harmlessFault`.
+    package var laterStepDown: ElectionStep? {
+        later.dropFirst(sequel.count).prefix { $0.events != harmlessFault?.events }.first(where: \.isStepDown)
+    }
+
+    /// Whether a fault lasted during a step, or so close to it that it can explain a lost message.
+    package func hasFaults(around step: ElectionStep) -> Bool {
+        let start = history.moment(of: step.events[0])
+        return history.faults.contains { fault in
+            fault.since &- start < CausalHistory.reportingTime
+                && fault.end.map { start &- history.moment(of: $0) < CausalHistory.reportingTime } ?? true
+        }
+    }
+
     /// A time in which no majority could work together.
     package struct Shortage {
         /// The faults with which it began. If it has not ended, all that last.
@@ -150,9 +164,6 @@ package struct ElectionEpisode {
 
     /// Nil unless a majority was missing after the last disturbance before the election.
     package var shortage: Shortage? {
-        func isShort(after step: ElectionStep) -> Bool {
-            !voters(after: step).contains { reachesMajority($0, after: step) }
-        }
         let changes = steps.prefix { !$0.isElection }.filter { $0.isDisturbance || $0.kind == .repair }
         guard let last = changes.lastIndex(where: \.isDisturbance),
             let first = changes[...last].reversed().prefix(while: isShort).last
@@ -162,9 +173,14 @@ package struct ElectionEpisode {
             faults: (end == nil ? changes[changes.count - 1] : first).faults, begin: first, end: end?.events[0])
     }
 
-    /// Whether a majority was missing, and a fault ended before the election.
+    private func isShort(after step: ElectionStep) -> Bool {
+        !voters(after: step).contains { reachesMajority($0, after: step) }
+    }
+
+    /// Whether a majority was missing, perhaps since an earlier episode, and a fault ended before the election.
     package var waitsForRepair: Bool {
-        shortage != nil && steps.prefix { !$0.isElection }.contains { $0.kind == .repair }
+        (shortage != nil || steps[0].isStepDown && isShort(after: steps[0]))
+            && steps.prefix { !$0.isElection }.contains { $0.kind == .repair }
     }
 
     package func reachesMajority(_ member: MemberID, after step: ElectionStep, ignoringDisks: Bool = false) -> Bool {

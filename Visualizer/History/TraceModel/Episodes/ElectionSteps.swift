@@ -104,7 +104,8 @@ struct ElectionSteps {
             return steps.contains { $0.kind == .elected(term) } ? nil : .votes(term)
         case .transfer: return .transfer
         case .members: return old?.configuration != new.configuration && isFirstToChange(new) ? .newMembers : nil
-        case .end where history.isRemoval(event) || history.isRemoved(new.member, at: history.moment(of: event)):
+        case .end
+        where history.isStopAfterRemoval(event) || history.isRemoved(new.member, at: history.moment(of: event)):
             return nil
         // A member that was removed ends its own faults, so that it can stop.
         case .fault where isLeaving(new.member, at: event): return nil
@@ -134,7 +135,7 @@ struct ElectionSteps {
     private func isLeaving(_ member: MemberID, at event: Int) -> Bool {
         let known = replicas.values.max { $0.newestChange < $1.newestChange }
         return !history.voters(of: known).contains(member)
-            && history.isRemoval(history.lanes[history.lane(of: event)].events.upperBound - 1)
+            && history.isStopAfterRemoval(history.lanes[history.lane(of: event)].events.upperBound - 1)
     }
 
     /// Oldest first.

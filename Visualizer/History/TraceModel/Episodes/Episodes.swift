@@ -115,7 +115,8 @@ extension CausalHistory {
     package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
         let now = moment(of: event)
         return faults.filter { fault in
-            fault.since <= now && (!fault.members.contains { isRemoved($0, at: now) } || isRemoval(fault.begin))
+            fault.since <= now
+                && (!fault.members.contains { isRemoved($0, at: now) } || isStopAfterRemoval(fault.begin))
                 && fault.end.map { now < moment(of: $0) || endingThen && now == moment(of: $0) } ?? true
         }
     }
@@ -138,7 +139,7 @@ extension CausalHistory {
 
     package func obstacle(of member: MemberID, towards other: MemberID, among faults: [Fault]) -> Obstacle? {
         let own = faults.filter { $0.member == member }
-        if own.contains(where: { isRemoval($0.begin) }) { return .removed }
+        if own.contains(where: { isStopAfterRemoval($0.begin) }) { return .removed }
         if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .frozen : .down }
         if Fault.isCut(member, from: other, by: faults) {
             let lost = members.count { Fault.isCut(member, from: $0, by: faults) }
@@ -159,7 +160,8 @@ extension CausalHistory {
 
     package func isOrderlyStop(_ event: Int) -> Bool { payload(MemberStopped.self, at: event) != nil }
 
-    package func isRemoval(_ event: Int) -> Bool { payload(MemberStopped.self, at: event)?.isRemoval == true }
+    /// A member stops itself when it learns of its removal. One that is down never does, so use `isRemoved` to ask about a member.
+    package func isStopAfterRemoval(_ event: Int) -> Bool { payload(MemberStopped.self, at: event)?.isRemoval == true }
 
     /// A leader hands over before an orderly stop. This is the event with which it began to, if `stop` is such a stop.
     package func handover(before stop: Int) -> Int? {
@@ -174,7 +176,8 @@ extension CausalHistory {
         guard let message = message(sentAt: sending) else { return .notRecorded }
         let receiver = message.content.to
         let isDown = obstacle(of: receiver, towards: receiver, among: faults(lastingAt: sending)) == .down
-        if isDown, message.fate == .notRecorded { return .lost }
+        let isDropped = message.departure.map(ownFaults)?.contains { $0.target == .link(to: receiver) } ?? false
+        if isDown || isDropped, message.fate == .notRecorded { return .lost }
         return waitedForPause(message) || isStuck(message) ? .notRecorded : message.fate
     }
 

@@ -46,6 +46,11 @@ package struct RepairEpisode {
         return !isAtEnd && (0..<1_000_000_000).contains(delay) && !other.members.contains(where: members.contains)
     }
 
+    /// Whether the member had caught up by a later moment.
+    package func isOver(at later: LogStates.Moment) -> Bool {
+        catchingUp(of: log.member).map { $0.end.place <= later.place } ?? false
+    }
+
     /// Whether a later difference is what remains of this one, while the member catches up.
     fileprivate func includes(_ later: RepairEpisode) -> Bool {
         guard hasConflict == later.hasConflict, members.contains(later.log.member) else { return false }

@@ -19,6 +19,9 @@ package struct WriteEpisode {
         case undecided
     }
 
+    /// A write waits twice: until a leader appends it, and then until a majority has it.
+    package enum Wait { case forAppend, forCommit }
+
     /// The write at the member that received it, and at the leader. They differ if it was forwarded.
     package let path: WritePath
     package let led: WritePath
@@ -61,9 +64,12 @@ package struct WriteEpisode {
         history.payload(CommitAdvanced.self, at: led.committed).map { $0.term > led.term } ?? false
     }
 
-    /// Whether the client had its error before the leader appended the entry, or before the leader committed it.
-    package var hasFailedBeforeAppend: Bool { led.index != .zero && hasFailed(before: led.appended) }
-    package var hasFailedBeforeCommit: Bool { isCommitted && hasFailed(before: led.committed) }
+    /// The wait during which the client got its error, if the write still got past that wait.
+    package var failedWait: Wait? {
+        if led.index == .zero { return nil }
+        if hasFailed(before: led.appended) { return .forAppend }
+        return isCommitted && hasFailed(before: led.committed) ? .forCommit : nil
+    }
 
     private func hasFailed(before event: Int?) -> Bool {
         guard let failure = client.failure, let event else { return false }
@@ -72,19 +78,18 @@ package struct WriteEpisode {
 
     /// The holders that had the entry long before a commit that waited for the end of a fault, or came after the client's error.
     package var earlyHolders: [MemberID] {
-        let late = endedObstacles(beforeAppend: false)
-        guard let commit = led.committed, hasFailedBeforeCommit || !late.isEmpty else { return [] }
+        let late = obstacles(endingDuring: .forCommit)
+        guard let commit = led.committed, isCommitted && failedWait != nil || !late.isEmpty else { return [] }
         let early = holders.filter { member in
             let copy =
                 member == members.leader ? led.synced : led.followers.first { $0.member == member }?.replyReceived
             guard let copy, late[member] == nil, history.isNoticeablyLater(commit, than: copy) else { return false }
-            return hasFailedBeforeAppend || !hasFailed(before: copy)
+            return failedWait == .forAppend || !hasFailed(before: copy)
         }
         return early.count < holders.count ? early : []
     }
 
-    /// The obstacles that ended while the write waited: before its append, or else between that and its commit.
-    package func endedObstacles(beforeAppend: Bool) -> [MemberID: Obstacle] {
+    package func obstacles(endingDuring wait: Wait) -> [MemberID: Obstacle] {
         // A member that the write did not need has not kept it waiting.
         let relevant = members.obstacles.filter { (holders + [members.asked, members.leader]).contains($0.key) }
         func remaining(at event: Int?) -> [MemberID: Obstacle] {
@@ -93,7 +98,7 @@ package struct WriteEpisode {
             return relevant.filter { lasting[$0.key] != nil }
         }
         let atAppend = remaining(at: led.appended)
-        if beforeAppend { return relevant.filter { atAppend[$0.key] == nil } }
+        if wait == .forAppend { return relevant.filter { atAppend[$0.key] == nil } }
         let atCommit = isCommitted ? remaining(at: led.committed) : atAppend
         return atAppend.filter { atCommit[$0.key] == nil && holders.contains($0.key) }
     }
