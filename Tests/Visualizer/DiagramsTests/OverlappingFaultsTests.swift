@@ -239,6 +239,30 @@ struct OverlappingFaultsTests {
         #expect(try words(.replication, run).contains(/maybe lost.*Maybe lost:/))
     }
 
+    @Test("a removal does not end a partition, and makes no member a leader")
+    func removalInPartition() throws {
+        let run = try records(
+            "partition n1 n2 | n3 n4 n5; run 5; put n1 x=1; tick 40; change n3 -n5; tick 40", members: 5)
+        #expect(try words(.replication, run).contains(/kept `put x`, which the newer log of n[34] lacks/))
+        let election = try words(.election, run)
+        #expect(
+            election.contains("cut n1 and n2 off from the other 3") && election.contains(/║.* removed .*║.* removed/))
+    }
+
+    @Test("a table without a leader says what has become of the last one")
+    func lastLeader() throws {
+        let run = try records("partition n3 | n1 n2; run 5; put n1 x=1; tick 3; partition n1 | n2 | n3; tick 30")
+        #expect(try words(.replication, run).contains("the last leader, n1, reached no majority, and had stepped down"))
+    }
+
+    @Test("a member that was only waiting for the newest entry has not caught up with anything")
+    func entryOnItsWay() throws {
+        let puts = (1...6).map { "put n1 x=\($0); run 20; " }.joined()
+        let run = try records(
+            "partition n3 | n1 n2; run 5; \(puts)lose 1 app n1 -> n2; put n1 y=1; run 5; heal; tick 5")
+        #expect(try words(.replication, run).hasPrefix("n3 was cut off") && !words(.replication, run).contains(", too"))
+    }
+
     @Test("a member that has lost one link is not called cut off")
     func oneLink() throws {
         let run = try records("cut n1 -> n3; cut n3 -> n1; run 5; put n1 x=1; tick 3; heal; tick 3")

@@ -67,8 +67,9 @@ struct RepairSteps {
             let what =
                 content.isWrite && repair.first == repair.log.last ? "`\(command(content))`" : entries(repair.log)
             let subject = clause.map { $0 + ", and" } ?? who
+            let other = repair.leader.role == .leader ? "the new leader" : "the newer log of"
             return PlainWords.sentence(
-                "\(subject) kept \(what), which the new leader \(words.names[repair.leader.member]) lacks")
+                "\(subject) kept \(what), which \(other) \(words.names[repair.leader.member]) lacks")
         }
         var missed = entries(repair.leader)
         if let writes = repair.missedWrites, writes > 0 {
@@ -150,7 +151,7 @@ struct RepairSteps {
         if leader.term > repair.leader.term { sentences.append("\(words.names[leader.member]) won a new election.") }
         sentences.append("From index \(repair.first) on, \(words.names[end.member]) lacks the leader's entries.")
         if leader.last > repair.leader.last {
-            sentences.append("The entries after index \(repair.leader.last) were added only later.")
+            sentences.append("The entries after index \(repair.leader.last) came later, and do not count as missed.")
         }
         return sentences.joined(separator: " ")
     }
@@ -169,14 +170,20 @@ struct RepairSteps {
         let waiting = words.clauses(repair.obstaclesToCommit, towards: repair.leader.member)
         if !isCommitted, !waiting.isEmpty { sentences.append("When they were added, \(PlainWords.list(waiting)).") }
         if repair.leader.isWhole, repair.moment.state.values.leader == nil {
-            let isDown = repair.leader.role == .leader && repair.leader.activity == .down
-            let reason = isDown ? "\(words.names[repair.leader.member]) had gone down, so " : ""
-            sentences.append("By this time, \(reason)the cluster had no leader.")
+            sentences.append("By this time, \(lackOfLeader(repair)).")
         }
         if !isPlain, repair.obstacle?.isOfDisk == true {
             sentences.append("Entries from \(repair.first) on were not on the disk of \(name).")
         }
         return sentences.joined(separator: " ")
+    }
+
+    private func lackOfLeader(_ repair: RepairEpisode) -> String {
+        if repair.leader.role == .leader, repair.leader.activity == .down {
+            return "\(words.names[repair.leader.member]) had gone down, so the cluster had no leader"
+        }
+        guard let last = repair.isolatedLeader else { return "the cluster had no leader" }
+        return "the last leader, \(words.names[last]), reached no majority, and had stepped down"
     }
 
     private func outcome(of repair: RepairEpisode, _ ends: [RepairEpisode.CatchingUp]) -> String {
@@ -214,7 +221,10 @@ struct RepairSteps {
         if repair.obstacle?.isOfDisk == true { sentence = "\(name) stored the entries." }
         if end.isBySnapshot { sentence = "\(sender) sent a snapshot, a copy of all its data, in place of old entries." }
         if !repair.hasConflict, end.deletion != nil { sentence += " They replaced what \(name) had added meanwhile." }
-        let others = repair.differences.keys.filter { !members.contains($0) && repair.catchingUp(of: $0) != nil }
+        // Under a load, the newest entries are always on their way to the healthy followers.
+        let others = repair.differences.filter { $0.value <= indexes.last ?? .zero }.keys.filter {
+            !members.contains($0) && repair.catchingUp(of: $0) != nil
+        }
         if !others.isEmpty { sentence += " \(words.list(others)) caught up, too." }
         guard let log = end.settled.state[end.member] else { return }
         picture.step(back + sentence, row(name, log, leader: log))

@@ -110,7 +110,7 @@ struct VotingSteps {
         var mention: String?
         var time = ""
         var roles: [MemberID: StepPicture.Tile] = [:]
-        var faults: [Fault] = []
+        var walls: [Int] = []
     }
 
     /// Nil if the step adds nothing to the others.
@@ -139,7 +139,7 @@ struct VotingSteps {
         let faults = episode.faults(before: step)
         return Part(
             sentence: sentence(before: step), importance: 10, time: "before",
-            roles: Self.roles(step.before, faults, words), faults: faults)
+            roles: Self.roles(step.before, faults, words), walls: walls(faults, at: episode.start &- 1))
     }
 
     /// Times are counted from the step `first`.
@@ -149,17 +149,19 @@ struct VotingSteps {
         part.importance = importance
         part.mention = mention(of: step)
         part.time = words.time("", from: first.events[0], to: step.events[0])
-        part.faults = step.faults
+        let walls = walls(step.faults, at: history.moment(of: step.events[0]))
         // Which followers receive the request for votes first is chance. They appear with its result.
-        part.roles = Self.roles(step.after, part.faults, words).filter { !step.isCampaign || $0.value.look != nil }
+        part.roles = Self.roles(step.after, step.faults, words).filter { !step.isCampaign || $0.value.look != nil }
         if case .removal(let member) = episode.change(in: step) { part.marks[member] = .neutral("removed") }
         // A cut that does not split the cluster has no wall.
-        if step.kind == .cut, walls(part.faults).isEmpty {
+        if step.kind == .cut, walls.isEmpty {
             for member in step.events.map(history.member) where part.roles[member]?.look == nil {
                 part.marks[member] = .fault("lost a link")
             }
         }
-        return [preVotes(before: step), part, firstAppend(after: step)].compactMap(\.self)
+        var parts = [preVotes(before: step), part, firstAppend(after: step)].compactMap(\.self)
+        for place in parts.indices { parts[place].walls = walls }
+        return parts
     }
 
     /// A member appears when its role changes. Leaders and faults stay in sight.
@@ -172,7 +174,7 @@ struct VotingSteps {
             var state = columns.row(news)
             state.label = part.time
             var rows = part.causes + [state] + part.effects
-            for place in rows.indices { rows[place].walls = walls(part.faults) }
+            for place in rows.indices { rows[place].walls = part.walls }
             picture.step(part.sentence, rows)
             for (member, role) in part.roles { shown[member] = role }
         }
@@ -200,12 +202,18 @@ struct VotingSteps {
         return members.indices.sorted { sides[$0].lexicographicallyPrecedes(sides[$1]) }.map { members[$0] }
     }
 
-    private func walls(_ faults: [Fault]) -> [Int] {
+    /// A removed member has no links, so it cannot bridge a partition.
+    private func walls(_ faults: [Fault], at moment: Int64) -> [Int] {
         let members = columns.groups.map { $0[0] }
-        return members.indices.dropLast().filter { wall in
-            members[...wall].allSatisfy { one in
-                members[(wall + 1)...].allSatisfy { Fault.isCut(one, from: $0, by: faults) }
+        let places = members.indices.filter { !history.isRemoved(members[$0], at: moment) }
+        return zip(places, places.dropFirst()).compactMap { last, first in
+            let (left, right) = (places.filter { $0 <= last }, places.filter { $0 >= first })
+            let isSplit = left.allSatisfy { one in
+                right.allSatisfy { Fault.isCut(members[one], from: members[$0], by: faults) }
             }
+            // Removed members between the two groups stay on their old sides.
+            let wall = (last..<first).first { Fault.isCut(members[last], from: members[$0 + 1], by: history.faults) }
+            return isSplit ? wall : nil
         }
     }
 

@@ -113,7 +113,7 @@ extension VotingSteps {
         return Part(
             sentence:
                 "\(names[round.request.from]) asked whether it could win\(reason(for: step)). A pre-vote changes no term.",
-            effects: requests(round) + replies(round), importance: 2, faults: step.faults)
+            effects: requests(round) + replies(round), importance: 2)
     }
 
     func firstAppend(after step: ElectionStep) -> Part? {
@@ -128,7 +128,7 @@ extension VotingSteps {
         return Part(
             sentence: "The new leader announced itself"
                 + (round.request.entries == 1 ? " with an empty entry: \(entry). \(result)" : "."),
-            effects: requests(round) + replies(round), importance: 2, faults: step.faults)
+            effects: requests(round) + replies(round), importance: 2)
     }
 
     private func telling(campaign step: ElectionStep, _ term: Term) -> Part {

@@ -116,7 +116,8 @@ extension CausalHistory {
         let now = moment(of: event)
         return faults.filter { fault in
             fault.since <= now
-                && (!fault.members.contains { isRemoved($0, at: now) } || isStopAfterRemoval(fault.begin))
+                && (!fault.members.contains { isRemoved($0, at: endingThen ? now &- 1 : now) }
+                    || isStopAfterRemoval(fault.begin))
                 && fault.end.map { now < moment(of: $0) || endingThen && now == moment(of: $0) } ?? true
         }
     }

@@ -102,6 +102,17 @@ package struct RepairEpisode {
         obstacles.filter { !$0.value.isOfLink || differences[$0.key] != nil }
     }
 
+    /// The last leader, if it has stepped down and reaches no majority.
+    package var isolatedLeader: MemberID? {
+        let term = moment.state.values.map(\.term).max() ?? .zero
+        guard let last = logs.leaders[term], moment.state[last]?.role != .leader else { return nil }
+        let voters = history.voters(of: leader)
+        let unreachable = history.obstacles(towards: last, among: faults).filter {
+            voters.contains($0.key) && $0.value != .slowDisk
+        }
+        return voters.contains(last) && 2 * unreachable.count >= voters.count ? last : nil
+    }
+
     /// The members that had the first missing entry, and have been removed since.
     package var formerHolders: [MemberID] {
         if log.last == .zero { return [] }
@@ -309,9 +320,11 @@ extension LogStates {
                 $0.key <= log.last && !log.entries.isEmpty && $0.value > log.term(at: log.last) ?? .zero
             }
         }
-        let newest = (sound.isEmpty ? Array(moment.state.values) : sound).max {
-            ($0.term(at: $0.last) ?? .zero, $0.last, $0.member) < ($1.term(at: $1.last) ?? .zero, $1.last, $1.member)
+        // Of equal logs, that of a removed member comes last.
+        let rank = { (log: Replica) in
+            (log.term(at: log.last) ?? .zero, log.last, history.isRemoved(log.member) ? 0 : 1, log.member)
         }
+        let newest = (sound.isEmpty ? Array(moment.state.values) : sound).max { rank($0) < rank($1) }
         guard let newest else { return nil }
         // A frozen leader does not notice that it was replaced.
         let leader = moment.state.values.filter { $0.term >= newest.term(at: newest.last) ?? .zero }.leader ?? newest
