@@ -263,6 +263,19 @@ struct OverlappingFaultsTests {
         #expect(try words(.replication, run).hasPrefix("n3 was cut off") && !words(.replication, run).contains(", too"))
     }
 
+    @Test("an entry that its isolated leader still has is not called discarded")
+    func notDiscardedYet() throws {
+        let run = try records("partition n1 | n2 n3; run 5; put n1 x=1; tick 40")
+        #expect(try words(.write, run).contains("It will never take effect."))
+        #expect(try !words(.write, run).contains("discarded") && !words(.election, run).contains("discarded"))
+    }
+
+    @Test("a word that fills its column is not broken")
+    func longWord() throws {
+        let run = try records("crash n3; put n1 abcdefghijk=1; tick 1; restart n3; tick 5")
+        #expect(try words(.replication, run, .lecture).contains("abcdefghijk"))
+    }
+
     @Test("a member that has lost one link is not called cut off")
     func oneLink() throws {
         let run = try records("cut n1 -> n3; cut n3 -> n1; run 5; put n1 x=1; tick 3; heal; tick 3")

@@ -81,7 +81,10 @@ private struct TextFigure {
         let labels = StepPicture.lines(row.label) { TextPage.columns($0) <= margin - 4 }
         let texts = row.tiles.mapValues { tile in
             let joined = tile.text.split(separator: "\n").joined(separator: ", ")
-            let fit = { (line: String) in TextPage.columns(line) + gap <= pitch * (tile.span ?? 1) }
+            // A narrow gap is better than a broken word.
+            let fit = { (line: String) in
+                TextPage.columns(line) + (line.contains(" ") ? gap : 1) <= pitch * (tile.span ?? 1)
+            }
             return hasLanes && TextPage.columns(joined) < pitch - 2 ? [joined] : StepPicture.lines(tile.text, fit: fit)
         }
         var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))

@@ -125,7 +125,9 @@ extension VotingSteps {
         marks[leader] = .fault("only \(write.holders.count) of \(write.members.voters.count) copies")
         var sentence = "\(names[leader]) could not commit \(command): only \(share) reported a copy."
         if write.effect == .applied { sentence += " It was committed later." }
-        if write.effect == .discarded { sentence += " The write was discarded later." }
+        if write.effect == .discarded {
+            sentence += write.isOverwritten ? " The write was discarded later." : " It will never take effect."
+        }
         return Part(sentence: sentence, marks: marks)
     }
 }

@@ -43,7 +43,7 @@ struct WriteSteps {
         if client.reply == .success { return told + (write.isLost ? " Another entry replaced it anyway." : "") }
         return switch write.effect {
         case .applied: told + " It took effect anyway."
-        case .discarded: told + " It was discarded."
+        case .discarded: told + (write.isOverwritten ? " It was discarded." : " It will never take effect.")
         case .undecided where words.history.mayContinue: told + " The traces that were read show no effect."
         case .undecided: told + " It has not taken effect so far."
         case .notProposed, .refused: told
@@ -244,7 +244,7 @@ struct WriteSteps {
         case .discarded:
             picture.step(
                 "A new leader committed other entries, so this write never takes effect.",
-                columns.row([leader: .fault("discarded")]))
+                columns.row([leader: .fault(write.isOverwritten ? "discarded" : "never committed")]))
         case .applied:
             let asked = write.members.asked
             let isStuck = asked != leader && write.members.obstacles[asked] != nil

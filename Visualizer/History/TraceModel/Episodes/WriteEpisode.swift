@@ -15,6 +15,7 @@ package struct WriteEpisode {
         case applied
         /// The entry was committed, but the state machine answered with an error.
         case refused
+        /// Other entries were committed in its place.
         case discarded
         case undecided
     }
@@ -102,6 +103,9 @@ package struct WriteEpisode {
         let atCommit = isCommitted ? remaining(at: led.committed) : atAppend
         return atAppend.filter { atCommit[$0.key] == nil && holders.contains($0.key) }
     }
+
+    /// Whether the traces show that its leader has deleted the entry. One that is still cut off has not.
+    package var isOverwritten: Bool { led.overwritten != nil }
 
     /// Whether one member applied the entry, and another entry took its place nevertheless.
     package var isLost: Bool { effect == .applied && led.index != .zero && history.isDiscarded(led.index, led.term) }
