@@ -188,7 +188,7 @@ struct OverlappingFaultsTests {
     }
 
     @Test(
-        "a member that has caught up before the first table is said to have done so",
+        "a picture states that another member has caught up before its first table",
         arguments: [PictureLevel.plain, .lecture])
     func earlierRepair(level: PictureLevel) throws {
         let run = try records(

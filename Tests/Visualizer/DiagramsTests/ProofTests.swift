@@ -79,6 +79,7 @@ struct ProofTests {
         .writeOverwritten: [
             "entries-appended", "log-synced", "member-started", "raft-message-received", "raft-message-sent",
             "request-proposed", "request-received", "write-issued", "fault-injected", "entry-applied", "role-changed",
+            "entries-truncated",
         ],
         .readOne: [
             "responses-sent", "member-started", "range-evaluated", "read-index-requested", "read-index-known",
