@@ -104,8 +104,12 @@ package struct WriteEpisode {
         return atAppend.filter { atCommit[$0.key] == nil && holders.contains($0.key) }
     }
 
-    /// Whether the traces show that its leader has deleted the entry. One that is still cut off has not.
-    package var isOverwritten: Bool { led.overwritten != nil }
+    /// Whether its leader has deleted the entry, perhaps after a restart. One that is still cut off has not.
+    package var isOverwritten: Bool {
+        guard let appended = led.appended else { return false }
+        let later = (appended..<history.count).prefix { history.member(at: $0) == members.leader }
+        return later.compactMap { history.payload(EntriesTruncated.self, at: $0) }.contains { $0.first <= led.index }
+    }
 
     /// Whether one member applied the entry, and another entry took its place nevertheless.
     package var isLost: Bool { effect == .applied && led.index != .zero && history.isDiscarded(led.index, led.term) }
