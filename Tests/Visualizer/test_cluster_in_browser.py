@@ -380,6 +380,15 @@ def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser)
         assert "The rule is on" in browser.text("#goal") and len(browser.texts("#output .is-typed")) == count, f"{name}: {browser.text('#goal')}"
 
 
+def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chosen(browser):
+    browser.visit("sandbox")
+    # A click changes the address at once, but its event comes later. Here it never comes.
+    assert browser.evaluate("""new Promise((done) => {
+        site.sandbox.remember();
+        history.replaceState(null, "", "#challenges");
+        setTimeout(() => done(location.hash), 300); })""") == "#challenges"
+
+
 def test_random_commands_lose_a_write_only_without_a_rule(browser):
     generator, confirmed = random.Random(1), 0
     commands = ["put x {n} --endpoints={a}"] * 4 + ["timeout {a}"] * 3 + ["heal", "start"] * 2 + [

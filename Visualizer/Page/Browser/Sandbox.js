@@ -104,11 +104,13 @@ export class Sandbox {
     return { ...this.run, actions: this.run.actions.slice(this.challenge.task ? this.opening.length : 0) };
   }
 
-  /** Browsers limit how often a page can change its address. */
+  /** Waits, because browsers limit how often the address can change. One that the reader chooses meanwhile stays. */
   remember() {
     clearTimeout(this.remembering);
-    const { run } = this;
-    this.remembering = setTimeout(() => this.run === run && history.replaceState(null, "", this.link), 150);
+    const [run, address] = [this.run, location.hash];
+    this.remembering = setTimeout(() => {
+      if (this.run === run && location.hash === address) history.replaceState(null, "", this.link);
+    }, 150);
   }
 
   get nextWrite() {
