@@ -204,7 +204,7 @@ struct OverlappingFaultsTests {
         #expect(try !words(.election, records("crash n1; tick 40")).contains("Not every request"))
     }
 
-    @Test("two columns separate the headings of a table, at every width")
+    @Test("at least two spaces separate the headings of a table")
     func headings() throws {
         let run = try records("crash n3; put n1 color=1; put n1 shape=2; put n1 sound=3; tick 1; restart n3; tick 5")
         var request = PictureRequest(Played.history(run))
@@ -252,7 +252,7 @@ struct OverlappingFaultsTests {
     @Test("a table without a leader says what has become of the last one")
     func lastLeader() throws {
         let run = try records("partition n3 | n1 n2; run 5; put n1 x=1; tick 3; partition n1 | n2 | n3; tick 30")
-        #expect(try words(.replication, run).contains("the last leader, n1, reached no majority, and had stepped down"))
+        #expect(try words(.replication, run).contains("the last leader, n1, had lost its majority and stepped down"))
     }
 
     @Test("a member that was only waiting for the newest entry has not caught up with anything")

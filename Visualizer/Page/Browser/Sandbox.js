@@ -104,7 +104,7 @@ export class Sandbox {
     return { ...this.run, actions: this.run.actions.slice(this.challenge.task ? this.opening.length : 0) };
   }
 
-  /** Waits, because browsers limit how often the address can change. One that the reader chooses meanwhile stays. */
+  /** Browsers limit how often the address can change, so this waits. It does nothing if the reader has moved on. */
   remember() {
     clearTimeout(this.remembering);
     const [run, address] = [this.run, location.hash];

@@ -183,7 +183,7 @@ struct RepairSteps {
             return "\(words.names[repair.leader.member]) had gone down, so the cluster had no leader"
         }
         guard let last = repair.isolatedLeader else { return "the cluster had no leader" }
-        return "the last leader, \(words.names[last]), reached no majority, and had stepped down"
+        return "the last leader, \(words.names[last]), had lost its majority and stepped down"
     }
 
     private func outcome(of repair: RepairEpisode, _ ends: [RepairEpisode.CatchingUp]) -> String {

@@ -107,7 +107,7 @@ struct ElectionSteps {
         case .end
         where history.isStopAfterRemoval(event) || history.isRemoved(new.member, at: history.moment(of: event)):
             return nil
-        // A member that was removed ends its own faults, so that it can stop.
+        // A member that was removed ends its pause and the faults of its disk, so that it can stop.
         case .fault where isLeaving(new.member, at: event): return nil
         case .end, .links, .fault:
             guard let fault = history.faults.first(where: { $0.begin == event }) else {

@@ -111,7 +111,7 @@ extension CausalHistory {
     }
 
     /// The faults that last at an event, including one that begins with it. `endingThen` adds those that end at that moment.
-    /// The faults of a member and of its links no longer matter once it is removed.
+    /// The faults of a member and of its links no longer matter once it is removed, so its removal ends them.
     package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
         let now = moment(of: event)
         return faults.filter { fault in

@@ -102,7 +102,7 @@ package struct RepairEpisode {
         obstacles.filter { !$0.value.isOfLink || differences[$0.key] != nil }
     }
 
-    /// The last leader, if it has stepped down and reaches no majority.
+    /// The last leader, if it has stepped down and cannot reach a majority.
     package var isolatedLeader: MemberID? {
         let term = moment.state.values.map(\.term).max() ?? .zero
         guard let last = logs.leaders[term], moment.state[last]?.role != .leader else { return nil }
@@ -320,7 +320,7 @@ extension LogStates {
                 $0.key <= log.last && !log.entries.isEmpty && $0.value > log.term(at: log.last) ?? .zero
             }
         }
-        // Of equal logs, that of a removed member comes last.
+        // If logs are equal, prefer a member that has not been removed.
         let rank = { (log: Replica) in
             (log.term(at: log.last) ?? .zero, log.last, history.isRemoved(log.member) ? 0 : 1, log.member)
         }

@@ -65,7 +65,7 @@ package struct WriteEpisode {
         history.payload(CommitAdvanced.self, at: led.committed).map { $0.term > led.term } ?? false
     }
 
-    /// The wait during which the client got its error, if the write still got past that wait.
+    /// The wait during which the client got its error. Nil if it got none, or if that wait never ended.
     package var failedWait: Wait? {
         if led.index == .zero { return nil }
         if hasFailed(before: led.appended) { return .forAppend }
