@@ -3,7 +3,7 @@
 // Package.swift: all modules, from the lowest layer to the highest.
 //
 // This is the table of who may import what. A module imports only its dependencies, which come before it in this file;
-// Tests/Architecture checks both. Tutorials/source/modules.md says what each module is for.
+// Tests/Modules/Architecture checks both. Tutorials/source/modules.md says what each module is for.
 //
 // Everything comes from the toolchain and from Debian's C libraries. No Swift package is fetched.
 //
@@ -392,12 +392,12 @@ let simulatedFunctions = [
 
 /// Programs that the tests of processes start. Only Tests/run.sh builds them.
 let testPrograms: [Target] = [
-    .target(name: "AllocationCounter", path: "Tests/Benchmarks/AllocationCounter"),
-    .target(name: "SystemCalls", path: "Tests/WholeServer/SystemCalls"),
+    .target(name: "AllocationCounter", path: "Tests/Processes/Benchmarks/AllocationCounter"),
+    .target(name: "SystemCalls", path: "Tests/Processes/WholeServer/SystemCalls"),
     .target(
         name: "SimulatedKernel",
         dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"],
-        path: "Tests/WholeServer/SimulatedKernel"),
+        path: "Tests/Processes/WholeServer/SimulatedKernel"),
     .executableTarget(
         name: "whole-server",
         dependencies: [
@@ -406,230 +406,239 @@ let testPrograms: [Target] = [
             "Member", "MemberStorage", "Membership", "OptionReader", "Protobuf", "Raft", "RaftMessages",
             "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace",
             "V2Server", "Work", "WriteAheadLog",
-        ], path: "Tests/WholeServer/whole-server",
+        ], path: "Tests/Processes/WholeServer/whole-server",
         linkerSettings: [.unsafeFlags(simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })]),
     .executableTarget(
         name: "netserver",
         dependencies: [
             "Bytes", "EtcdAPI", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "Identifiers", "OptionReader", "Protobuf",
             "TLS",
-        ], path: "Tests/Net/netserver", swiftSettings: unoptimized),
+        ], path: "Tests/Processes/Net/netserver", swiftSettings: unoptimized),
     .executableTarget(
         name: "own-student",
         dependencies: ["Bytes", "Files", "Identifiers", "JSON", "Protobuf", "Raft", "RaftMessages"],
-        path: "Tests/Simulation/own-student"),
+        path: "Tests/Processes/Tutorials/own-student"),
     .executableTarget(
         name: "crashwriter",
         dependencies: [
             "BoltFile", "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages",
             "StorageThreads", "WriteAheadLog",
-        ], path: "Tests/Server/crashwriter"),
+        ], path: "Tests/Modules/Server/crashwriter"),
     .executableTarget(
         name: "MessageBenchmarks",
         dependencies: ["AllocationCounter", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RaftMessages"],
-        path: "Tests/Benchmarks/MessageBenchmarks"),
+        path: "Tests/Processes/Benchmarks/MessageBenchmarks"),
     .executableTarget(
         name: "fuzz",
         dependencies: [
             "BoltFile", "Bytes", "Crypt", "Disk", "EtcdAPI", "Files", "GRPC", "HTTP", "HTTP2Session", "Identifiers",
             "JSON", "Peers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation", "StateMachine", "Trace",
             "WriteAheadLog", "YAML", "Zlib",
-        ], path: "Tests/Fuzzing/fuzz"),
+        ], path: "Tests/Processes/Fuzzing/fuzz"),
 ]
 
 let tests: [Target] = [
-    .target(name: "TestConditions", path: "Tests/TestConditions"),
-    .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Net/RawClient"),
-    .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Base/BytesTests"),
+    .target(name: "TestSupport", path: "Tests/Modules/TestSupport"),
+    .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Modules/Net/RawClient"),
+    .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Modules/Base/BytesTests"),
     .testTarget(
         name: "ContainersTests", dependencies: ["Bytes", "Containers", "RandomGenerator"],
-        path: "Tests/Base/ContainersTests"),
-    .testTarget(name: "IdentifiersTests", dependencies: ["Identifiers"], path: "Tests/Base/IdentifiersTests"),
-    .testTarget(name: "JSONTests", dependencies: ["Bytes", "JSON", "TestConditions"], path: "Tests/Base/JSONTests"),
-    .testTarget(name: "GoTextTests", dependencies: ["Bytes", "GoText"], path: "Tests/Base/GoTextTests"),
+        path: "Tests/Modules/Base/ContainersTests"),
+    .testTarget(name: "IdentifiersTests", dependencies: ["Identifiers"], path: "Tests/Modules/Base/IdentifiersTests"),
     .testTarget(
-        name: "RandomGeneratorTests", dependencies: ["RandomGenerator"], path: "Tests/Base/RandomGeneratorTests"),
+        name: "JSONTests", dependencies: ["Bytes", "JSON", "TestSupport"], path: "Tests/Modules/Base/JSONTests"),
+    .testTarget(name: "GoTextTests", dependencies: ["Bytes", "GoText"], path: "Tests/Modules/Base/GoTextTests"),
+    .testTarget(
+        name: "RandomGeneratorTests", dependencies: ["RandomGenerator"], path: "Tests/Modules/Base/RandomGeneratorTests"
+    ),
     .testTarget(
         name: "TraceTests",
-        dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "TestConditions", "Trace"],
-        path: "Tests/Base/TraceTests"),
+        dependencies: ["Bytes", "Identifiers", "JSON", "RandomGenerator", "TestSupport", "Trace"],
+        path: "Tests/Modules/Base/TraceTests"),
     .testTarget(
         name: "ProtobufTests", dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages"],
-        path: "Tests/Wire/ProtobufTests"),
+        path: "Tests/Modules/Wire/ProtobufTests"),
     .testTarget(
         name: "RaftMessagesTests",
-        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "TestConditions"],
-        path: "Tests/Wire/RaftMessagesTests", exclude: ["Golden"]),
+        dependencies: ["Bytes", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "TestSupport"],
+        path: "Tests/Modules/Wire/RaftMessagesTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdAPITests",
         dependencies: [
-            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "RawClient", "TestConditions",
+            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "RawClient", "TestSupport",
         ],
-        path: "Tests/Wire/EtcdAPITests", exclude: ["Golden"]),
+        path: "Tests/Modules/Wire/EtcdAPITests", exclude: ["Golden"]),
     .testTarget(
         name: "RaftTests",
-        dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "TestConditions", "Trace"],
-        path: "Tests/Consensus/RaftTests", exclude: ["Scripts"]),
+        dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "TestSupport", "Trace"],
+        path: "Tests/Modules/Consensus/RaftTests", exclude: ["Scripts"]),
     .testTarget(
         name: "BoltFileTests",
         dependencies: [
-            "BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "TestConditions",
+            "BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "TestSupport",
             "Work",
-        ], path: "Tests/Storage/BoltFileTests"),
+        ], path: "Tests/Modules/Storage/BoltFileTests"),
     .testTarget(
         name: "BackendTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "RawClient",
-            "TestConditions", "Work",
-        ], path: "Tests/Storage/BackendTests"),
+            "TestSupport", "Work",
+        ], path: "Tests/Modules/Storage/BackendTests"),
     .testTarget(
         name: "WriteAheadLogTests",
         dependencies: [
             "Bytes", "Disk", "Files", "Identifiers", "Protobuf", "RaftMessages", "RandomGenerator", "Simulation",
-            "TestConditions", "WriteAheadLog",
-        ], path: "Tests/Storage/WriteAheadLogTests", exclude: ["Golden"]),
+            "TestSupport", "WriteAheadLog",
+        ], path: "Tests/Modules/Storage/WriteAheadLogTests", exclude: ["Golden"]),
     .testTarget(
         name: "MVCCTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator",
-            "RawClient", "TestConditions", "Trace", "Work",
-        ], path: "Tests/StateMachine/MVCCTests", exclude: ["Golden"]),
+            "RawClient", "TestSupport", "Trace", "Work",
+        ], path: "Tests/Modules/StateMachine/MVCCTests", exclude: ["Golden"]),
     .testTarget(
         name: "WatchTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Containers", "EtcdAPI", "Identifiers", "MVCC", "Protobuf",
-            "RandomGenerator", "TestConditions", "Trace", "Watch", "Work",
-        ], path: "Tests/StateMachine/WatchTests"),
+            "RandomGenerator", "TestSupport", "Trace", "Watch", "Work",
+        ], path: "Tests/Modules/StateMachine/WatchTests"),
     .testTarget(
         name: "MembershipTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "Membership", "Protobuf", "RaftMessages",
             "TLS",
-        ], path: "Tests/StateMachine/MembershipTests", exclude: ["Golden"]),
+        ], path: "Tests/Modules/StateMachine/MembershipTests", exclude: ["Golden"]),
     .testTarget(
         name: "AuthTests",
         dependencies: ["Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "Trace"],
-        path: "Tests/StateMachine/AuthTests"),
+        path: "Tests/Modules/StateMachine/AuthTests"),
     .testTarget(
         name: "StateMachineTests",
         dependencies: [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
             "Protobuf", "RaftMessages", "StateMachine", "Trace", "Work",
-        ], path: "Tests/StateMachine/StateMachineTests"),
+        ], path: "Tests/Modules/StateMachine/StateMachineTests"),
     .testTarget(
         name: "SalvageTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Disk", "EtcdAPI", "Identifiers", "MVCC", "Member", "MemberStorage",
             "Membership", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "Salvage", "Simulation",
             "StateMachine",
-            "TestConditions", "WriteAheadLog",
-        ], path: "Tests/Recovery/SalvageTests"),
+            "TestSupport", "WriteAheadLog",
+        ], path: "Tests/Modules/Recovery/SalvageTests"),
     .testTarget(
         name: "MemberTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Member", "Membership",
-            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "TestConditions",
+            "MemoryShell", "Protobuf", "Raft", "RaftMessages", "RandomGenerator", "StateMachine", "TestSupport",
             "Trace", "Watch", "Work",
-        ], path: "Tests/Member/MemberTests"),
+        ], path: "Tests/Modules/Member/MemberTests"),
     .testTarget(
         name: "SimulationTests",
         dependencies: [
             "Bytes", "Diagrams", "Disk", "Identifiers", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestConditions", "Trace",
-        ], path: "Tests/Simulation/SimulationTests", exclude: ["Scenarios"]),
+            "Simulation", "TestSupport", "Trace",
+        ], path: "Tests/Modules/Simulation/SimulationTests", exclude: ["Scenarios"]),
     .testTarget(
         name: "FilesTests",
-        dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation", "TestConditions"],
-        path: "Tests/System/FilesTests"),
-    .testTarget(name: "TLSTests", dependencies: ["Bytes", "TLS", "TestConditions"], path: "Tests/System/TLSTests"),
-    .testTarget(name: "ZlibTests", dependencies: ["Bytes", "Zlib"], path: "Tests/System/ZlibTests"),
-    .testTarget(name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/System/YAMLTests"),
-    .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/System/CryptTests"),
+        dependencies: ["Bytes", "Disk", "Files", "RandomGenerator", "Simulation", "TestSupport"],
+        path: "Tests/Modules/System/FilesTests"),
     .testTarget(
-        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files"], path: "Tests/System/EventLoopTests"),
+        name: "TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"], path: "Tests/Modules/System/TLSTests"),
+    .testTarget(name: "ZlibTests", dependencies: ["Bytes", "Zlib"], path: "Tests/Modules/System/ZlibTests"),
+    .testTarget(
+        name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/Modules/System/YAMLTests"),
+    .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/Modules/System/CryptTests"),
+    .testTarget(
+        name: "EventLoopTests", dependencies: ["Bytes", "EventLoop", "Files"],
+        path: "Tests/Modules/System/EventLoopTests"),
     .testTarget(
         name: "HTTP2SessionTests", dependencies: ["Bytes", "HTTP2Session", "RandomGenerator"],
-        path: "Tests/System/HTTP2SessionTests"),
+        path: "Tests/Modules/System/HTTP2SessionTests"),
     .testTarget(
         name: "TraceFilesTests",
         dependencies: [
-            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "TestConditions", "Trace",
+            "Bytes", "Disk", "Files", "Identifiers", "RandomGenerator", "Simulation", "TestSupport", "Trace",
             "TraceFiles",
-        ], path: "Tests/System/TraceFilesTests"),
+        ], path: "Tests/Modules/System/TraceFilesTests"),
     .testTarget(
         name: "HTTPTests", dependencies: ["Bytes", "EventLoop", "HTTP", "HTTP2Session", "RawClient", "TLS"],
-        path: "Tests/Net/HTTPTests"),
+        path: "Tests/Modules/Net/HTTPTests"),
     .testTarget(
         name: "GRPCTests", dependencies: ["Bytes", "EventLoop", "GRPC", "HTTP", "HTTP2Session", "RawClient", "Zlib"],
-        path: "Tests/Net/GRPCTests"),
+        path: "Tests/Modules/Net/GRPCTests"),
     .testTarget(
         name: "PeersTests",
         dependencies: [
             "Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf", "RaftMessages",
-            "RandomGenerator", "RawClient", "TLS", "TestConditions", "Trace", "Zlib",
-        ], path: "Tests/Net/PeersTests", exclude: ["Golden"]),
+            "RandomGenerator", "RawClient", "TLS", "TestSupport", "Trace", "Zlib",
+        ], path: "Tests/Modules/Net/PeersTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdCallerTests",
         dependencies: [
             "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient",
-            "TLS", "TestConditions",
-        ], path: "Tests/Client/EtcdCallerTests"),
+            "TLS", "TestSupport",
+        ], path: "Tests/Modules/Client/EtcdCallerTests"),
     .testTarget(
         name: "StorageThreadsTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf",
-            "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "TestConditions",
+            "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "TestSupport",
             "WriteAheadLog",
-        ], path: "Tests/Server/StorageThreadsTests", exclude: ["Golden"]),
+        ], path: "Tests/Modules/Server/StorageThreadsTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdServerTests",
         dependencies: [
             "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings", "TestConditions",
-        ], path: "Tests/Server/EtcdServerTests"),
-    .testTarget(name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Commands/OptionReaderTests"),
+            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings", "TestSupport",
+        ], path: "Tests/Modules/Server/EtcdServerTests"),
     .testTarget(
-        name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"], path: "Tests/Commands/CommandTreeTests"),
+        name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Modules/Commands/OptionReaderTests"),
+    .testTarget(
+        name: "CommandTreeTests", dependencies: ["Bytes", "CommandTree"],
+        path: "Tests/Modules/Commands/CommandTreeTests"),
     .testTarget(
         name: "OfflineDataTests",
         dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage"],
-        path: "Tests/Commands/OfflineDataTests", exclude: ["Golden"]),
-    .testTarget(name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Visualizer/GraphvizTests"),
+        path: "Tests/Modules/Commands/OfflineDataTests", exclude: ["Golden"]),
+    .testTarget(
+        name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Modules/Visualizer/GraphvizTests"),
     .testTarget(
         name: "TraceModelTests",
         dependencies: [
             "Bytes", "Disk", "Files", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TLAExport", "TestConditions", "Trace", "TraceModel",
-        ], path: "Tests/Visualizer/TraceModelTests"),
+            "Simulation", "TLAExport", "TestSupport", "Trace", "TraceModel",
+        ], path: "Tests/Modules/Visualizer/TraceModelTests"),
     .testTarget(
         name: "DiagramsTests",
         dependencies: [
             "Bytes", "Diagrams", "Graphviz", "Identifiers", "JSON", "Member", "Raft", "RaftMessages", "RandomGenerator",
-            "Simulation", "TestConditions", "Trace", "TraceModel",
-        ], path: "Tests/Visualizer/DiagramsTests", exclude: ["Golden"]),
+            "Simulation", "TestSupport", "Trace", "TraceModel",
+        ], path: "Tests/Modules/Visualizer/DiagramsTests", exclude: ["Golden"]),
     .testTarget(
-        name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestConditions"],
-        path: "Tests/Visualizer/SandboxTests"),
-    .testTarget(name: "ArchitectureTests", path: "Tests/Architecture"),
+        name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestSupport"],
+        path: "Tests/Modules/Visualizer/SandboxTests"),
+    .testTarget(name: "ArchitectureTests", path: "Tests/Modules/Architecture"),
     .testTarget(
-        name: "MessageGeneratorTests", dependencies: ["TestConditions"], path: "Tests/Tools/MessageGeneratorTests"),
+        name: "MessageGeneratorTests", dependencies: ["TestSupport"], path: "Tests/Modules/Tools/MessageGeneratorTests"),
     .testTarget(
-        name: "visualizerTests", dependencies: ["Diagrams", "Simulation"], path: "Tests/Visualizer/visualizerTests"),
+        name: "visualizerTests", dependencies: ["Diagrams", "Simulation"],
+        path: "Tests/Modules/Visualizer/visualizerTests"),
     .testTarget(
         name: "LogBenchmarks",
         dependencies: [
             "Bytes", "Disk", "Files", "Identifiers", "MemberStorage", "Raft", "RaftMessages", "StorageThreads",
-            "TestConditions", "WriteAheadLog",
-        ], path: "Tests/Benchmarks/LogBenchmarks"),
+            "TestSupport", "WriteAheadLog",
+        ], path: "Tests/Modules/Benchmarks/LogBenchmarks"),
     .testTarget(
         name: "StoreBenchmarks",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "TestConditions", "Work",
+            "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "MVCC", "Protobuf", "TestSupport", "Work",
         ],
-        path: "Tests/Benchmarks/StoreBenchmarks"),
+        path: "Tests/Modules/Benchmarks/StoreBenchmarks"),
 ]
 
-/// Tests/run.sh and Tests/Fuzzing/fuzz.sh set these variables.
+/// Tests/run.sh and Tests/Processes/Fuzzing/fuzz.sh set these variables.
 let fuzzing = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
 let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
 let hasTestPrograms = fuzzing != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
@@ -657,7 +666,7 @@ extension Target {
 if !hasShell {
     let pure = [base, wire, consensus, storage, stateMachine, member, simulation, recovery].joined().map(\.name)
     // The simulator's tests draw.
-    let kept = Set(pure + ["TraceModel", "Diagrams", "TestConditions"])
+    let kept = Set(pure + ["TraceModel", "Diagrams", "TestSupport"])
     package.targets.removeAll { target in
         guard target.type == .test else { return !kept.contains(target.name) }
         return !pure.contains(String(target.name.dropLast("Tests".count))) || !kept.isSuperset(of: target.imports)
@@ -689,7 +698,7 @@ let strict: [SwiftSetting] = [
     .swiftLanguageMode(.v6), .strictMemorySafety(), .treatAllWarnings(as: .error),
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
-    // This pass of Swift 6.3 can free a value that is still in use (Tests/test_builds.py).
+    // This pass of Swift 6.3 can free a value that is still in use (Tests/Processes/Project/test_builds.py).
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=copy-to-borrow-optimization"]),
 ]
 
@@ -744,7 +753,7 @@ for target in package.targets where target.type != .system && !cTargets.contains
 }
 
 if let fuzzing, let fuzz = package.targets.first(where: { $0.name == "fuzz" }) {
-    package.targets.append(.systemLibrary(name: "CLibFuzzer", path: "Tests/Fuzzing/CLibFuzzer"))
+    package.targets.append(.systemLibrary(name: "CLibFuzzer", path: "Tests/Processes/Fuzzing/CLibFuzzer"))
     fuzz.dependencies.append("CLibFuzzer")
     fuzz.swiftSettings?.append(.define("LIBFUZZER"))
     fuzz.linkerSettings = [.unsafeFlags([fuzzing, "-use-ld=lld"])]

@@ -17,7 +17,7 @@
 #     full      all tests at their full size, and those marked `night`        once
 #
 # The parts that run once come first, because their findings are the easiest to understand. Each part runs Tests/run.sh
-# or Tests/Fuzzing/fuzz.sh with other settings, so it installs, builds and reports in the same way. At the end, this
+# or Tests/Processes/Fuzzing/fuzz.sh with other settings, so it installs, builds and reports in the same way. At the end, this
 # script prints a line for each part.
 #
 # TO REPEAT A FAILURE  A random test that fails prints its seed. Set ETCD_TEST_FIRST_SEED to this seed and
@@ -71,7 +71,7 @@ sanitized() {
 }
 
 quick_build() {
-    PATH=$PWD/.toolchain/usr/bin:$PATH swift test && bash Tests/install.sh all && bash Tests/run.sh Tests/Tutorials -m 'not night'
+    PATH=$PWD/.toolchain/usr/bin:$PATH swift test && bash Tests/install.sh all && bash Tests/run.sh Tests/Processes/Tutorials -m 'not night'
 }
 
 benchmarks() { ETCD_BENCH=1 ETCD_BENCH_DIR=${ETCD_BENCH_DIR:-$logs/bench} ETCD_TEST_SLOWER=10 bash Tests/run.sh all -m benchmark -n 0 -s; }
@@ -91,9 +91,9 @@ seeds() {
 
 fuzz() {
     local decoders
-    decoders=$(grep -cvE '^#|^ *$' Tests/Fuzzing/floors.txt)
+    decoders=$(grep -cvE '^#|^ *$' Tests/Processes/Fuzzing/floors.txt)
     local each=$(($(left) / decoders))
-    part fuzz bash Tests/Fuzzing/fuzz.sh $((each > 3 ? each : 3))
+    part fuzz bash Tests/Processes/Fuzzing/fuzz.sh $((each > 3 ? each : 3))
 }
 
 for name in "${parts[@]}"; do

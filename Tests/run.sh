@@ -45,13 +45,13 @@ export ETCD_PROGRAMS
 races=$PWD/.build/tests/race
 rm -f "$races".*
 if [[ ${ETCD_TEST_SANITIZE:-} == thread ]]; then
-    bash Tests/ThreadSanitizer/proof.sh .build/thread/mutex
+    bash Tests/Processes/ThreadSanitizer/proof.sh .build/thread/mutex
     export LD_PRELOAD=$PWD/.build/thread/mutex/mutex.so TSAN_OPTIONS=log_path=$races
 fi
 
 begin test
 # Many tests mostly wait, so there are more workers than cores.
 workers=$(($(nproc) < 4 ? 2 * $(nproc) : 8))
-[[ $* == *Tests/* ]] || set -- Tests "$@"
+[[ $* == *Tests/* ]] || set -- Tests/Processes "$@"
 .venv/bin/pytest -m "$marks" -n "$workers" -ra --timeout=$((2400 * ${ETCD_TEST_SLOWER:-1})) --junitxml=".build/tests/$size.xml" "$@"
 if grep -s SUMMARY "$races".*; then exit 1; fi

@@ -31,7 +31,7 @@ jobs:
       - uses: actions/checkout@v6
       - run: bash Tutorials/scripts/install.sh
       # These tests make the archive.
-      - run: bash Tests/run.sh all Tests/Release
+      - run: bash Tests/run.sh all Tests/Processes/Release
       - uses: actions/upload-artifact@v7
         with:
           name: archive-${{ matrix.runner }}

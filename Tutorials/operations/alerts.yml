@@ -1,4 +1,4 @@
-# Alerts for Prometheus. Tutorials/operations/README.md explains how to use them, and Tests/Server/test_monitoring.py tests them.
+# Alerts for Prometheus. Tutorials/operations/README.md explains how to use them, and Tests/Processes/Server/test_monitoring.py tests them.
 #
 # `severity: critical` means that clients fail now, or will soon. `warning` means that somebody should look today.
 groups:

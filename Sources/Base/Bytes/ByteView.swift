@@ -20,7 +20,7 @@
 //          Bytes-V3  Do not store a view in something that outlives the call that received it, unless the head comment
 //              there names the owner and explains why the view stays valid.
 //          Bytes-V4  The owner must be in a named variable. In `ByteSlice(a).view` the slice is a temporary value, and
-//              Swift may free it before the view is read. Tests/Architecture rejects such expressions.
+//              Swift may free it before the view is read. Tests/Modules/Architecture rejects such expressions.
 //          Bytes-V5  Only this module and the wrappers of C libraries create views from pointers.
 // READ NEXT  ByteSlice.swift, for bytes that several owners share.
 

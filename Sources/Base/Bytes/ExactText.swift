@@ -12,7 +12,7 @@
 // a String. Names of members and URLs stay text, and are compared by their `exact` bytes.
 //
 // READ NEXT  Checksum.swift.
-// SHOWN BY   Tests/API/test_similar_names.py. ArchitectureTests looks for comparisons that lack `exact`.
+// SHOWN BY   Tests/Processes/API/test_similar_names.py. ArchitectureTests looks for comparisons that lack `exact`.
 
 extension StringProtocol {
     /// The UTF-8 of the text. Use it to compare, to sort, and as the key of a dictionary.

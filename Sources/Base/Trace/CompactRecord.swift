@@ -20,7 +20,7 @@
 // A NUMBER is written as its length followed by its bytes (RecordCursor.swift, in Bytes), which is faster than a
 // varint. A ZIGZAG NUMBER can be negative: 0, -1, 1, -2 are written as 0, 1, 2, 3, so that small numbers stay short.
 //
-// COST     a vote without causes takes about 30 bytes. Tests/Benchmarks/test_tracing_cost.py measures a traced put.
+// COST     a vote without causes takes about 30 bytes. test_tracing_cost.py measures a traced put.
 // RULES    Trace-K1  a reader never traps and never allocates more memory than the size of the record justifies: it
 //              checks every count against the remaining bytes, and stores the first error.
 // READ NEXT  LineTranscoder.swift

@@ -7,7 +7,7 @@
 //     private static let partBytes = threshold(256 << 10, atLeast: 16)
 //
 // In the server, this is simply 256 KB. The simulated server replaces the function when it is linked, and lets its seed
-// choose a value between the two (Tests/WholeServer/whole-server/SmallThresholds.swift). FoundationDB calls such numbers
+// choose a value between the two (SmallThresholds.swift). FoundationDB calls such numbers
 // knobs.
 //
 // A number that decides what an entry does must not be a threshold, because all members have to agree on it.

@@ -10,7 +10,7 @@
 //
 // Its public declarations use only types of this module and of the standard library, and `Data`.
 //
-// SHOWN BY  Tests/Client/test_swift_package.py
+// SHOWN BY  Tests/Processes/Client/test_swift_package.py
 // READ NEXT  ClientThread.swift
 
 internal import EtcdCaller

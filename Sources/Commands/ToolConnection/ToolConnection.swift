@@ -9,7 +9,7 @@
 // ENCRYPTION. An endpoint with https:// uses TLS. An endpoint without a scheme uses TLS with --cacert, --cert or --key,
 // or with --insecure-transport=false.
 //
-// SHOWN BY  Tests/Tools/test_etcdctl_advice.py
+// SHOWN BY  Tests/Processes/Tools/test_etcdctl_advice.py
 // This is the only file of the module.
 
 package import CommandTree

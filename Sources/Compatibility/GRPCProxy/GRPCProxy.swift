@@ -16,7 +16,7 @@
 //              that it is made for, and only clients with the same token share a reply.
 //          GRPCProxy-P2  A watcher receives each event from its start revision on exactly once, in order.
 //
-// SHOWN BY  Tests/Compatibility/test_grpc_proxy.py
+// SHOWN BY  Tests/Processes/Compatibility/test_grpc_proxy.py
 // READ NEXT  RelayedCall.swift
 
 internal import Bytes

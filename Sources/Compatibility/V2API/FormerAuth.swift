@@ -9,7 +9,7 @@
 // member. Every lookup therefore reads the key together with its nodes, and the guard of every write compares it.
 //
 // READ NEXT  ClusterReports.swift
-// SHOWN BY   Tests/Compatibility/test_v2_removals.py
+// SHOWN BY   Tests/Processes/Compatibility/test_v2_removals.py
 
 internal import Bytes
 internal import EtcdAPI

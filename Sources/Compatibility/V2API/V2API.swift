@@ -18,7 +18,7 @@
 // This module only computes. V2Server.swift makes the calls.
 //
 // READ NEXT  NodePath.swift
-// SHOWN BY   Tests/Compatibility/test_v2_api.py, which compares the responses with those of etcd 3.4
+// SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py, which compares the responses with those of etcd 3.4
 
 package import Bytes
 

@@ -14,7 +14,7 @@
 //     4   the server has rejected the request
 //     5   the cluster is not healthy
 //
-// SHOWN BY  Tests/Compatibility/test_v2_commands.py, which runs the same command lines with both tools
+// SHOWN BY  Tests/Processes/Compatibility/test_v2_commands.py, which runs the same command lines with both tools
 // READ NEXT  V2Words.swift
 
 internal import CommandTree

@@ -9,7 +9,7 @@
 // Long forms and long responses are converted on another thread, as in the JSON gateway.
 //
 // READ NEXT  V2Writing.swift
-// SHOWN BY   Tests/Compatibility/test_v2_api.py
+// SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py
 
 internal import Bytes
 internal import EtcdAPI

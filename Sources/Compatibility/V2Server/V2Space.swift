@@ -15,7 +15,7 @@
 // None of this happens if the operator has chosen a retention.
 //
 // READ NEXT  V2Feed.swift
-// SHOWN BY   Tests/Compatibility/test_v2_api.py
+// SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py
 
 internal import Bytes
 internal import EtcdAPI

@@ -9,7 +9,7 @@
 // Only types of the standard library cross its border. Its network may also repeat messages, which the server's does
 // not, so it recognizes the repetitions that Raft does not: forwarded proposals and replies to reads.
 //
-// SHOWN BY  Tests/Client/test_swift_package.py
+// SHOWN BY  Tests/Processes/Client/test_swift_package.py
 // READ NEXT  ForwardedProposals.swift
 
 import Bytes

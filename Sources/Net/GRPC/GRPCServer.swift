@@ -11,7 +11,7 @@
 // ERRORS have the same messages as in the official gRPC servers, because clients may compare them. This file rejects
 // unknown methods and services, malformed timeouts and unsupported encodings.
 //
-// SHOWN BY  GRPCCallTests, Tests/Net/test_grpc_calls.py
+// SHOWN BY  GRPCCallTests, Tests/Processes/Net/test_grpc_calls.py
 // READ NEXT  GRPCServerCall.swift
 
 package import Bytes

@@ -14,7 +14,7 @@
 // (Transport.swift).
 //
 // READ NEXT  HTTPClient.swift
-// SHOWN BY   Tests/Cluster/test_peer_tls.py, which compares the rule with that of etcd
+// SHOWN BY   Tests/Processes/Cluster/test_peer_tls.py, which compares the rule with that of etcd
 
 internal import Bytes
 internal import EventLoop

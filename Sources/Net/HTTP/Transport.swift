@@ -20,7 +20,7 @@
 //          HTTP-T3  `finish` sends the remaining output, including TLS alerts, before it closes the socket. It
 //              gives up only if the peer stops reading (Socket.swift). `close` sends nothing more.
 //
-// SHOWN BY  TLSServerTests, Tests/Net/test_tls_handshakes.py
+// SHOWN BY  TLSServerTests, Tests/Processes/Net/test_tls_handshakes.py
 // READ NEXT  HTTP1Server.swift
 
 package import Bytes

@@ -24,7 +24,7 @@
 // COST     without a traced request, a comparison for each event. While there is one, each event is decoded, which can
 //          double the work for a put. On a busy server, trace only a part of the requests.
 // READ NEXT  TracedRequests.swift
-// SHOWN BY  Tests/Server/test_opentelemetry_spans.py, whose collector uses the official definition of the format
+// SHOWN BY  test_opentelemetry_spans.py, whose collector uses the official definition of the format
 
 package import Bytes
 package import EventLoop

@@ -24,7 +24,7 @@
 // COST     a serializable read needs no task and no lock. Its encoded reply is copied once, into the HTTP/2 frame.
 // IN ETCD    server/embed/etcd.go: Etcd.
 // READ NEXT  Services/Services.swift, where the path of a put begins.
-// SHOWN BY   ProcessTests; Tests/API (the same random calls to this server and to etcd)
+// SHOWN BY   ProcessTests; Tests/Processes/API (the same random calls to this server and to etcd)
 
 internal import EtcdAPI
 package import EventLoop

@@ -4,7 +4,7 @@
 // histograms use times that the event loop has measured anyway.
 //
 // READ NEXT  MemoryReport.swift
-// SHOWN BY   Tests/API/test_newer_releases.py
+// SHOWN BY   Tests/Processes/API/test_newer_releases.py
 
 internal import Bytes
 internal import EtcdAPI

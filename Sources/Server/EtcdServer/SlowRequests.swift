@@ -22,7 +22,7 @@
 // All but the fifth message are etcd's.
 //
 // READ NEXT  OwnCertificates.swift
-// SHOWN BY   Tests/Server/test_flags.py, and test_fault_injection.py with hanging disks and separated members
+// SHOWN BY   Tests/Processes/Server/test_flags.py, and test_fault_injection.py with hanging disks and separated members
 
 internal import Bytes
 internal import EtcdAPI

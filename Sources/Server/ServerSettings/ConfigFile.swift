@@ -16,7 +16,7 @@
 // `--name=m1`.
 //
 // READ NEXT  Validation.swift
-// SHOWN BY   FlagTests, Tests/Server/test_flags_of_one_member.py
+// SHOWN BY   FlagTests, Tests/Processes/Server/test_flags_of_one_member.py
 
 internal import Bytes
 package import Disk

@@ -16,7 +16,7 @@
 // in capitals, with `_` instead of `-`. It is an error to set both the flag and the variable.
 //
 // READ NEXT  FeatureGates.swift
-// SHOWN BY   Tests/Server/test_flags.py, which starts servers to see the effect of each flag that works
+// SHOWN BY   Tests/Processes/Server/test_flags.py, which starts servers to see the effect of each flag that works
 
 internal import GoText
 internal import Membership

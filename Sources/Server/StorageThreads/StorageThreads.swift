@@ -23,7 +23,7 @@
 //          StorageThreads-H4  `submit` never waits for the disk: no thread holds a lock while it uses the disk.
 // COST     a submit: a lock, a swap of two buffers, and about 5 us to wake a sleeping thread
 // READ NEXT LogThread.swift
-// SHOWN BY Tests/Server/StorageThreadsTests, which also kill processes while they write
+// SHOWN BY Tests/Modules/Server/StorageThreadsTests, which also kill processes while they write
 
 package import Files
 package import MemberStorage

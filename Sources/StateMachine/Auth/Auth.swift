@@ -23,7 +23,7 @@
 //          Auth-P4  while auth is enabled, the user root exists and has the role root.
 // IN ETCD    server/auth/store.go: authStore.
 // READ NEXT  Users.swift
-// SHOWN BY   AuthTests, PermissionTests; Tests/API (the same commands and buckets as etcd)
+// SHOWN BY   AuthTests, PermissionTests; Tests/Processes/API (the same commands and buckets as etcd)
 
 package import Backend
 package import BoltFile

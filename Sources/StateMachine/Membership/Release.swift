@@ -11,7 +11,7 @@
 //     the row that a member announces   for what it proposes and replies (Member/Cluster/MemberVersions.swift)
 //
 // READ NEXT  Announcements.swift.
-// SHOWN BY  MembershipTests, Tests/Cluster/test_versions.py
+// SHOWN BY  MembershipTests, Tests/Processes/Cluster/test_versions.py
 
 /// What one minor version of etcd writes, and what it can read.
 package struct Release: Hashable, Sendable {

@@ -24,7 +24,7 @@
 // The last rule already applies here, because etcd's members did not agree about the older one.
 //
 // READ NEXT  AlarmRules.swift
-// SHOWN BY   RuleTests, Tests/Cluster/test_mixed_agreement.py
+// SHOWN BY   RuleTests, Tests/Processes/Cluster/test_mixed_agreement.py
 
 import Alarms
 import Auth

@@ -16,7 +16,7 @@
 // WATCHERS stay as long as their clients want, so waiting for their memory would not help. If it is used up, a client
 // with less than an equal share gets its watcher, and the client with the most loses its newest ones.
 //
-// SHOWN BY   WatchCrowdTests, Tests/Limits/test_client_memory.py and test_slow_clients.py
+// SHOWN BY   WatchCrowdTests, Tests/Processes/Limits/test_client_memory.py and test_slow_clients.py
 // READ NEXT  WatchInvariants.swift: checking the rules.
 
 import Containers

@@ -15,7 +15,7 @@
 //
 // FAULTS ADD UP: two delays of 100 ms are one of 200 ms.
 //
-// SHOWN BY  Tests/Cluster/test_fault_injection.py
+// SHOWN BY  Tests/Processes/Cluster/test_fault_injection.py
 
 internal import Files
 package import Identifiers

@@ -10,7 +10,7 @@
 //
 // Calling malloc_trim on another thread would not help, because it locks the heap while the kernel works.
 //
-// SHOWN BY  FreeMemoryTests, Tests/Limits/test_longest_turn.py
+// SHOWN BY  FreeMemoryTests, Tests/Processes/Limits/test_longest_turn.py
 // READ NEXT  WorkerThread.swift
 
 import CFiles

@@ -16,7 +16,7 @@
 //
 // With ETCDCTL_API=2, it has the commands of the old API instead (V2Commands.swift).
 //
-// SHOWN BY  Tests/Tools/test_etcdctl_output.py, which runs hundreds of command lines with both tools
+// SHOWN BY  Tests/Processes/Tools/test_etcdctl_output.py, which runs hundreds of command lines with both tools
 // READ NEXT  Replies.swift
 
 internal import Bytes

@@ -17,7 +17,7 @@
 //          Kubernetes-V2  Text for people (summaries, changes and YAML) has no control characters but line feeds.
 //          Kubernetes-V3  Showing a value takes time and memory in proportion to its bytes (TreeSize.swift).
 // READ NEXT  KubernetesObject.swift
-// SHOWN BY   Tests/Tools/test_kubernetes_objects.py with a real API server, and test_kubernetes_values.py without one
+// SHOWN BY   test_kubernetes_objects.py with a real API server, and test_kubernetes_values.py without one
 
 package import Bytes
 internal import GoText

@@ -12,4 +12,4 @@
 // RULES    What was written is recorded. Who wrote is recorded, inferred or unknown, and each form of the story says
 //          which. Why is always inferred.
 // READ NEXT  KeyHistory.swift
-// SHOWN BY   Tests/Visualizer/test_kubernetes_story.py, Tutorials/lessons/inside-kubernetes.md
+// SHOWN BY   Tests/Processes/Visualizer/test_kubernetes_story.py, Tutorials/lessons/inside-kubernetes.md

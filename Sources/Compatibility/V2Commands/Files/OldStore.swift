@@ -7,7 +7,7 @@
 //     member/wal            all requests since then. The original command does not read them, so it misses new keys.
 //
 // READ NEXT  OldBackup.swift
-// SHOWN BY   Tests/Tools/test_etcdutl.py
+// SHOWN BY   Tests/Processes/Tools/test_etcdutl.py
 
 internal import Bytes
 package import CommandTree

@@ -19,7 +19,7 @@
 // COST     a renewal at the leader: a few lookups.
 // IN ETCD    server/etcdserver/v3_server.go: LeaseRenew, LeaseTimeToLive.
 // READ NEXT  LeaseQueue.swift
-// SHOWN BY   LeaseTests, Tests/Cluster/test_leases_and_locks.py
+// SHOWN BY   LeaseTests, Tests/Processes/Cluster/test_leases_and_locks.py
 
 import Auth
 package import Bytes

@@ -25,7 +25,7 @@
 //          Member-L3  no lease expires while a renewal waits at the leader that arrived there before its deadline.
 // IN ETCD    server/lease/lessor.go.
 // READ NEXT  LeaseClock.swift
-// SHOWN BY   LeaseTests, LeasesInJobsTests, Tests/Limits/test_long_jobs.py; random runs of both simulators
+// SHOWN BY   LeaseTests, LeasesInJobsTests, Tests/Processes/Limits/test_long_jobs.py; random runs of both simulators
 
 import Auth
 import Bytes

@@ -21,7 +21,7 @@
 // not stop the work.
 //
 // READ NEXT  AutoCompaction.swift
-// SHOWN BY   DefragmentingTests, RandomFaultTests, Tests/Storage/test_kill_under_load.py and test_long_requests.py
+// SHOWN BY   DefragmentingTests, RandomFaultTests, test_kill_under_load.py and test_long_requests.py
 
 import Alarms
 import Backend

@@ -10,7 +10,7 @@
 //
 // The reserve has an end, because a client can cancel its requests while their work stays in a queue.
 //
-// SHOWN BY   SharedQueueTests, Tests/Limits/test_client_memory.py
+// SHOWN BY   SharedQueueTests, Tests/Processes/Limits/test_client_memory.py
 // READ NEXT  WaitingRequests.swift
 
 package struct ClientConnection: Sendable {

@@ -12,7 +12,7 @@
 // enters the log just before it.
 //
 // READ NEXT  ProposalBatches.swift
-// SHOWN BY   VersionTests, Tests/Cluster/mixed_verdicts.py
+// SHOWN BY   VersionTests, Tests/Processes/Cluster/mixed_verdicts.py
 
 import Alarms
 import EtcdAPI

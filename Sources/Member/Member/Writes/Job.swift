@@ -20,7 +20,7 @@
 // RULES    Member-J1  a job does what the event loop would have done. Its cost decides only where.
 // IN ETCD    entries are always applied by another goroutine than Raft's, and locks protect the store.
 // READ NEXT  Inbox.swift
-// SHOWN BY   JobTests; random runs of the simulator; Tests/Limits/test_expensive_requests.py
+// SHOWN BY   JobTests; random runs of the simulator; Tests/Processes/Limits/test_expensive_requests.py
 
 import MVCC
 import Trace

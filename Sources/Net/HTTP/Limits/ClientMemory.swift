@@ -20,7 +20,7 @@
 // their buffers among their ports in the same way ("dynamic thresholds", Choudhury and Hahne, 1998).
 //
 // IN ETCD    there is no such limit: a response is built whole, whatever the others need.
-// SHOWN BY   ClientMemoryTests, Tests/Limits/test_client_memory.py
+// SHOWN BY   ClientMemoryTests, Tests/Processes/Limits/test_client_memory.py
 // READ NEXT  MemoryAccount.swift
 
 internal import Containers

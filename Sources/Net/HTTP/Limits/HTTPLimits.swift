@@ -20,7 +20,7 @@
 // A TOKEN BUCKET allows a burst, and then refills at the rate that is acceptable in the long run. Bursts are normal: a
 // client that exits cancels all its streams at once.
 //
-// SHOWN BY  HTTP2LimitTests, HTTP1ServerTests, Tests/Net/test_attacks.py
+// SHOWN BY  HTTP2LimitTests, HTTP1ServerTests, Tests/Processes/Net/test_attacks.py
 // READ NEXT  ClientMemory.swift, which limits the memory of all clients together.
 
 package import EventLoop

@@ -16,7 +16,7 @@
 // Step 2 spares the small ones, such as clients with a few idle watches, and among equal ones the oldest. Even if all
 // clients are on a slow network, some of them therefore finish.
 //
-// SHOWN BY   ClientMemoryTests, Tests/Limits/test_client_memory.py and test_slow_clients.py
+// SHOWN BY   ClientMemoryTests, Tests/Processes/Limits/test_client_memory.py and test_slow_clients.py
 // READ NEXT  CertificateWarnings.swift
 
 internal import EventLoop

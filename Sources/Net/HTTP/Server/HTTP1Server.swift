@@ -19,7 +19,7 @@
 //              missing, the connection is closed instead.
 //          HTTP-N2  Responses to HEAD, and those with status 204 or 304, consist of the head only.
 //
-// SHOWN BY  HTTP1ServerTests, Tests/Net/test_http_clients.py
+// SHOWN BY  HTTP1ServerTests, Tests/Processes/Net/test_http_clients.py
 // READ NEXT  HTTP1Parser.swift
 
 internal import Bytes

@@ -9,7 +9,7 @@
 // The connection collects bytes until it can decide, because the first read may return only a part of the preface, and
 // "PRI" could also begin "PRINT / HTTP/1.1".
 //
-// SHOWN BY  HTTP1ServerTests, HTTP2LimitTests, Tests/Net/test_http_clients.py and test_attacks.py
+// SHOWN BY  HTTP1ServerTests, HTTP2LimitTests, Tests/Processes/Net/test_http_clients.py and test_attacks.py
 // READ NEXT  Transport.swift
 
 internal import Bytes

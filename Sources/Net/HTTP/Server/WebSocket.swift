@@ -20,7 +20,7 @@
 //              for the frame that is arriving, and as many for earlier frames of the same message.
 //          HTTP-W2  After an error, nothing more is read. The client receives the code of the error in a close frame.
 //
-// SHOWN BY  WebSocketTests, and the decoder `websocket` in Tests/Fuzzing
+// SHOWN BY  WebSocketTests, and the decoder `websocket` in Tests/Processes/Fuzzing
 // READ NEXT  HTTP2Server.swift
 
 package import Bytes

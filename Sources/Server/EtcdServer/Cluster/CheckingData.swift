@@ -17,7 +17,7 @@
 // While the cluster runs, its leader can make similar checks (Member/Maintenance/DataChecks.swift).
 //
 // READ NEXT  ../Pages/PeerPages.swift
-// SHOWN BY  Tests/Cluster/test_damaged_database.py
+// SHOWN BY  Tests/Processes/Cluster/test_damaged_database.py
 
 internal import Bytes
 internal import HTTP2Session

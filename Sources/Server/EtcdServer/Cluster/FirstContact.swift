@@ -18,7 +18,7 @@
 // committed, and then apply them.
 //
 // READ NEXT  PeerVersions.swift
-// SHOWN BY  Tests/Cluster/test_reconfiguration.py
+// SHOWN BY  Tests/Processes/Cluster/test_reconfiguration.py
 
 internal import Bytes
 internal import HTTP

@@ -19,7 +19,7 @@
 // A CLUSTER OF ONE has no peers, so nothing here runs for its requests.
 //
 // READ NEXT  FirstContact.swift
-// SHOWN BY  Tests/Cluster/test_mixed_crashes.py
+// SHOWN BY  Tests/Processes/Cluster/test_mixed_crashes.py
 
 internal import Bytes
 internal import HTTP

@@ -11,7 +11,7 @@
 // ignores its replies instead, so it gets no entries, and its directory stays usable for the right version.
 //
 // READ NEXT  PeerSnapshots.swift
-// SHOWN BY  Tests/Cluster/test_versions.py
+// SHOWN BY  Tests/Processes/Cluster/test_versions.py
 
 internal import Identifiers
 internal import Member

@@ -13,7 +13,7 @@
 // LOG IN BEFORE A FAULT BEGINS. A login is an entry of the log, so a member that is cut off accepts no newer token.
 //
 // READ NEXT  FaultPage.swift
-// SHOWN BY  pytest Tests/API/test_users_and_tokens.py -k debug_pages
+// SHOWN BY  pytest Tests/Processes/API/test_users_and_tokens.py -k debug_pages
 
 internal import Bytes
 internal import EtcdAPI

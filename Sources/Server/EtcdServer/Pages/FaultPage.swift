@@ -22,7 +22,7 @@
 // WITHOUT `--enable-fault-injection` this page does not exist (404). DebugAccess.swift says who may use it.
 //
 // READ NEXT  TracePage.swift
-// SHOWN BY  Tests/Cluster/test_fault_injection.py
+// SHOWN BY  Tests/Processes/Cluster/test_fault_injection.py
 
 internal import Bytes
 internal import Faults

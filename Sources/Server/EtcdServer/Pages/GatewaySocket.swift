@@ -20,7 +20,7 @@
 // limited in the same way as for gRPC (WatchService.swift).
 //
 // READ NEXT  DebugAccess.swift
-// SHOWN BY   Tests/API/test_gateway_websocket.py
+// SHOWN BY   Tests/Processes/API/test_gateway_websocket.py
 
 internal import Bytes
 internal import EtcdAPI

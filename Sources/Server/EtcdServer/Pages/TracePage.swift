@@ -16,7 +16,7 @@
 //
 // COST     while there is a reader, about a microsecond for each event. Without one, a comparison.
 // READ NEXT  ../Cluster/PeerMessages.swift
-// SHOWN BY  Tests/Server/test_opentelemetry_spans.py
+// SHOWN BY  Tests/Processes/Server/test_opentelemetry_spans.py
 
 internal import Bytes
 internal import Files

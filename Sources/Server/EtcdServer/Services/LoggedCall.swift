@@ -9,7 +9,7 @@
 //
 // COST     Nothing at other levels, because Services.swift then registers the handlers without this class.
 // READ NEXT  UnaryService.swift
-// SHOWN BY   Tests/Server/test_flags_of_one_member.py, which compares the lines with etcd's
+// SHOWN BY   Tests/Processes/Server/test_flags_of_one_member.py, which compares the lines with etcd's
 
 internal import Bytes
 internal import EtcdAPI

@@ -5,7 +5,7 @@
 // until 1 MiB is waiting. When that has been sent, the next parts follow.
 //
 // READ NEXT  Credentials.swift
-// SHOWN BY   Tests/Limits/test_long_requests.py
+// SHOWN BY   Tests/Processes/Limits/test_long_requests.py
 
 internal import Bytes
 internal import GRPC

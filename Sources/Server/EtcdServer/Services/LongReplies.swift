@@ -9,7 +9,7 @@
 // Until the memory is free, the call waits and holds nothing (HTTP/Limits/ClientMemory.swift).
 //
 // READ NEXT  LongMessage.swift
-// SHOWN BY   Tests/Limits/test_client_memory.py
+// SHOWN BY   Tests/Processes/Limits/test_client_memory.py
 
 internal import Bytes
 import Containers

@@ -9,7 +9,7 @@
 //     shutdown     It would otherwise wait for the streams until its time limit.
 //
 // READ NEXT  LeaseService.swift
-// SHOWN BY   GivingUpTests, Tests/Cluster/test_crashes_and_partitions.py
+// SHOWN BY   GivingUpTests, Tests/Processes/Cluster/test_crashes_and_partitions.py
 
 internal import Bytes
 import Containers

@@ -8,7 +8,7 @@
 // etcd.
 //
 // READ NEXT  LockService.swift
-// SHOWN BY  Tests/Cluster/test_leases_and_locks.py
+// SHOWN BY  Tests/Processes/Cluster/test_leases_and_locks.py
 
 internal import Bytes
 internal import EtcdAPI

@@ -22,7 +22,7 @@
 // recorded events in an order in which causes come before effects (DisplayOrder.swift), and add a receipt only for a
 // message whose sending we have already read.
 //
-// SHOWN BY   InferredMemberTests, Tests/Visualizer/test_cluster_pictures.py
+// SHOWN BY   InferredMemberTests, Tests/Processes/Visualizer/test_cluster_pictures.py
 // READ NEXT  Sources.swift
 
 package import Identifiers

@@ -1,0 +1,157 @@
+// ModuleTable.swift: reads from Package.swift which module may import which.
+//
+// The compiler would accept an import of any module that happens to be built already, so a test has to compare the
+// imports with the dependencies.
+//
+// READ NEXT  PackageRules.swift: the rules for Package.swift.
+
+import Foundation
+
+struct Module: Hashable {
+    let name: String
+    let folder: String
+    let imports: Set<String>
+
+    /// The name of the layer, without its parent folders.
+    var layer: String { folder.split(separator: "/").dropLast().last.map(String.init) ?? folder }
+}
+
+struct ModuleTable {
+    let modules: [String: Module]
+
+    /// Layers that must not use clocks, randomness, threads or I/O.
+    static let pureLayers: Set<String> = [
+        "Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "Recovery",
+    ]
+    /// Prefixes of the paths where `unsafe` is allowed.
+    static let unsafePlaces = [
+        "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/",
+        "Visualizer/Page/EmbeddedFiles/", "Tests/Processes/Fuzzing/",
+        "Tests/Processes/WholeServer/SimulatedKernel/",
+    ]
+
+    /// Of the Swift modules in `Sources` and `Visualizer`.
+    init(_ targets: [PackageTarget]) {
+        let shipped = targets.filter { !$0.isC && !$0.path.hasPrefix("Tests/") }
+        modules = Dictionary(
+            uniqueKeysWithValues: shipped.map {
+                ($0.name, Module(name: $0.name, folder: $0.path, imports: $0.dependencies))
+            })
+    }
+
+    func module(of path: String) -> Module? { modules.values.first { path.hasPrefix($0.folder + "/") } }
+
+    func isPure(_ path: String) -> Bool {
+        guard let module = module(of: path) else { return false }
+        return module.folder.hasPrefix("Sources/") && Self.pureLayers.contains(module.layer) || module.name == "V2API"
+    }
+
+    /// Readers start with the file that has the same name as its module. Returns those that do not exist.
+    func withoutStart(among paths: [String]) -> [String] {
+        let paths = Set(paths)
+        return modules.values.map { "\($0.folder)/\($0.name).swift" }.filter { !paths.contains($0) }.sorted()
+    }
+}
+
+/// A target in the output of `swift package dump-package`.
+struct PackageTarget: Hashable {
+    let name: String
+    let kind: String
+    let path: String
+    /// Those that the table names, without the indirect ones that the end of Package.swift adds.
+    let dependencies: Set<String>
+    /// The names of its compiler settings, with their values if they have any.
+    let settings: Set<String>
+
+    /// Whether this is an installed library, or a folder with C code.
+    var isC: Bool { kind == "system" || (name.first == "C" && name.dropFirst().first?.isUppercase == true) }
+}
+
+/// The checkout that contains these tests.
+enum Checkout {
+    static let top = URL(fileURLWithPath: #filePath)
+        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+
+    static func text(_ path: String) throws -> String {
+        try String(contentsOf: top.appendingPathComponent(path), encoding: .utf8)
+    }
+
+    static func topLevel() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: top.path) }
+
+    /// All files in a folder and its subfolders, sorted, relative to the root folder. Skips names that begin with a
+    /// dot.
+    static func files(below folder: String, endings: Set<String>) -> [String] {
+        let base = top.appendingPathComponent(folder)
+        let walk = FileManager.default.enumerator(atPath: base.path)
+        var found: [String] = []
+        while let path = walk?.nextObject() as? String {
+            let parts = path.split(separator: "/")
+            if parts.contains(where: { $0.hasPrefix(".") }) { continue }
+            if endings.contains(String(parts.last?.split(separator: ".").last ?? "")) {
+                found.append(folder + "/" + path)
+            }
+        }
+        return found.sorted()
+    }
+
+    static func sources() throws -> [SourceText] {
+        try ["Sources", "Tests", "Visualizer", "Tutorials"]
+            .flatMap { files(below: $0, endings: ["swift"]) }
+            .map { SourceText(path: $0, text: try text($0)) }
+    }
+
+    /// The targets in Package.swift.
+    static func targets() throws -> [PackageTarget] {
+        // Use a separate build folder, because `swift test` has locked the usual one.
+        let scratch = FileManager.default.temporaryDirectory.appendingPathComponent("dump-\(UUID().uuidString)")
+        defer { try? FileManager.default.removeItem(at: scratch) }
+        let result = try run([
+            "swift", "package", "--package-path", top.path, "--scratch-path", scratch.path, "dump-package",
+        ])
+        guard result.status == 0, let json = result.output.firstIndex(of: "{"),
+            let package = try JSONSerialization.jsonObject(with: Data(result.output[json...].utf8)) as? [String: Any],
+            let targets = package["targets"] as? [[String: Any]]
+        else { throw ProcessFailed(text: result.output + result.errors) }
+        return targets.map { target in
+            let dependencies = (target["dependencies"] as? [[String: Any]] ?? []).compactMap { dependency in
+                (dependency["byName"] as? [Any])?.first as? String
+            }
+            let settings = (target["settings"] as? [[String: Any]] ?? []).compactMap { setting -> String? in
+                guard let kind = setting["kind"] as? [String: Any], let name = kind.keys.first else { return nil }
+                let value = (kind[name] as? [String: Any])?["_0"]
+                return value.map { "\(name) \($0)" } ?? name
+            }
+            return PackageTarget(
+                name: target["name"] as? String ?? "", kind: target["type"] as? String ?? "",
+                path: target["path"] as? String ?? "", dependencies: Set(dependencies), settings: Set(settings))
+        }
+    }
+
+    static func run(_ command: [String]) throws -> (status: Int32, output: String, errors: String) {
+        // Write the output to files. Pipes could become full and block the program, because we only read them at the
+        // end.
+        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("run-\(UUID().uuidString)")
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let files = ["output", "errors"].map { folder.appendingPathComponent($0) }
+        for file in files { try Data().write(to: file) }
+        let process = Process()
+        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
+        process.arguments = command
+        process.currentDirectoryURL = top
+        process.standardInput = FileHandle.nullDevice
+        process.standardOutput = try FileHandle(forWritingTo: files[0])
+        process.standardError = try FileHandle(forWritingTo: files[1])
+        try process.run()
+        process.waitUntilExit()
+        return (
+            process.terminationStatus, try String(contentsOf: files[0], encoding: .utf8),
+            try String(contentsOf: files[1], encoding: .utf8)
+        )
+    }
+}
+
+/// A program of the toolchain failed. Contains its output.
+struct ProcessFailed: Error {
+    let text: String
+}

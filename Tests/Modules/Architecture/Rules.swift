@@ -1,0 +1,348 @@
+// Rules.swift: the rules for source files that a program can check.
+//
+// Each rule is a function that takes the text of a file and returns the violations. RulesTests.swift checks with short
+// examples that each rule finds violations and accepts correct code.
+//
+//     A1  imports      a module imports only its dependencies in Package.swift; only its wrapper imports a C library
+//     A2  purity       no clock, randomness, thread, lock, async or output in a pure module
+//     A3  memory       `unsafe` and `@unchecked Sendable` only in certain modules, with a comment about their safety
+//     A4  head         each file begins with its name and its purpose
+//     A5  rule names   a rule such as `Raft-D1` is defined once, and a message that names a rule names an existing one
+//     A6  length       at most 700 lines, except in generated files and in Package.swift, which is one table
+//     A7  words        no unfinished work, and no path that exists only on one machine
+//     A8  names        no module or file is called "util", "common" or similar; no two source files share a name
+//     A9  owners       no view of a temporary value, which would be freed while the view is in use (ByteView.swift)
+//     A10 comments     the files, types and functions that a comment names exist (CommentNames.swift)
+//     A11 identities   names and URLs are compared as bytes, in the modules that decide who is who (ExactText.swift)
+//
+// These rules do not detect loops over dictionaries, although the order of the elements differs from run to run. The
+// simulator detects them, because two runs with the same seed must have the same result.
+//
+// READ NEXT  SourceText.swift: how comments and strings are excluded.
+
+struct Violation: Hashable, CustomStringConvertible {
+    let rule: String
+    let path: String
+    let line: Int
+    let what: String
+
+    var description: String { "\(path):\(line): \(rule): \(what)" }
+}
+
+enum Rules {
+    /// Checks all rules that concern a single file.
+    static func check(_ file: SourceText, in table: ModuleTable) -> [Violation] {
+        imports(file, in: table) + purity(file, in: table) + memory(file) + head(file) + length(file) + words(file)
+            + names(file) + owners(file) + identities(file)
+    }
+
+    private static func found(_ rule: String, _ file: SourceText, _ index: Int, _ what: String) -> Violation {
+        Violation(rule: rule, path: file.path, line: index + 1, what: what)
+    }
+
+    // MARK: A1
+
+    /// Modules of the toolchain that all modules may import.
+    private static let standard: Set<String> = ["Swift", "_Concurrency", "Synchronization", "Testing"]
+    /// The C library, whose name depends on the platform. Only wrappers outside the pure layers can import it.
+    private static let system: Set<String> = ["Glibc", "Musl", "Darwin"]
+    /// Other packages want to pass `Data`. No program of this project contains this file.
+    private static let userOfData = "Sources/Client/EtcdClient/DataValues.swift"
+
+    /// Returns the module that a line imports, and whether the import is `@testable`.
+    static func importedModule(_ line: String) -> (module: String, testable: Bool)? {
+        guard line.has("import") else { return nil }
+        var words = line.split(separator: " ").map(String.init)
+        var testable = false
+        while let word = words.first,
+            word.hasPrefix("@") || ["package", "public", "internal", "private", "fileprivate"].contains(word)
+        {
+            testable = testable || word == "@testable"
+            words.removeFirst()
+        }
+        guard words.first == "import", words.count > 1 else { return nil }
+        let kinds: Set = ["struct", "class", "enum", "protocol", "typealias", "func", "let", "var", "actor"]
+        let path = kinds.contains(words[1]) && words.count > 2 ? words[2] : words[1]
+        return (String(path.split(separator: ".")[0]), testable)
+    }
+
+    static func imports(_ file: SourceText, in table: ModuleTable) -> [Violation] {
+        file.code.enumerated().compactMap { index, line in
+            guard let (module, testable) = importedModule(line) else { return nil }
+            if testable { return found("A1", file, index, "@testable reaches what the module keeps internal") }
+            guard let importer = table.module(of: file.path) else {
+                // Tests may import all modules, except C libraries, which have wrappers.
+                let isC =
+                    module.first == "C" && module.dropFirst().first?.isUppercase == true && table.modules[module] == nil
+                guard isC, !file.path.hasPrefix("Tests/Processes/Fuzzing/") else { return nil }
+                return found("A1", file, index, "a test reaches \(module) only through its wrapper")
+            }
+            if importer.imports.contains(module) || standard.contains(module) { return nil }
+            if module == "FoundationEssentials", file.path == userOfData { return nil }
+            if system.contains(module) {
+                if table.isPure(file.path) { return found("A1", file, index, "a pure module must build on any system") }
+                if ModuleTable.unsafePlaces.contains(where: file.path.hasPrefix) { return nil }
+                return found("A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
+            }
+            return found("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
+        }
+    }
+
+    // MARK: A2
+
+    /// Words that indicate clocks, random numbers, concurrency, locks, or input and output.
+    private static let impure: [String: String] = {
+        var words: [String: String] = [:]
+        for clock in [
+            "ContinuousClock", "SuspendingClock", "clock_gettime", "gettimeofday", "Date", "DispatchTime",
+            "mach_absolute_time",
+        ] { words[clock] = "a clock" }
+        for chance in [
+            "SystemRandomNumberGenerator", "randomElement", "arc4random", "getrandom", "hashValue", "drand48", "srand",
+        ] { words[chance] = "randomness" }
+        for thread in [
+            "async", "await", "Task", "TaskGroup", "actor", "MainActor", "AsyncStream", "Thread", "DispatchQueue",
+            "withCheckedContinuation", "withUnsafeContinuation", "pthread_create",
+        ] { words[thread] = "concurrency" }
+        for lock in [
+            "Mutex", "Atomic", "NSLock", "os_unfair_lock", "pthread_mutex_lock", "DispatchSemaphore", "Synchronization",
+        ] { words[lock] = "a lock" }
+        for talk in ["print", "debugPrint", "dump", "readLine", "CommandLine"] { words[talk] = "input or output" }
+        return words
+    }()
+    /// Functions that are allowed if the caller passes a random generator.
+    private static let seeded: Set<Substring> = ["random", "shuffled", "shuffle"]
+
+    static func purity(_ file: SourceText, in table: ModuleTable) -> [Violation] {
+        let inSources = file.path.hasPrefix("Sources/") || file.path.hasPrefix("Visualizer/")
+        let isPure = table.isPure(file.path)
+        return file.code.enumerated().flatMap { index, line -> [Violation] in
+            if let (module, _) = importedModule(line) {
+                if inSources, file.path != userOfData, module.hasPrefix("Foundation") || module == "Dispatch" {
+                    return [found("A2", file, index, "\(module) is not used outside of tests")]
+                }
+            }
+            guard isPure else { return [] }
+            return SourceText.words(of: line).compactMap { word -> Violation? in
+                if let what = impure[String(word)] {
+                    // This is a method of our own. The function `print` has no dot before it.
+                    if what == "input or output", line.contains("." + word) || line.contains("func " + word) {
+                        return nil
+                    }
+                    return found("A2", file, index, "`\(word)` is \(what), in a pure module")
+                }
+                if seeded.contains(word), line.contains(".\(word)("), !line.contains("using:") {
+                    return found(
+                        "A2", file, index, "`\(word)` without `using:` is random, in a pure module")
+                }
+                if word == "Hasher", line.contains("Hasher()") {
+                    return found("A2", file, index, "`Hasher()` differs from run to run")
+                }
+                return nil
+            }
+        }
+    }
+
+    // MARK: A3
+
+    /// How many lines before or after `unsafe` the comment may be. It may come after if `unsafe` begins a closure.
+    private static let reachAbove = 12, reachBelow = 4
+
+    static func memory(_ file: SourceText) -> [Violation] {
+        let allowed = ModuleTable.unsafePlaces.contains { file.path.hasPrefix($0) }
+        return file.code.enumerated().compactMap { index, line in
+            let unchecked = line.has("@unchecked")
+            guard unchecked || line.has("unsafe") && SourceText.words(of: line).contains("unsafe") else { return nil }
+            let word = unchecked ? "@unchecked Sendable" : "unsafe"
+            if !allowed {
+                return found(
+                    "A3", file, index, "`\(word)` is allowed only in Bytes, Containers, System's wrappers and Graphviz")
+            }
+            // Tests need no comment. For a function marked `@unsafe`, the callers must explain why their use is safe.
+            if file.path.hasPrefix("Tests/") || line.contains("@unsafe") { return nil }
+            let near = max(0, index - reachAbove)...min(index + reachBelow, file.lines.count - 1)
+            if near.contains(where: { file.lines[$0].contains("SAFETY") || file.code[$0].contains("@unsafe") }) {
+                return nil
+            }
+            return found("A3", file, index, "`\(word)` without a `// SAFETY:` comment near it")
+        }
+    }
+
+    // MARK: A4
+
+    static func head(_ file: SourceText) -> [Violation] {
+        // The head follows the version line in Package.swift, and the `#!` line in a script.
+        var first = file.name == "Package.swift" ? 2 : 0
+        let mark = file.name.hasSuffix(".sh") ? "#" : "//"
+        if file.lines.first?.hasPrefix("#!") == true { first = 1 }
+        let name = file.name.hasSuffix(".sh") ? file.path : file.name
+        guard first < file.lines.count, file.lines[first].hasPrefix("\(mark) \(name): "),
+            file.lines[first].count > name.count + 12
+        else { return [found("A4", file, first, "a file begins with `\(mark) \(name): ` and what it is about")] }
+        return []
+    }
+
+    // MARK: A5
+
+    /// Each rule must be defined exactly once, in a comment with its name, two spaces and its sentence. If a message
+    /// begins with the name of a rule, the rule must exist.
+    static func ruleNames(in files: [SourceText]) -> [Violation] {
+        let files = files.filter { !$0.path.hasPrefix("Tests/") }
+        var definitions: [Substring: String] = [:]
+        var violations: [Violation] = []
+        for file in files {
+            for (index, line) in file.lines.enumerated() {
+                guard let name = definedRule(line) else { continue }
+                if let first = definitions[name] {
+                    violations.append(found("A5", file, index, "\(name) is defined in \(first) already"))
+                }
+                definitions[name] = "\(file.path):\(index + 1)"
+            }
+        }
+        for file in files {
+            for (index, line) in file.lines.enumerated() {
+                guard let name = namedRule(line) else { continue }
+                if !name.contains("-") {
+                    violations.append(found("A5", file, index, "the rule \(name) lacks the name of its module"))
+                } else if definitions[name] == nil {
+                    violations.append(found("A5", file, index, "no comment defines the rule \(name)"))
+                }
+            }
+        }
+        return violations
+    }
+
+    /// Whether a word is the name of a rule, such as `D1` or, with its module, `Raft-D1`.
+    private static func isRuleName(_ word: Substring) -> Bool {
+        let parts = word.split(separator: "-", omittingEmptySubsequences: false)
+        guard parts.count <= 2, let short = parts.last, 2...3 ~= short.count, let letter = short.first
+        else { return false }
+        return "A"..."Z" ~= letter && short.dropFirst().allSatisfy(\.isNumber) && parts[0].first?.isUppercase == true
+    }
+
+    /// Returns the rule that a line defines: `//   RULES    HTTP-B1  a sentence`, or
+    /// `case oneLeaderPerTerm = "Raft-E4"`.
+    private static func definedRule(_ line: String) -> Substring? {
+        let text = line.drop(while: \.isWhitespace)
+        if text.hasPrefix("case "), let value = text.split(separator: "\"").dropFirst().first, text.contains(" = \"") {
+            return isRuleName(value) ? value : nil
+        }
+        guard text.hasPrefix("//") else { return nil }
+        let words = text.drop { $0 == "/" }.split(separator: " ", omittingEmptySubsequences: false)
+        guard let place = words.firstIndex(where: { $0.contains("-") && isRuleName($0) }), place > 1,
+            words[place - 1].isEmpty, place + 2 < words.count, words[place + 1].isEmpty, !words[place + 2].isEmpty
+        else { return nil }
+        return words[place]
+    }
+
+    /// Returns the rule at the beginning of a message, as in `"Raft-D1: ...`.
+    private static func namedRule(_ line: String) -> Substring? {
+        line.split(separator: "\"").dropFirst().lazy
+            .compactMap { text in text.firstIndex(of: ":").map { text[..<$0] } }
+            .first(where: isRuleName)
+    }
+
+    // MARK: A6
+
+    static func length(_ file: SourceText) -> [Violation] {
+        let limit = 700
+        guard file.lines.count > limit + 1, !file.isGenerated, file.path != "Package.swift" else { return [] }
+        return [
+            found(
+                "A6", file, limit, "\(file.lines.count - 1) lines: move a part with an idea of its own to another file")
+        ]
+    }
+
+    // MARK: A7
+
+    /// Split into two parts, so that this file does not violate the rule itself.
+    private static let forbidden: [(word: String, why: String)] = [
+        ("TO" + "DO", "finish it, or describe the limitation"),
+        ("FIX" + "ME", "finish it, or describe the limitation"),
+        ("XX" + "X", "finish it, or describe the limitation"),
+        ("not impl" + "emented", "finish it, or describe the limitation"),
+        ("/work" + "/", "a path that exists only on one machine"),
+        ("/home" + "/", "a path that exists only on one machine"),
+        ("/root" + "/", "a path that exists only on one machine"),
+        (".disabled" + "(", "a test that does not run proves nothing"),
+    ]
+
+    static func words(_ file: SourceText) -> [Violation] {
+        file.lines.enumerated().flatMap { index, line in
+            forbidden.filter { line.has($0.word) }.map { found("A7", file, index, "`\($0.word)`: \($0.why)") }
+        }
+    }
+
+    // MARK: A9
+
+    /// Functions whose result shares the memory of the value on which they are called.
+    private static let sharing: Set<Substring> = ["prefix", "dropFirst", "suffix", "slice"]
+
+    /// Properties that return a new value with its own memory each time.
+    private static let making = [".slice", ".json", ".snapshotData", ".peersJSON", ".id.key", ".exact"]
+
+    static func owners(_ file: SourceText) -> [Violation] {
+        file.code.enumerated().flatMap { index, line -> [Violation] in
+            guard line.has(".view") else { return [] }
+            if let name = making.first(where: { line.has($0 + ".view") }) {
+                return [
+                    found(
+                        "A9", file, index,
+                        "the owner of this view is a temporary value: store `\(name)` in a variable first")
+                ]
+            }
+            guard line.has(").view") || line.has(")?.view") || line.has(")!.view") else { return [] }
+            let text = Array(line)
+            return text.indices.compactMap { place -> Violation? in
+                guard line.dropFirst(place).hasPrefix(".view"),
+                    text.count == place + 5 || !(text[place + 5].isLetter || text[place + 5].isNumber)
+                else { return nil }
+                var end = place - 1
+                if end >= 0, text[end] == "?" || text[end] == "!" { end -= 1 }
+                guard end >= 0, text[end] == ")" else { return nil }
+                var depth = 0
+                var start = end
+                while start > 0 {
+                    if text[start] == ")" { depth += 1 }
+                    if text[start] == "(" { depth -= 1 }
+                    if depth == 0 { break }
+                    start -= 1
+                }
+                let name = SourceText.words(of: String(text[..<start])).last ?? ""
+                if sharing.contains(name) { return nil }
+                return found(
+                    "A9", file, index,
+                    "the owner of this view is a temporary value: store `\(name)(...)` in a variable first")
+            }
+        }
+    }
+
+    // MARK: A8
+
+    static func names(_ file: SourceText) -> [Violation] {
+        let empty = ["util", "common", "helper", "manager", "misc"]
+        let parts = file.path.lowercased().split { !$0.isLetter && $0 != "/" }.joined(separator: "/")
+        return empty.filter { parts.contains($0) }.map {
+            found("A8", file, 0, "name it after its contents; \"\($0)\" does not describe them")
+        }
+    }
+
+    // MARK: A11
+
+    private static let identifying = [
+        "/Membership/", "/V2API/", "/TLS/", "/Peers/", "/EtcdCaller/", "/GRPCProxy/", "/EtcdServer/Cluster/",
+        "/V2Server/", "/ServerSettings/InitialCluster",
+    ]
+
+    /// The text of a file does not show types, so this rule goes by the names of variables. It allows a comparison with
+    /// a literal, which is a word of a protocol.
+    static func identities(_ file: SourceText) -> [Violation] {
+        guard file.path.hasPrefix("Sources/"), identifying.contains(where: { file.path.has($0) }) else { return [] }
+        let comparison = #/(\.name|Names|url|urls|URLs)( [=!]= (?!nil)[\w$]|\.contains\((?!where)[\w$]|\.sorted\(\))/#
+        return file.code.enumerated().compactMap { index, line in
+            let mayCompare = line.has("ame") || line.has("url") || line.has("URL")
+            guard line.has("[String: ") || mayCompare && line.contains(comparison) else { return nil }
+            return found("A11", file, index, "a String is equal to one that only looks the same: use `exact`")
+        }
+    }
+}

@@ -1,0 +1,35 @@
+// Settings.swift: the environment variables of these tests. Tests/long.sh explains most of them.
+
+import Foundation
+import TestSupport
+
+enum Settings {
+    private static let environment = ProcessInfo.processInfo.environment
+    /// Whether benchmarks run at full size.
+    static let isBenchmark = benchmarksAreFull
+    /// The folder for the complete output of benchmarks.
+    static let benchmarkFolder = environment["ETCD_BENCH_DIR"]
+    /// Whether to write the output of scripts again instead of comparing it.
+    static let rewritesScripts = environment["ETCD_REWRITE_SCRIPTS"] == "1"
+    /// The number of seeds for random tests.
+    static let seeds = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 40
+    static let firstSeed = UInt64(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
+
+    /// The folder of this file, which also contains the scripts.
+    static let folder = URL(filePath: #filePath).deletingLastPathComponent()
+
+    /// The folder of the public scripts: ETCD_RAFT_SCRIPTS, or `shared/raft-scripts` in a parent folder.
+    static let conformanceFolder: URL? = {
+        if let path = environment["ETCD_RAFT_SCRIPTS"] { return existing(URL(filePath: path)) }
+        var up = folder
+        for _ in 0..<8 {
+            up = up.deletingLastPathComponent()
+            if let found = existing(up.appending(path: "shared/raft-scripts")) { return found }
+        }
+        return nil
+    }()
+
+    private static func existing(_ url: URL) -> URL? {
+        FileManager.default.fileExists(atPath: url.path) ? url : nil
+    }
+}

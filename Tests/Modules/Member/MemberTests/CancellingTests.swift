@@ -1,0 +1,126 @@
+// CancellingTests.swift: a client that disconnects must not stop the member, even if it has sent a million requests.
+//
+// Each test lets a million requests of one kind wait, and cancels them one by one. It counts the places that the member
+// visits in its queues. If a queue were searched, the first test would visit 500,000 places for each request.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Member
+import Protobuf
+import TestSupport
+import Testing
+import Work
+
+@Suite("Cancelling a million waiting requests")
+struct CancellingTests {
+    /// Requests that wait as long as there is no leader, or no turn ends.
+    enum Kind: CaseIterable {
+        case put, read, lease, promotion, longRead
+
+        var method: Member.Method {
+            switch self {
+            case .put: .put
+            case .read, .longRead: .range
+            case .lease: .leaseKeepAlive
+            case .promotion: .memberPromote
+            }
+        }
+
+        var message: ByteSlice {
+            switch self {
+            case .put: PutRequest(key: "a").encoded()
+            case .read: RangeRequest(key: "a").encoded()
+            case .longRead: RangeRequest(key: "a", rangeEnd: "z", serializable: true).encoded()
+            case .lease: LeaseKeepAliveRequest(id: 7).encoded()
+            case .promotion: MemberPromoteRequest(id: 7).encoded()
+            }
+        }
+    }
+
+    private static let count: UInt64 = 1_000_000
+
+    /// A follower that knows no leader, with a few keys.
+    private func leaderless() throws -> TestShell {
+        var options = TestShell.options
+        options.waitingRequests = .max
+        options.work.slice = 1
+        let (group, leader, follower) = try ReadTests.three(options)
+        for key in ["a", "b", "c"] { leader.put(key, "1") }
+        group.runUntilIdle()
+        group.isolated = [follower.member.id.rawValue]
+        for _ in 0..<100 where follower.member.leader != .none { group.wait(milliseconds: 100) }
+        try #require(follower.member.leader == .none)
+        _ = follower.responses()
+        return follower
+    }
+
+    private func send(_ kind: Kind, to shell: TestShell) throws {
+        let message = kind.message
+        for number in 1...Self.count {
+            shell.member.request(kind.method, message.view, as: RequestID(rawValue: number), into: &shell.output)
+        }
+        withExtendedLifetime(message) {}
+        try #require(shell.output.effects.isEmpty, "a request did not have to wait")
+    }
+
+    @Test("costs the same as cancelling ten, from both ends of the queue", .needsOptimizer, arguments: Kind.allCases)
+    func cancel(_ kind: Kind) throws {
+        let shell = try leaderless()
+        try send(kind, to: shell)
+        let before = shell.member.queueSteps
+        for number in 1...Self.count / 2 {
+            shell.member.cancel(RequestID(rawValue: number))
+            shell.member.cancel(RequestID(rawValue: Self.count + 1 - number))
+        }
+        let steps = shell.member.queueSteps - before
+        // A call about a lease is found in a dictionary, without any steps.
+        let least = kind == .lease ? 0 : Int(Self.count)
+        #expect(steps >= least && steps <= 4 * Int(Self.count), "\(steps) places were visited")
+        shell.turn()
+        #expect(shell.responses() == [])
+    }
+
+    @Test("hashes and defragmentations cannot become so many", arguments: [Member.Method.hash, .defragment])
+    func limited(_ method: Member.Method) throws {
+        let shell = try leaderless()
+        for number: UInt64 in 1...300 {
+            shell.member.request(method, ByteView(), as: RequestID(rawValue: number), into: &shell.output)
+            if number <= 256 { shell.member.cancel(RequestID(rawValue: number)) }
+        }
+        shell.runUntilIdle()
+        #expect(Array(shell.errors.values) == Array(repeating: .tooManyRequests, count: 44))
+    }
+
+    @Test("renewals time out within the budget of each turn", .needsOptimizer)
+    func expireRenewals() throws {
+        let shell = try leaderless()
+        try send(.lease, to: shell)
+        shell.member.advance(toMilliseconds: shell.now + 8000, into: &shell.output)
+        var counts: [Int] = []
+        while shell.hasWork {
+            shell.member.finishTurn(into: &shell.output)
+            counts.append(shell.output.effects.count { if case .reject = $0 { true } else { false } })
+            shell.output.removeAll()
+        }
+        #expect(counts.reduce(0, +) == Int(Self.count) && counts.max() == shell.member.options.work.turn)
+    }
+
+    @Test(
+        "they expire a slice at a time, and each one costs the same, too", .needsOptimizer,
+        arguments: [Kind.put, .promotion])
+    func expire(_ kind: Kind) throws {
+        let shell = try leaderless()
+        try send(kind, to: shell)
+        let before = shell.member.queueSteps
+        shell.now += 8000
+        let slice = shell.member.options.work.slice
+        for turn in 1...Int(Self.count) / slice {
+            shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
+            try #require(shell.output.effects.count == slice * turn)
+        }
+        let steps = shell.member.queueSteps - before
+        #expect(steps >= Int(Self.count) && steps <= 4 * Int(Self.count), "\(steps) places were visited")
+    }
+}

@@ -1,0 +1,149 @@
+// DefragmentingTests.swift: a member makes its database file smaller, and continues to serve.
+
+import Backend
+import BoltFile
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Member
+import MemoryShell
+import TestSupport
+import Testing
+
+@Suite("Making the database file smaller")
+struct DefragmentingTests {
+    /// A member with about 8 MB of old revisions. A compaction has deleted most of them if `compacting`.
+    private func full(_ options: Member.Options = TestShell.options, compacting: Bool = true) throws -> TestShell {
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<2000 {
+            shell.put("k\(number % 100)", String(repeating: "x", count: 4000))
+            if number % 100 == 0 { shell.runUntilIdle() }
+        }
+        shell.runUntilIdle()
+        if compacting { shell.send(.compact, CompactionRequest(revision: shell.member.revision, physical: true)) }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        return shell
+    }
+
+    @Test("the file becomes smaller while the member serves other requests")
+    func online() throws {
+        let shell = try full()
+        let (bytes, length) = (shell.member.backendBytes, shell.disks.length)
+        #expect(bytes > 7 << 20 && shell.member.backendBytesInUse < bytes / 10)
+        let request = shell.send(.defragment, DefragmentRequest())
+        var turns = 0
+        while shell.member.isDefragmenting || turns == 0 {
+            turns += 1
+            shell.put("new", "\(turns)")
+            shell.turn()
+            shell.syncLog()
+            shell.turn()
+            shell.syncPages()
+            try #require(turns < 1000)
+            #expect(shell.disks.length <= length + length / 10)
+        }
+        let responses = shell.responses()
+        #expect(responses.contains("#\(request.rawValue) done") && responses.contains("defragmented: true"))
+        #expect(responses.count(where: { $0.contains(" put at ") }) >= turns - 1)
+        #expect(shell.member.backendBytes < bytes / 5 && shell.disks.length < length / 5)
+
+        let next = try shell.crashed()
+        next.runUntilIdle()
+        #expect(try MemberCrashTests.look(next, "new")?.version == Int64(turns))
+        _ = next.responses()
+        next.get("k", end: "l")
+        next.runUntilIdle()
+        #expect(next.responses().last?.contains("100 keys") == true)
+    }
+
+    @Test("without clients and ticks, the member itself asks for the turns that a defragmentation needs")
+    func withoutOtherEvents() throws {
+        // Nothing has to move in this file, so most steps write no pages, and no report of the disk follows them.
+        let shell = try full(compacting: false)
+        let request = shell.send(.defragment, DefragmentRequest())
+        shell.turn()
+        while shell.hasWork || !shell.batches.isEmpty {
+            if shell.batches.isEmpty { shell.turn() } else { shell.syncPages() }
+        }
+        #expect(shell.responses().contains("#\(request.rawValue) done"))
+    }
+
+    @Test("a compaction is followed by a defragmentation if enough space is free", .needsOptimizer)
+    func background() throws {
+        for (threshold, isExpected) in [(1 << 20, true), (100 << 20, false), (0, false)] {
+            var options = TestShell.options
+            options.defragmentsAbove = threshold
+            let shell = try full(options, compacting: false)
+            let bytes = shell.member.backendBytes
+            shell.send(.compact, CompactionRequest(revision: shell.member.revision))
+            shell.runUntilIdle()
+            #expect(shell.responses().contains("defragmented: true") == isExpected)
+            #expect((shell.member.backendBytes < bytes / 5) == isExpected)
+        }
+    }
+
+    @Test("a start is followed by a defragmentation if enough space is free")
+    func atStart() throws {
+        var options = TestShell.options
+        options.defragmentsAtStartAbove = 1 << 20
+        let shell = try full().crashed(options: options)
+        shell.runUntilIdle()
+        #expect(shell.responses().contains("defragmented: true"))
+        #expect(shell.member.backendBytes < 2 << 20)
+    }
+
+    @Test("if only pages in use count, a compaction ends the alarm NOSPACE")
+    func alarm() throws {
+        for countsInUse in [true, false] {
+            var options = TestShell.options
+            options.quotaBytes = 4 << 20
+            options.quotaCountsPagesInUse = countsInUse
+            let shell = try FirstStepsTests.ready(options)
+            for _ in 0..<1100 {
+                shell.put("a", String(repeating: "x", count: 4000))
+                shell.runUntilIdle()
+            }
+            #expect(shell.member.alarms == [AlarmMember(memberID: 1, alarm: .nospace)])
+            shell.send(.compact, CompactionRequest(revision: shell.member.revision))
+            shell.runUntilIdle()
+            for _ in 0..<100 {
+                shell.wait(milliseconds: 100)
+                shell.runUntilIdle()
+            }
+            #expect(shell.member.alarms.isEmpty == countsInUse)
+            _ = shell.responses()
+            shell.put("a", "1")
+            shell.runUntilIdle()
+            #expect(shell.responses().first?.contains(" put at ") == countsInUse)
+        }
+    }
+
+    @Test("if only pages in use count, a full database is defragmented, because each page may contain few keys")
+    func fewKeys() throws {
+        var options = TestShell.options
+        options.quotaBytes = 1 << 20
+        options.quotaCountsPagesInUse = true
+        let shell = try FirstStepsTests.ready(options)
+        let value = String(repeating: "x", count: 300)
+        // The compaction deletes two of three values.
+        for number in 0..<2000 {
+            shell.put(number % 3 == 0 ? "k\(number)" : "a", value)
+            if number % 100 == 0 { shell.runUntilIdle() }
+        }
+        shell.send(.compact, CompactionRequest(revision: shell.member.revision, physical: true))
+        shell.runUntilIdle()
+        #expect(shell.member.alarms.isEmpty && !shell.responses().contains("defragmented: true"))
+        var count = 0
+        while !shell.responses().contains("defragmented: true") {
+            count += 1
+            try #require(count < 2000)
+            shell.put("l\(count)", value)
+            shell.runUntilIdle()
+        }
+        shell.wait(milliseconds: 100)
+        shell.runUntilIdle()
+        #expect(shell.member.alarms.isEmpty)
+    }
+}

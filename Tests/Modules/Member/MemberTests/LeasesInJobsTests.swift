@@ -1,0 +1,217 @@
+// LeasesInJobsTests.swift: the expensive requests of one client cost no other client its lease.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import MemoryShell
+import Protobuf
+import StateMachine
+import TestSupport
+import Testing
+import Work
+
+@Suite("Leases while jobs run")
+struct LeasesInJobsTests {
+    private let group: Group
+    private let leader: TestShell
+    private let follower: TestShell
+
+    /// Lease 1 is renewed by the tests, and lease 2 is abandoned. Comparing all keys is expensive.
+    init() throws {
+        var options = TestShell.options
+        options.work.expensive = 150
+        options.work.turn = 200
+        (group, leader, follower) = try ReadTests.three(options)
+        for number in 100..<300 { leader.put("k\(number)", "v") }
+        for id in [1, 2] as [LeaseID] { leader.send(.leaseGrant, LeaseGrantRequest(ttl: 3, id: id)) }
+        group.runUntilIdle()
+    }
+
+    private func beginJob(at shell: TestShell) throws {
+        let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
+        let put = RequestOp(request: .requestPut(PutRequest(key: "written")))
+        shell.holdsJobs = true
+        shell.send(.txn, TxnRequest(compare: [compare], success: [put]), from: .server)
+        group.runUntilIdle()
+        try #require(shell.isAway)
+    }
+
+    private func endJobs() {
+        for shell in group.shells.values { shell.holdsJobs = false }
+        group.wait(milliseconds: 200)
+    }
+
+    /// Renews lease 1, and returns the TTL in the response. Nil if no response comes within 200 ms.
+    private func renew(at shell: TestShell, as user: Credentials = .none) throws -> Int64? {
+        let id = shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: user)
+        group.wait(milliseconds: 200)
+        return try shell.leaseResponses[id].map { try LeaseKeepAliveResponse(decoding: $0).ttl }
+    }
+
+    private func keepAlive(at shell: TestShell, seconds: Int, as user: Credentials = .none) throws {
+        for _ in 0..<seconds {
+            try #require(try renew(at: shell, as: user) == 3)
+            group.wait(milliseconds: 800)
+        }
+    }
+
+    @Test("renewals are answered during a job of any member", arguments: [false, true], [false, true])
+    func renewals(isJobAtLeader: Bool, isClientAtLeader: Bool) throws {
+        try beginJob(at: isJobAtLeader ? leader : follower)
+        try keepAlive(at: isClientAtLeader ? leader : follower, seconds: 10)
+        #expect((isJobAtLeader ? follower : leader).member.leaseIDs == [1])
+        endJobs()
+        #expect(leader.member.leaseIDs == [1] && follower.member.leaseIDs == [1])
+        #expect(leader.member.leaseCounts.expired == 1)
+    }
+
+    @Test("a renewal that was forwarded before a job is answered during it")
+    func forwardedBefore() throws {
+        let id = follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+        try beginJob(at: follower)
+        #expect(follower.leaseResponses[id] != nil)
+    }
+
+    @Test("if one job follows the other, renewals overtake the inbox")
+    func manyJobs() throws {
+        try beginJob(at: leader)
+        for _ in 0..<4 { try beginJob(at: follower) }
+        follower.holdsJobs = false
+        for _ in 0..<1_000 { leader.get("a", serializable: true) }
+        for _ in 0..<4 {
+            try keepAlive(at: follower, seconds: 2)
+            leader.shell.finishJob()
+            let between = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+            group.runUntilIdle()
+            #expect(leader.leaseResponses[between] != nil)
+            try #require(leader.isAway)
+        }
+        #expect(follower.member.leaseIDs == [1])
+    }
+
+    @Test("questions that the leader cannot answer do not keep a follower from forwarding renewals")
+    func manyQuestions() {
+        for _ in 0..<100 { follower.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 1)) }
+        follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+        follower.turn()
+        #expect(follower.leaseForwards.contains { $0.isRenewal })
+    }
+
+    @Test("a forwarded renewal of a lease that has expired during the job does not occupy its connection")
+    func expiredMeanwhile() throws {
+        try beginJob(at: leader)
+        try keepAlive(at: leader, seconds: 4)
+        let id = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 2), from: .server)
+        leader.turn()
+        #expect(leader.errors[id] == .tooManyRequests)
+    }
+
+    @Test("a leader without a majority renews nothing during a job, although it does not know its successor yet")
+    func deposed() throws {
+        try beginJob(at: leader)
+        try keepAlive(at: leader, seconds: 2)
+        group.isolated = [leader.member.id.rawValue]
+        // Without ticks, Raft does not step down.
+        leader.now += 1_000
+        leader.member.advance(toMilliseconds: leader.now, into: &leader.output)
+        let id = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+        leader.runUntilIdle()
+        #expect(leader.isLeader && leader.leaseResponses[id] == nil)
+    }
+
+    @Test("a leader in a job neither renews a lease that the others have revoked, nor ends its successor")
+    func revokedMeanwhile() throws {
+        try beginJob(at: leader)
+        for id in [1, 2] as [LeaseID] { follower.send(.leaseRevoke, LeaseRevokeRequest(id: id)) }
+        follower.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 2))
+        group.runUntilIdle()
+        #expect(try renew(at: leader) == nil)
+        group.wait(milliseconds: 5_000)
+        endJobs()
+        #expect(leader.responses().contains { $0.hasSuffix("renewed, 0 s") } && leader.member.leaseIDs == [2])
+    }
+
+    // MARK: With users
+
+    /// Logs in alice, who may write the key "b", and those with the prefixes "locks/" and "services/".
+    private func logIn() throws -> Credentials {
+        let alice = try WaitingReadTests.logIn(at: leader, group.runUntilIdle)
+        for (key, end) in [("locks/", "locks0"), ("services/", "services0")] as [(ByteSlice, ByteSlice)] {
+            let permission = AuthPermission(permType: .write, key: key, rangeEnd: end)
+            let grant = AuthRoleGrantPermissionRequest(name: "web", perm: permission)
+            leader.send(.command(.authRoleGrantPermission), grant, from: .server)
+            group.runUntilIdle()
+        }
+        return alice
+    }
+
+    private func attach(_ keys: [String]) {
+        for key in keys { leader.send(.put, PutRequest(key: ByteSlice(utf8: key), lease: 1), from: .server) }
+        group.runUntilIdle()
+    }
+
+    private static let keysOfAlice = ["b"] + (0..<30).flatMap { ["locks/\($0)", "services/\($0)"] }
+
+    @Test("a user renews through a follower while the leader is in a job", arguments: [0, 300])
+    func user(moreKeys: Int) throws {
+        let alice = try logIn()
+        attach(Self.keysOfAlice + (0..<moreKeys).map { "locks/more/\($0)" })
+        try beginJob(at: leader)
+        try keepAlive(at: follower, seconds: 6, as: alice)
+        endJobs()
+        #expect(leader.member.leaseIDs == [1])
+    }
+
+    @Test("a renewal with an invented token does not keep a lease alive")
+    func inventedToken() throws {
+        _ = try logIn()
+        let id = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: .token("invented.999999"))
+        try beginJob(at: leader)
+        group.wait(milliseconds: 4_000)
+        #expect(follower.member.leaseIDs == [])
+        group.wait(milliseconds: 4_000)
+        #expect(leader.errors[id] == .invalidAuthToken)
+    }
+
+    @Test("a revocation that will be rejected delays a renewal, but does not cost the lease")
+    func forbiddenRevocation() throws {
+        let alice = try logIn()
+        attach(Self.keysOfAlice)
+        try beginJob(at: leader)
+        follower.send(.leaseRevoke, LeaseRevokeRequest(id: 1), from: .certificate("carol"))
+        group.runUntilIdle()
+        let id = follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: alice)
+        group.wait(milliseconds: 5_000)
+        endJobs()
+        #expect(follower.responses().contains("#\(id.rawValue) renewed, 3 s"))
+        #expect(try renew(at: leader, as: alice) == 3)
+    }
+
+    @Test(
+        "one key without permission is enough to reject a renewal",
+        arguments: ["a", "locks0", "z"], [0, 300])
+    func forbiddenKey(_ key: String, moreKeys: Int) throws {
+        let alice = try logIn()
+        attach(Self.keysOfAlice + [key] + (0..<moreKeys).map { "locks/more/\($0)" })
+        try beginJob(at: leader)
+        let users: [Credentials] = [alice, .certificate("mallory"), .invalid, .none]
+        let ids = users.map { leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: $0) }
+        endJobs()
+        #expect(ids.map { leader.errors[$0] } == [.permissionDenied, .permissionDenied, .invalidAuthToken, .userEmpty])
+    }
+
+    @Test("Member-L3: a lease does not expire while its user's renewal waits for the leader's job")
+    func waitingRenewal() throws {
+        let alice = try logIn()
+        attach(["b"])
+        try beginJob(at: leader)
+        for _ in 0..<100 { leader.send(.range, RangeRequest(key: "b", serializable: true), from: alice) }
+        let id = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: alice)
+        group.wait(milliseconds: 10_000)
+        #expect(leader.leaseResponses[id] == nil)
+        #expect(follower.member.leaseIDs == [1], "the abandoned lease must not wait for this renewal")
+        endJobs()
+        #expect(leader.responses().contains("#\(id.rawValue) renewed, 3 s") && leader.member.leaseIDs == [1])
+    }
+}

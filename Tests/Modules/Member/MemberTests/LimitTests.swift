@@ -1,0 +1,412 @@
+// LimitTests.swift: limits for queues and for the work of one turn; watches, copies and snapshots for followers.
+
+import Backend
+import BoltFile
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Member
+import Membership
+import MemoryShell
+import Protobuf
+import Raft
+import RaftMessages
+import StateMachine
+import TestSupport
+import Testing
+import Watch
+import Work
+
+@Suite("Backpressure")
+struct LimitTests {
+    @Test("with a slow disk, applying pauses, writes are rejected, and later everything continues")
+    func congestion() throws {
+        var options = TestShell.options
+        options.backlogEntries = 10
+        var limits = Backend.Limits()
+        limits.batchesInFlight = 1
+        limits.changes = 1
+        limits.residentBytes = 0
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, limits: limits)
+        shell.runUntilIdle()
+        _ = shell.responses()
+        var rejected = 0
+        for number in 0..<30 {
+            shell.put("k\(number)", "v")
+            shell.turn()
+            shell.syncLog()
+            if shell.collected.last?.hasSuffix("etcdserver: too many requests") == true { rejected += 1 }
+        }
+        #expect(rejected > 0 && rejected < 30)
+        #expect(shell.member.committed > shell.member.applied)
+        let accepted = 30 - rejected
+        shell.runUntilIdle()
+        #expect(shell.responses().filter { $0.contains("put at") }.count == accepted)
+        #expect(shell.member.committed == shell.member.applied)
+    }
+
+    @Test("while applying lags, two gates decide whether leases are revoked and renewed", arguments: [false, true])
+    func leasesInCongestion(isOn: Bool) throws {
+        var options = TestShell.options
+        (options.backlogEntries, options.prefersRevocations, options.renewsBeforeApplying) = (10, isOn, isOn)
+        var limits = Backend.Limits()
+        (limits.batchesInFlight, limits.changes, limits.residentBytes) = (1, 1, 0)
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, limits: limits)
+        shell.runUntilIdle()
+        shell.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 7))
+        shell.runUntilIdle()
+        for number in 0..<30 {
+            shell.put("k\(number)", "v")
+            shell.turn()
+            shell.syncLog()
+        }
+        _ = shell.responses()
+        shell.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7))
+        shell.send(.leaseRevoke, LeaseRevokeRequest(id: 7))
+        shell.turn()
+        let responses = shell.responses()
+        #expect(responses.count == 1, "\(responses)")
+        #expect(responses.first?.hasSuffix(isOn ? "renewed, 100 s" : "too many requests") == true)
+    }
+
+    @Test("while 8 entries are not committed yet, a leader collects the next ones, for at most 10 ms")
+    func collecting() throws {
+        let (group, leader, _) = try ReadTests.three()
+        func proposed(after puts: Int) -> Int {
+            let last = leader.member.raft.log.last.index
+            for number in 0..<puts {
+                leader.put("k\(number)", "v")
+                leader.turn()
+            }
+            return leader.member.raft.log.last.index - last
+        }
+        #expect(proposed(after: 8 + 5) == 8)
+        group.runUntilIdle()
+        #expect(leader.responses().count == 13)
+        // This time, no follower replies.
+        #expect(proposed(after: 8 + 5) == 8)
+        leader.member.advance(toMilliseconds: leader.now + 9, into: &leader.output)
+        #expect(proposed(after: 1) == 0)
+        leader.member.advance(toMilliseconds: leader.now + 10, into: &leader.output)
+        #expect(proposed(after: 1) == 7)
+    }
+
+    @Test("a turn applies a limited number of entries")
+    func shareOfATurn() throws {
+        var options = TestShell.options
+        options.work.turn = 60
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<35 { shell.put("k\(number)", "v") }
+        shell.turn()
+        shell.syncLog()
+        // `syncLog` runs two turns.
+        var shares: [Int] = [shell.responses().count]
+        while shell.member.hasWork {
+            shell.turn()
+            shares.append(shell.responses().count)
+        }
+        #expect(shares.allSatisfy { $0 <= 20 } && shares.reduce(0, +) == 35)
+    }
+
+    @Test("the first slices of many ranges that arrive together do not add up to a long turn")
+    func manyRanges() throws {
+        let shell = try FirstStepsTests.ready(TestShell.options)
+        for number in 0..<100 { shell.put("k\(1000 + number)", "v") }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        for _ in 0..<2_000 { shell.get("k", end: "l", serializable: true) }
+        shell.turn()
+        #expect(shell.member.lastTurnWork < 4 * TestShell.options.work.turn)
+        shell.runUntilIdle()
+        #expect(shell.responses().count { $0.contains("100 keys") } == 2_000)
+    }
+
+    @Test("a long list of leases is sorted in short turns")
+    func longLeaseList() throws {
+        var options = TestShell.options
+        (options.work.turn, options.work.slice) = (500, 50)
+        let shell = try FirstStepsTests.ready(options)
+        // Leases with greater IDs expire earlier.
+        for number in 1...8_000 as ClosedRange<Int64> {
+            shell.send(.leaseGrant, LeaseGrantRequest(ttl: 9_000 - number, id: LeaseID(rawValue: number)))
+            if number % 1_000 == 0 { shell.runUntilIdle() }
+        }
+        _ = shell.responses()
+        let id = shell.send(.leaseLeases, LeaseLeasesRequest())
+        #expect(shell.longestTurn() < 2_000)
+        let expected = (1...8_000 as ClosedRange<Int64>).reversed().map { "\(LeaseID(rawValue: $0))" }
+        #expect(shell.responses() == ["#\(id.rawValue) leases \(expected)"])
+    }
+
+    @Test("many requests for all leases, or for the keys of one, take several turns", arguments: [false, true])
+    func manyLeaseLists(wantsKeys: Bool) throws {
+        let shell = try FirstStepsTests.ready()
+        for number in 1...500 {
+            shell.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: LeaseID(rawValue: Int64(number))))
+            shell.send(.put, PutRequest(key: ByteSlice(utf8: "k\(number)"), lease: LeaseID(rawValue: 1)))
+        }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        for _ in 0..<100 {
+            if wantsKeys {
+                shell.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: LeaseID(rawValue: 1), keys: true))
+            } else {
+                shell.send(.leaseLeases, LeaseLeasesRequest())
+            }
+        }
+        let early = shell.responses().count
+        for _ in 0..<60 { shell.wait(milliseconds: 50) }
+        #expect(early <= 25 && early + shell.responses().count == 100)
+    }
+
+    @Test("other requests are served during a long range, which still shows a single revision")
+    func longRange() throws {
+        var options = TestShell.options
+        (options.work.turn, options.work.slice) = (40, 10)
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<1000 { shell.put("k\(1000 + number)", "v") }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        shell.get("k", end: "l")
+        #expect(shell.responses() == [] && shell.hasWork)
+        var turns = 0
+        var others = 0
+        while shell.member.hasWork {
+            turns += 1
+            shell.put("k9999", "\(turns)")
+            shell.get("k9999")
+            shell.turn()
+            shell.syncLog()
+            let responses = shell.responses()
+            others += responses.filter { $0.contains("[k9999=") || $0.contains("put at") }.count
+            if let reply = responses.first(where: { $0.contains("keys at") }) {
+                #expect(reply == "#1001 1000 keys at 1001", "k9999 was written after the range began")
+                break
+            }
+        }
+        #expect(turns >= 10, "\(turns) turns")
+        #expect(others >= turns)
+    }
+
+    @Test("long reads take turns, and a cancelled one ends")
+    func fairness() throws {
+        var options = TestShell.options
+        options.work.slice = 10
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<200 { shell.put("k\(1000 + number)", "v") }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        var ids: [RequestID] = []
+        for _ in 0..<12 { ids.append(shell.get("k", end: "l")) }
+        for _ in 0..<3 { shell.send(.hashKV, HashKVRequest()) }
+        shell.member.cancel(ids[3])
+        // The keys are changed and compacted while the reads are in progress.
+        for number in 0..<40 { shell.put("k\(1000 + number)", "w") }
+        shell.send(.compact, CompactionRequest(revision: 220))
+        shell.runUntilIdle()
+        let responses = shell.responses()
+        #expect(responses.filter { $0.contains("200 keys at 201") }.count == 11)
+        let hashes = Set(
+            responses.filter { $0.contains("hashKV") }.map { $0.split(separator: " ").dropFirst().joined() })
+        #expect(hashes.count == 1, "\(hashes)")
+    }
+
+    @Test("the hash of the whole file can be computed while keys are written")
+    func wholeHash() throws {
+        var options = TestShell.options
+        options.work.slice = 7
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<100 { shell.put("k\(number)", "v") }
+        shell.runUntilIdle()
+        _ = shell.responses()
+        shell.send(.hash, HashRequest())
+        shell.turn()
+        shell.syncPages()
+        for number in 0..<100 { shell.put("k\(number)", "w") }
+        shell.runUntilIdle()
+        #expect(shell.responses().contains("#101 hash true"))
+    }
+}
+
+@Suite("Watches, copies and snapshots for followers")
+struct PlumbingTests {
+    @Test("a watcher receives old and new events once and in order")
+    func watches() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.put("a", "1")
+        shell.put("b", "1")
+        shell.runUntilIdle()
+        _ = shell.responses()
+        shell.member.openWatch(WatchStreamID(rawValue: 3))
+        shell.watch(3, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a", startRevision: 1))))
+        shell.watch(3, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a", rangeEnd: "c"))))
+        shell.runUntilIdle()
+        #expect(shell.responses() == ["watch 3/0 created", "watch 3/1 created", "watch 3/0 put a@2"])
+        shell.put("a", "2")
+        shell.put("a", "3")
+        shell.put("b", "2")
+        shell.runUntilIdle()
+        let responses = shell.responses()
+        #expect(responses.filter { $0.hasPrefix("#") } == ["#3 put at 4", "#4 put at 5", "#5 put at 6"])
+        let sent = responses.filter { $0.hasPrefix("watch 3/0") }.joined()
+        #expect(sent.contains("put a@4") && sent.contains("put a@5") && !sent.contains("b@"))
+        shell.watch(3, WatchRequest(requestUnion: .cancelRequest(WatchCancelRequest(watchID: 0))))
+        shell.member.closeWatch(WatchStreamID(rawValue: 3))
+        shell.put("a", "4")
+        shell.runUntilIdle()
+        #expect(shell.responses().filter { $0.contains("a@") } == [])
+    }
+
+    @Test("a watch request that cannot be decoded gets an error")
+    func malformed() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        let broken = ByteSlice([0x0a, 0x05, 0x61])
+        shell.member.watchRequest(WatchStreamID(rawValue: 1), broken.view, into: &shell.output)
+        #expect(shell.responses().count == 1)
+    }
+
+    @Test("watchers receive events before these are compacted")
+    func beforeCompaction() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a"))))
+        shell.runUntilIdle()
+        _ = shell.responses()
+        // Both writes and the compaction are in one turn.
+        shell.put("a", "1")
+        shell.put("a", "2")
+        shell.send(.compact, CompactionRequest(revision: 3))
+        shell.runUntilIdle()
+        let sent = shell.responses().filter { $0.hasPrefix("watch") }.joined()
+        #expect(sent.contains("a@2") && sent.contains("a@3"))
+    }
+
+    @Test("a copy contains everything that was applied before the request, and nothing newer")
+    func copies() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.put("a", "1")
+        shell.runUntilIdle()
+        shell.member.pin(as: RequestID(rawValue: 9))
+        shell.turn()
+        #expect(shell.pinned.isEmpty && shell.batches.count == 1, "the request closes the batch immediately")
+        shell.syncPages()
+        #expect(shell.pinned.count == 1 && shell.pinned[0].0 == RequestID(rawValue: 9))
+        let version = shell.pinned[0].1
+        for number in 0..<50 { shell.put("k\(number)", "v") }
+        shell.runUntilIdle()
+        let key: ByteSlice = "key"
+        #expect(try version.root.bucket(key.view)?.count() == 1)
+        shell.member.unpin(version)
+        // If there is nothing to write, the copy can begin at once.
+        shell.wait(milliseconds: 200)
+        shell.syncPages()
+        shell.member.pin(as: RequestID(rawValue: 10))
+        shell.turn()
+        #expect(shell.pinned.count == 2)
+        shell.member.unpin(shell.pinned[1].1)
+    }
+
+    @Test("only 256 backups can be in progress")
+    func manyCopies() throws {
+        let shell = try FirstStepsTests.ready()
+        for _ in 0..<300 { shell.send(.snapshot, SnapshotRequest()) }
+        shell.runUntilIdle()
+        shell.syncPages()
+        #expect(shell.pinned.count == 256 && shell.errors.values.count { $0 == .tooManyRequests } == 44)
+        for (_, version) in shell.pinned { shell.member.unpin(version) }
+        shell.send(.snapshot, SnapshotRequest())
+        shell.runUntilIdle()
+        #expect(shell.pinned.count == 257)
+    }
+
+    @Test("after a snapshot, the log is freed in several turns")
+    func longLog() throws {
+        var options = TestShell.options
+        (options.snapshotCount, options.keptEntries) = (1_000_000, 0)
+        let shell = try FirstStepsTests.ready(options)
+        for number in 1...25_000 {
+            shell.put("a", "1")
+            if number % 1_000 == 0 { shell.runUntilIdle() }
+        }
+        shell.member.snapshotStored(shell.member.raft.log.applied, into: &shell.output)
+        #expect(shell.member.raft.log.entries.count > 15_000 && shell.member.hasWork)
+        shell.runUntilIdle()
+        #expect(shell.member.raft.log.entries.isEmpty)
+    }
+
+    @Test("large entries leave memory before a snapshot, but a leader keeps those that a follower lacks")
+    func largeEntries() throws {
+        var options = TestShell.options
+        options.keptBytes = 10_000
+        let (group, leader, follower) = try ReadTests.three(options)
+        func write() {
+            for _ in 0..<30 { leader.put("a", String(repeating: "v", count: 1000)) }
+            group.wait(milliseconds: 300)
+        }
+        write()
+        for shell in group.shells.values { #expect(8_000...10_000 ~= shell.member.raft.log.sizeBytes) }
+        group.isolated = [follower.member.id.rawValue]
+        write()
+        #expect(leader.member.raft.log.base.index == follower.member.raft.log.last.index)
+        group.isolated = []
+        write()
+        #expect(follower.member.revision == leader.member.revision)
+        let log = leader.member.raft.log
+        #expect(log.sizeBytes <= 10_000 && log.sizeBytes == log.entries.reduce(0) { $0 + $1.data.count })
+    }
+
+    @Test("while clients write, a long compaction is slow; otherwise it is fast", .needsOptimizer)
+    func compactionPace() throws {
+        let shell = try FirstStepsTests.ready()
+        for number in 0..<20_000 {
+            shell.put("a", "\(number)")
+            if number % 1000 == 0 { shell.runUntilIdle() }
+        }
+        shell.runUntilIdle()
+        shell.send(.compact, CompactionRequest(revision: shell.member.revision))
+        var turns = 0
+        var isCompacting = true
+        while isCompacting, turns < 1000 {
+            turns += 1
+            shell.now += 1
+            shell.member.advance(toMilliseconds: shell.now, into: &shell.output)
+            if turns < 100 { shell.put("b", "1") }
+            shell.turn()
+            shell.syncLog()
+            shell.syncPages()
+            isCompacting = shell.member.isCompacting
+        }
+        // It needs about 50 slices. During the writes there was time for 32 of them, and one per 10 ms.
+        #expect(turns > 100 && turns < 150)
+    }
+
+    @Test("a follower that needs deleted entries receives the database and continues from there")
+    func snapshotForFollower() throws {
+        var options = TestShell.options
+        options.snapshotCount = 20
+        options.keptEntries = 2
+        let (group, leader, follower) = try ReadTests.three(options)
+        let lost = follower.member.id.rawValue
+        group.isolated = [lost]
+        for number in 0..<100 {
+            leader.put("k\(number % 7)", "\(number)")
+            group.runUntilIdle()
+        }
+        #expect(leader.member.raft.log.base.index > follower.member.raft.log.last.index)
+        group.isolated = []
+        #expect(group.catchUp(follower, from: leader) >= 1)
+        #expect(follower.member.applied == leader.member.applied)
+        #expect(follower.member.revision == leader.member.revision)
+        leader.put("k0", "last")
+        group.runUntilIdle()
+        for shell in group.shells.values { _ = shell.responses() }
+        for shell in group.shells.values { shell.send(.hashKV, HashKVRequest()) }
+        group.runUntilIdle()
+        let hashes = group.shells.values.map { $0.responses()[0].split(separator: " ").dropFirst().joined() }
+        #expect(Set(hashes).count == 1)
+        #expect(follower.member.membership.list == leader.member.membership.list)
+        #expect(follower.member.state.store.seed == follower.member.options.raft.seed, "the member keeps its own seed")
+    }
+}

@@ -1,0 +1,156 @@
+// RealMemberTests.swift: a member of etcd whose only peer is our transport.
+//
+// The test plays a follower: it grants votes and acknowledges entries, but stores nothing. etcd needs its
+// responses for everything, because a cluster of two members has a majority of two.
+
+import Bytes
+import EventLoop
+import Foundation
+import HTTP
+import Identifiers
+import Peers
+import RaftMessages
+import RawClient
+import TLS
+import TestSupport
+import Testing
+
+/// A running etcd, with its log.
+private final class RealMember {
+    private let process = Process()
+    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("real-\(UUID().uuidString)")
+    let clientPort = FreePorts.take()
+
+    init(at url: String, cluster: String, token: String) throws {
+        let program = InstalledEtcd.reference.server
+        try #require(FileManager.default.isExecutableFile(atPath: program), "Tests/run.sh installs \(program)")
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        try Data().write(to: folder.appendingPathComponent("log"))
+        let client = "http://127.0.0.1:\(clientPort)"
+        process.executableURL = URL(fileURLWithPath: program)
+        process.arguments = [
+            "--name", "real", "--data-dir", folder.appendingPathComponent("data").path, "--listen-client-urls", client,
+            "--advertise-client-urls", client, "--listen-peer-urls", url, "--initial-advertise-peer-urls", url,
+            "--initial-cluster", cluster, "--initial-cluster-token", token,
+        ]
+        let log = try FileHandle(forWritingTo: folder.appendingPathComponent("log"))
+        process.standardOutput = log
+        process.standardError = log
+        try process.run()
+    }
+
+    var log: String { (try? String(contentsOf: folder.appendingPathComponent("log"), encoding: .utf8)) ?? "" }
+
+    func file(_ path: String) -> Data? {
+        try? Data(contentsOf: folder.appendingPathComponent("data/member").appendingPathComponent(path))
+    }
+
+    deinit {
+        process.terminate()
+        process.waitUntilExit()
+        try? FileManager.default.removeItem(at: folder)
+    }
+}
+
+@Suite("A real etcd as peer", .needsOtherPrograms)
+struct RealMemberTests {
+    /// The first eight bytes of a SHA-1 hash, as etcd computes IDs.
+    private static func id(_ bytes: ByteSlice) -> UInt64 {
+        let hash = Digest.sha1.of(bytes.view)
+        return hash.view.bigEndian(at: 0)
+    }
+
+    private static func clusterID(_ members: [MemberID]) -> ClusterID {
+        var bytes = ByteBuffer()
+        for member in members.sorted() { bytes.append(bigEndian: member.rawValue) }
+        return ClusterID(rawValue: id(bytes.slice()))
+    }
+
+    /// Replies to the leader like a follower that stores everything immediately.
+    private static func follow(_ message: Message, as member: TestMember) {
+        var reply = Message(to: message.from, from: message.to, term: message.term)
+        switch message.type {
+        case .preVote: reply.type = .preVoteResp
+        case .vote: reply.type = .voteResp
+        case .heartbeat:
+            reply.type = .heartbeatResp
+            reply.context = message.context
+        case .app:
+            reply.type = .appResp
+            reply.index = message.entries.last?.index ?? message.index
+        default: return
+        }
+        member.peers.send(reply)
+    }
+
+    private final class Image: SnapshotSource {
+        var parts: [ByteSlice]
+        init(_ parts: [ByteSlice]) { self.parts = parts }
+        func readNext(_ done: @escaping (ByteSlice?) -> Void) {
+            done(parts.isEmpty ? ByteSlice() : parts.removeFirst())
+        }
+    }
+
+    @Test("both open their streams, a leader is elected with our vote, and reads, entries and a snapshot are exchanged")
+    func conversation() throws {
+        let ports = (own: FreePorts.take(), real: FreePorts.take())
+        let urls = (own: "http://127.0.0.1:\(ports.own)", real: "http://127.0.0.1:\(ports.real)")
+        let token = "talk"
+        let own = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.own + token)))
+        let other = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.real + token)))
+        let id = Self.clusterID([own, other])
+
+        let cluster = try Cluster(0)
+        let loop = cluster.loop
+        let member = try TestMember(own, on: loop, Peers.Options(), cluster: id, port: ports.own)
+        cluster.members.append(member)
+        member.respond = { [unowned member] in Self.follow($0, as: member) }
+        member.peers.add(other, at: [urls.real])
+        let real = try RealMember(at: urls.real, cluster: "ours=\(urls.own),real=\(urls.real)", token: token)
+
+        // The first vote requests may come with POST requests, before the streams exist.
+        func has(_ type: MessageType) -> Bool { member.received.contains { $0.message.type == type } }
+        #expect(loop.run(forAtMost: 20) { member.peers.openStreams == 4 }, "\(real.log.suffix(3000))")
+        #expect(loop.run(forAtMost: 20) { has(.preVote) && has(.vote) && has(.app) }, "\(real.log.suffix(3000))")
+        for stream in ["reader", "writer"].flatMap({
+            ["\($0)-type\":\"stream Message", "\($0)-type\":\"stream MsgApp v2"]
+        }) {
+            let lines = real.log.split(separator: "\n").filter { $0.contains("established TCP streaming connection") }
+            #expect(lines.contains { $0.contains("stream-" + stream) }, "\(stream): \(lines)")
+        }
+
+        // A linearizable read, which the leader answers after a heartbeat to us.
+        let term = try #require(member.received.last?.message.term)
+        let read = Entry(data: "12345678")
+        let isAnswered = {
+            member.received.contains { $0.message.type == .readIndexResp && $0.message.entries == [read] }
+        }
+        #expect(
+            loop.run {
+                if !isAnswered() {
+                    member.peers.send(Message(type: .readIndex, to: other, from: own, entries: [read]))
+                }
+                return isAnswered()
+            })
+        var health = ""
+        HTTPClient(to: Endpoint("127.0.0.1:\(real.clientPort)")!, on: loop).fetch("GET", "/health") { reply in
+            if case .reply(_, _, let body) = reply { health = body.lossyText } else { health = "\(reply)" }
+        }
+        #expect(loop.run { !health.isEmpty })
+        #expect(health == #"{"health":"true","reason":""}"#)
+
+        // It stores the image before it notices that the term of the message is too old.
+        let parts = (0..<20).map { number in ByteSlice([UInt8](repeating: UInt8(number), count: 300_000)) }
+        let metadata = SnapshotMetadata(confState: ConfState(voters: [own, other]), index: 700, term: 1)
+        let snapshot = Message(
+            type: .snap, to: other, from: own, term: Term(rawValue: term.rawValue - 1),
+            snapshot: Snapshot(data: "{}", metadata: metadata))
+        #expect(member.peers.sendSnapshot(snapshot, from: Image(parts)) != nil)
+        #expect(loop.run { member.reports.contains(.snapshotSent(to: other, isDelivered: true)) }, "\(member.reports)")
+        #expect(real.file("snap/00000000000002bc.snap.db") == Data(parts.flatMap(\.array)))
+
+        // Its responses to invalid requests are the ones that our members give.
+        Check.run(Check.all(own: other, peer: own, cluster: id), at: ports.real, on: loop)
+        #expect(member.isConnected(to: other))
+    }
+}

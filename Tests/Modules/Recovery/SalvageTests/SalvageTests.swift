@@ -1,0 +1,199 @@
+// SalvageTests.swift: a campaign with known truth: no key is wrong or missing unless the findings say so. START HERE.
+//
+// Each seed is one history of a simulated cluster. From its files we make many directories, each with one to three
+// random damages. Half of them have lost their oldest log files, as in any cluster that has run for a while.
+//
+// READ NEXT  KnownHistory.swift
+
+import Bytes
+import Foundation
+import Identifiers
+import RandomGenerator
+import Salvage
+import TestSupport
+import Testing
+
+/// Damaged files from one history.
+private struct Trial: CustomStringConvertible {
+    var members: [MemberFiles] = []
+    var backup: [UInt8]?
+    var limit: Int64?
+    var damages: [Damage] = []
+    let isPurged: Bool
+
+    init(of history: KnownHistory, seed: UInt64, isIntact: Bool = false) {
+        var random = RandomGenerator(seed: seed)
+        let first = random.roll(history.members.count)
+        let chosen = (0..<random.roll(1...history.members.count)).map { ($0 + first) % history.members.count }
+        isPurged = random.once(in: 2)
+        members = chosen.map { history.members[$0] }
+        for place in members.indices where isPurged {
+            let logs = members[place].keys.filter { $0.hasSuffix(".wal") }.sorted()
+            // A member deletes a file only if a snapshot has replaced its entries. Both names end in an index.
+            let snapshot = members[place].keys.filter { $0.hasSuffix(".snap") }.max()?.dropFirst(17) ?? ""
+            for (name, next) in zip(logs, logs.dropFirst()).prefix(random.roll(1...2))
+            where next.dropFirst(17) < snapshot {
+                members[place][name] = nil
+            }
+        }
+        for _ in 0..<(isIntact ? 0 : random.roll(1...3)) {
+            let (damage, place) = (random.pick(Damage.allCases), random.roll(members.count))
+            damage.apply(to: &members[place], old: history.oldDatabases[chosen[place]], &random)
+            damages.append(damage)
+        }
+        if random.once(in: 4) { backup = random.pick(history.oldDatabases[first]) }
+        if random.once(in: 5) { limit = Int64(random.roll(1...Int(history.settled))) }
+    }
+
+    var description: String {
+        "\(damages) in \(members.count) directories, purged: \(isPurged), backup: \(backup != nil), until: \(limit ?? 0)"
+    }
+
+    /// Why not everything can come back.
+    var cause: String {
+        let hasDatabaseDamage = damages.contains { !$0.isInLog && $0 != .snapshotFiles }
+        guard damages.contains(where: \.isInLog) else {
+            return isPurged ? "database, and the log is purged" : "database"
+        }
+        return hasDatabaseDamage ? "log and database" : "log"
+    }
+}
+
+extension Findings {
+    fileprivate var firstDoubt: String {
+        if !losses.isEmpty { return "a gap" }
+        if end != .intact, end != .chosen { return "the end of the log" }
+        return uncommitted != nil ? "a commit" : doubts.keys.min().map { "\($0)" } ?? "leases, users or numbers"
+    }
+}
+
+/// How many keys the reports name, in all trials together.
+private final class KeyCounts: CustomStringConvertible {
+    private var wrong = 0
+    private var unchecked = 0
+    private var named = 0
+    private var namedAndWrong = 0
+
+    func add(_ judge: Judge) {
+        let wrongKeys = judge.wrongKeys
+        wrong += wrongKeys.count
+        for (doubt, keys) in judge.outcome.findings.doubts {
+            if doubt.hasEvidence {
+                named += keys.count
+                namedAndWrong += keys.count { wrongKeys.contains($0.name) }
+            } else {
+                unchecked += keys.count
+            }
+        }
+    }
+
+    var description: String {
+        "\(named) keys named, of which \(namedAndWrong) are wrong; \(unchecked) not checked; \(wrong) wrong in all"
+    }
+}
+
+@Suite("Salvage: a campaign")
+struct SalvageTests {
+    private let keyCounts = KeyCounts()
+
+    private static func setting(_ name: String, or usual: UInt64) -> UInt64 {
+        ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) } ?? usual
+    }
+
+    @Test("no key is wrong or missing without being in the findings", .needsOptimizer)
+    func campaign() throws {
+        let first = Self.setting("ETCD_TEST_FIRST_SEED", or: 1)
+        var counts: [String: Int] = [:]
+        for seed in first..<first + min(Self.setting("ETCD_TEST_SEEDS", or: 6), 400) {
+            let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
+            for number in 0..<UInt64(4) {
+                let trial = Trial(of: history, seed: 1000 * seed + 100 + number, isIntact: true)
+                _ = try run(trial, of: history, named: "seed \(seed), intact: \(trial)")
+            }
+            for number in 0..<UInt64(50) {
+                let trial = Trial(of: history, seed: 1000 * seed + number)
+                let result = try run(trial, of: history, named: "seed \(seed), trial \(number): \(trial)")
+                counts[result == "whole" ? result : "\(result): \(trial.cause)", default: 0] += 1
+            }
+        }
+        let all = counts.values.reduce(0, +)
+        for (result, count) in counts.sorted(by: { $0.key < $1.key }) { print("salvage: \(count) of \(all) \(result)") }
+        print("salvage: \(keyCounts)")
+        #expect(counts["whole", default: 0] > all / 5, "doubting everything is not enough")
+    }
+
+    private func run(_ trial: Trial, of history: KnownHistory, named name: String) throws -> String {
+        let outcome: Outcome
+        do {
+            outcome = try Outcome(of: trial.members, backup: trial.backup, until: trial.limit)
+        } catch SalvageError.nothingFound {
+            #expect(trial.cause.hasPrefix("log and") || trial.isPurged, "\(name)")
+            return "nothing left"
+        } catch SalvageError.unreachable {
+            return "revision refused"
+        } catch {
+            Issue.record("\(name): \(error)")
+            return "error"
+        }
+        let judge = Judge(history: history, outcome: outcome, damages: trial.damages)
+        let verdict = judge.verdict
+        keyCounts.add(judge)
+        if case .wrong(let what) = verdict { Issue.record("\(name): \(what)") }
+        if trial.cause == "database" || trial.damages.isEmpty, history.members.count == 1 {
+            // A deletion does not repeat its revision, so with a flipped bit it can seem to be later than the log.
+            let seemsLater = trial.damages.contains(.databaseBit) && outcome.findings.firstDoubt == "stray"
+            #expect(
+                verdict == .whole || (verdict == .rightButInDoubt && seemsLater),
+                "\(name): \(outcome.findings.firstDoubt)")
+        }
+        return verdict == .rightButInDoubt ? "\(verdict) (\(outcome.findings.firstDoubt))" : "\(verdict)"
+    }
+
+    @Test(
+        "the trials that longer campaigns have found", .needsOptimizer,
+        arguments: [
+            // A key was deleted after the last anchor, and rows may be missing after that.
+            13_000,
+            // The key of a borrowed row is written again only after the chosen revision.
+            320_024,
+            // A leaf has taken the place of an old tree, and must not pass for the whole store.
+            597_016,
+            // One page of a value on free pages is zeros.
+            601_023,
+            // An old root leads to a newer version of its last leaf.
+            1_235_015,
+            // The way back leads to a borrowed row of a key that was deleted and created again.
+            1_353_026,
+            // The first grant of a lease in the log is a second one, which has failed.
+            2_198_038,
+            // The tree of an old root has gaps, and ends too early.
+            3_012_018, 3_168_011,
+            // A stale page has a key whose deletion might have been forbidden.
+            4_765_028,
+            // A put repeats a pair: in a gap, and in the place of an anchor.
+            5_185_041, 5_260_019,
+            // A put with a lease has failed, so the end of this lease has not deleted the key.
+            5_190_009,
+            // A hole hides the end of a lease.
+            6_098_046,
+        ] as [UInt64])
+    func found(number: UInt64) throws {
+        let seed = number / 1000
+        let history = try KnownHistory(seed: seed, size: seed % 3 == 0 ? 3 : 1)
+        let trial = Trial(of: history, seed: number)
+        _ = try run(trial, of: history, named: "\(trial)")
+    }
+
+    @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
+    func hiddenDoubts() throws {
+        let history = try KnownHistory(seed: 1, size: 1)
+        let isNoticed = (0..<UInt64(50)).contains { number in
+            let trial = Trial(of: history, seed: number)
+            guard var outcome = try? Outcome(of: trial.members), !outcome.findings.doubts.isEmpty else { return false }
+            outcome.findings.doubts = [:]
+            if case .wrong = Judge(history: history, outcome: outcome, damages: trial.damages).verdict { return true }
+            return false
+        }
+        #expect(isNoticed)
+    }
+}

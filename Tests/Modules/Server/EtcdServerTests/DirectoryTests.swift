@@ -1,0 +1,154 @@
+// DirectoryTests.swift: this server and etcd use the same data directory, one after the other.
+
+import Foundation
+import TestSupport
+import Testing
+
+extension Processes {
+    @Suite("One data directory, several programs", .needsOtherPrograms)
+    struct DirectoryTests {
+        /// Writes new keys and new versions of keys, deletes some, and creates a deleted key again.
+        private func fill(_ server: Server, _ round: Int) throws {
+            try server.put((0..<30).map { ("r\(round)/key\($0)", "value \($0)") })
+            try server.put((0..<10).map { ("r\(round)/key\($0)", "newer \($0)") })
+            try server.control("del", "r\(round)/key2", "r\(round)/key25")
+            try server.control("put", "r\(round)/key20", "back again")
+        }
+
+        private func revision(_ server: Server) throws -> Int {
+            let text = try server.control("get", "nothing", "-w", "json")
+            let tail = try #require(text.range(of: "\"revision\":").map { text[$0.upperBound...] })
+            return try #require(Int(tail.prefix { $0.isNumber }))
+        }
+
+        static let orders: [[String]] = [
+            [Program.ours, Program.real, Program.ours, Program.real],
+            [Program.real, Program.ours, Program.real, Program.ours],
+            [Program.old, Program.ours, Program.ours],
+        ]
+
+        @Test("each program continues where the previous one stopped, with the same hash", arguments: orders)
+        func handedOver(programs: [String]) throws {
+            let folder = try Folder()
+            var hash: String?
+            for (round, program) in programs.enumerated() {
+                let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", "40"])
+                if let hash { #expect(try server.hash() == hash, "\(program)") }
+                try fill(server, round)
+                if round == 1 { try server.control("compact", "\(try revision(server) - 5)") }
+                #expect(try server.control("get", "r\(round)/key20", "--print-value-only") == "back again\n")
+                hash = try server.hash()
+                #expect(server.stop().status == SIGTERM)
+            }
+            #expect(folder.list("data/member/snap").contains { $0.hasSuffix(".snap") })
+        }
+
+        @Test("the same after kill -9, when the database lags behind the log", arguments: orders.prefix(2))
+        func killed(programs: [String]) throws {
+            let folder = try Folder()
+            var hash: String?
+            for (round, program) in programs.enumerated() {
+                let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", "40"])
+                if let hash { #expect(try server.hash() == hash, "\(program)") }
+                try fill(server, round)
+                hash = try server.hash()
+                #expect(server.stop(SIGKILL).bySignal)
+            }
+        }
+
+        /// Commands that store something else than keys, and those that list it.
+        static let others = [
+            (["lease", "grant", "1000"], ["lease", "list"]),
+            (["user", "add", "root:x"], ["user", "list"]),
+        ]
+
+        @Test("leases and users are kept, in the log and in the database", arguments: others)
+        func kept(command: [String], query: [String]) throws {
+            for count in ["1000", "10"] {
+                let folder = try Folder()
+                var expected: String?
+                for program in [Program.real, Program.ours, Program.real] {
+                    let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", count])
+                    if expected == nil {
+                        try server.control(command[0], command[1], command[2])
+                        try server.put((0..<25).map { ("a\($0)", "1") })
+                    }
+                    let list = try server.control(query[0], query[1])
+                    #expect(list == expected ?? list && list.count > 4, "\(program): \(list)")
+                    expected = list
+                    server.stop()
+                }
+            }
+        }
+
+        /// Starts a server in a directory that was changed, and returns its error.
+        private func failure(after change: (Folder) throws -> Void) throws -> String {
+            let folder = try Folder()
+            let first = try Server(Program.ours, in: folder)
+            try first.control("put", "a", "1")
+            first.stop()
+            try change(folder)
+            let second = try Server(Program.ours, in: folder, waits: false)
+            #expect(second.waitForEnd().status == 1)
+            return second.text
+        }
+
+        @Test("if a directory cannot be used, the error names the file and says what to do")
+        func unusable() throws {
+            let database = "data/member/snap/db"
+            let foreign = try failure { folder in
+                try String(repeating: "not a database ", count: 3000)
+                    .write(toFile: folder[database], atomically: false, encoding: .utf8)
+            }
+            #expect(foreign.contains("/\(database): page 0, byte 16: neither page 0 nor page 1 begins like"))
+            let half = try failure { folder in
+                let log = try #require(folder.list("data/member/wal").first { $0.hasSuffix(".wal") })
+                try FileHandle(forUpdating: URL(fileURLWithPath: folder["data/member/wal/\(log)"])).truncate(
+                    atOffset: 50)
+            }
+            #expect(half.contains(".wal, byte ") && half.contains("discovery failed"))
+            let empty = try failure { folder in
+                let log = try #require(folder.list("data/member/wal").first { $0.hasSuffix(".wal") })
+                try FileHandle(forUpdating: URL(fileURLWithPath: folder["data/member/wal/\(log)"])).truncate(
+                    atOffset: 100)
+            }
+            #expect(empty.contains("but the log contains no entries") && !empty.contains("contains no data"))
+            // A cluster of a later etcd stores its version in the same place.
+            let later = try failure { folder in
+                let file = URL(fileURLWithPath: folder[database])
+                var data = try Data(contentsOf: file)
+                while let place = data.range(of: Data("clusterVersion3.7.0".utf8)) {
+                    data.replaceSubrange(place, with: Data("clusterVersion3.8.0".utf8))
+                }
+                try data.write(to: file)
+            }
+            #expect(later.contains("invalid downgrade; server version is lower than determined cluster version"))
+        }
+
+        @Test("a data directory with other files causes a warning, which says so if it is one level too deep")
+        func misplaced() throws {
+            let folder = try Folder()
+            let first = try Server(Program.ours, in: folder)
+            first.stop()
+            #expect(!first.text.contains("found invalid file"))
+            let second = try Server(Program.ours, in: folder, more: ["--data-dir", folder["data/member"]])
+            for name in ["snap", "wal"] {
+                #expect(second.text.contains("\"found invalid file under data directory\",\"filename\":\"\(name)\""))
+            }
+            #expect(second.text.contains("start it with --data-dir=\(folder["data"])\""))
+        }
+
+        @Test("the real etcdctl accepts a snapshot from our server")
+        func saved() throws {
+            let folder = try Folder()
+            let server = try Server(Program.ours, in: folder)
+            let value = String(repeating: "z", count: 100_000)
+            for number in 0..<20 { try server.control("put", "key\(number)", value) }
+            try server.control("snapshot", "save", folder["saved.db"])
+            let status = try server.control("snapshot", "status", folder["saved.db"], "-w", "json")
+            #expect(status.contains("\"revision\":21"), "\(status)")
+            let size = try FileManager.default.attributesOfItem(atPath: folder["saved.db"])[.size] as? Int ?? 0
+            #expect(size > 2_000_000 && size % 512 == 32)
+        }
+    }
+}

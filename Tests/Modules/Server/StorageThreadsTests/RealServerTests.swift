@@ -1,0 +1,268 @@
+// RealServerTests.swift: etcd starts with files that we wrote, and then we read the files that it wrote.
+//
+// The test creates a data directory only with our own modules: a log with several files, a snapshot file and a
+// database. The member ID, cluster ID and peer URL are those of a directory that is known to work with etcd, which must
+// then return all keys, both those in the database and those that are only in the log.
+
+import BoltFile
+import Bytes
+import Disk
+import Files
+import Foundation
+import Identifiers
+import MemberStorage
+import Protobuf
+import Raft
+import RaftMessages
+import RawClient
+import StorageThreads
+import TestSupport
+import Testing
+import WriteAheadLog
+
+/// A running etcd.
+final class RunningServer {
+    private let process = Process()
+    private let log: URL
+    let endpoint: String
+    let version: InstalledEtcd
+
+    init(_ version: InstalledEtcd, on directory: String, logTo folder: Folder) throws {
+        self.version = version
+        let port = FreePorts.take()
+        endpoint = "http://127.0.0.1:\(port)"
+        log = URL(fileURLWithPath: folder["server-\(port).txt"])
+        _ = FileManager.default.createFile(atPath: log.path, contents: nil)
+        process.executableURL = URL(fileURLWithPath: version.server)
+        process.arguments = [
+            "--name", "c1", "--data-dir", directory, "--listen-client-urls", endpoint, "--advertise-client-urls",
+            endpoint,
+            "--listen-peer-urls", "http://127.0.0.1:\(FreePorts.take())", "--initial-advertise-peer-urls",
+            "http://127.0.0.1:28880",
+            "--initial-cluster", "c1=http://127.0.0.1:28880", "--initial-cluster-token", "craft",
+        ]
+        let handle = try FileHandle(forWritingTo: log)
+        process.standardOutput = handle
+        process.standardError = handle
+        try process.run()
+        let end = SystemClock.monotonicNanoseconds + 30_000_000_000
+        while try control(["endpoint", "health"]).status != 0 {
+            guard process.isRunning, SystemClock.monotonicNanoseconds < end else {
+                let text = (try? String(contentsOf: log, encoding: .utf8)) ?? ""
+                throw Failure(description: "\(version) does not start: \(text.suffix(3000))")
+            }
+            usleep(100_000)
+        }
+    }
+
+    struct Failure: Error, CustomStringConvertible { let description: String }
+
+    func control(_ arguments: [String]) throws -> (status: Int32, output: String) {
+        try Programs.run(version.etcdctl, ["--endpoints", endpoint] + arguments, environment: ["ETCDCTL_API": "3"])
+    }
+
+    func stop() {
+        process.terminate()
+        process.waitUntilExit()
+    }
+
+    deinit { if process.isRunning { kill(process.processIdentifier, SIGKILL) } }
+}
+
+extension OnRealFiles {
+    @Suite("Real etcds with our files", .needsOtherPrograms)
+    struct RealServerTests {
+        /// A put as the data of a log entry: field 4 is the request, and field 100 is the header with its ID.
+        private func put(_ key: String, _ value: String, id: UInt64) -> ByteSlice {
+            func field(_ number: UInt64, _ bytes: ByteSlice) -> ByteSlice {
+                var buffer = ByteBuffer()
+                buffer.append(varint: number << 3 | 2)
+                buffer.append(varint: UInt64(bytes.count))
+                buffer.append(bytes)
+                return buffer.slice()
+            }
+            var pair = ByteBuffer()
+            pair.append(field(1, ByteSlice(utf8: key)))
+            pair.append(field(2, ByteSlice(utf8: value)))
+            var header = ByteBuffer()
+            header.append(varint: 8)
+            header.append(varint: id)
+            var request = ByteBuffer()
+            request.append(field(4, pair.slice()))
+            request.append(field(100, header.slice()))
+            return request.slice()
+        }
+
+        /// The log, snapshot and database of a stored data directory (Golden/README.md), from which we create a new
+        /// one.
+        private struct Parts {
+            let contents: LogContents
+            let snapshot: Snapshot
+            let pairs: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
+        }
+
+        private func goldenParts(in folder: Folder) throws -> Parts {
+            let golden = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
+            let archive = golden.appendingPathComponent("minimal-datadir.tar.gz").path
+            try FileManager.default.createDirectory(atPath: folder["golden"], withIntermediateDirectories: true)
+            #expect(try Programs.run("tar", ["-xzf", archive, "-C", folder["golden"]]).status == 0)
+            let disk = FileSystem()
+            let (wal, snap) = (folder["golden/member/wal"], folder["golden/member/snap"])
+            let snapshot = try #require(
+                try SnapshotFiles.newest(among: try LogReader.survey(wal, on: disk), in: snap, on: disk))
+            let start = LogPosition(term: snapshot.metadata.term, index: snapshot.metadata.index)
+            let database = try DatabaseFile.open(joinPath(snap, "db"), on: FileSystem(), reserving: 1 << 30).get()
+            let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
+            var pairs: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)] = []
+            var buckets = version.root.cursor()
+            try buckets.first()
+            while buckets.isValid {
+                let name = ByteSlice(copying: buckets.key)
+                if let tree = try buckets.bucket() {
+                    var cursor = tree.cursor()
+                    try cursor.first()
+                    while cursor.isValid {
+                        pairs.append((name, ByteSlice(copying: cursor.key), ByteSlice(copying: cursor.value)))
+                        try cursor.next()
+                    }
+                    if !pairs.contains(where: { $0.bucket == name }) { pairs.append((name, "", "")) }
+                }
+                try buckets.next()
+            }
+            return Parts(contents: try LogReader.read(wal, on: disk, from: start), snapshot: snapshot, pairs: pairs)
+        }
+
+        /// Writes a data directory whose log has several files.
+        private func write(_ parts: Parts, to directory: String, puts: Int) throws -> LogPosition {
+            let files = DataDirectory(directory, on: FileSystem(), reserving: 1 << 30, segmentBytes: 16 << 10)
+            let owner = try Metadata(decoding: parts.contents.metadata)
+            var storage = try files.open(owner.nodeID, in: owner.clusterID)
+            try write(parts, to: storage.database, in: files)
+
+            let inbox = Inbox()
+            let log = LogThread(try storage.beginWriting(), report: inbox.reporter)
+            let start = parts.contents.start
+            // The log of a member that received a snapshot begins like this, with a record of it and a hard state that
+            // includes it.
+            var writes = LogWrites()
+            writes.saveSnapshot(parts.snapshot)
+            writes.batch.add(HardState(term: start.term, vote: .none, commit: start.index))
+            var last = start.index
+            for entry in parts.contents.entries {
+                writes.batch.add(entry)
+                last = entry.index
+            }
+            let term = parts.contents.last.term
+            for number in 0..<puts {
+                last = last.next
+                let data = put(
+                    "ours/\(1000 + number)", String(repeating: "v", count: number % 300), id: 0x1_0000 + UInt64(number))
+                writes.batch.add(Entry(term: term, index: last, data: data))
+                if number % 20 == 19 {
+                    writes.batch.add(HardState(term: term, vote: .none, commit: last))
+                    writes.wait(for: Raft.Ticket(rawValue: UInt64(number)))
+                    log.submit(&writes)
+                    _ = try inbox.stored(UInt64(number))
+                }
+            }
+            log.stop()
+            return LogPosition(term: term, index: last)
+        }
+
+        private func write(
+            _ parts: Parts, to database: DatabaseFile<FileSystem>, in files: DataDirectory<FileSystem>
+        ) throws {
+            let inbox = Inbox()
+            var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
+            let thread = PageThread(database, in: files, report: inbox.reporter)
+            var handles: [ByteSlice: BucketHandle] = [:]
+            for pair in parts.pairs {
+                if handles[pair.bucket] == nil {
+                    handles[pair.bucket] = try file.createBucket(pair.bucket.view, in: .root)
+                }
+                if !pair.key.isEmpty {
+                    try file.put(pair.key.view, pair.value.view, in: try #require(handles[pair.bucket]))
+                }
+            }
+            let batch = try #require(try file.freeze())
+            thread.submit(.commit(batch))
+            try inbox.durable(batch.transaction)
+            file.becameDurable(batch.transaction)
+            thread.stop()
+        }
+
+        @Test(
+            "a real etcd returns the keys that we wrote, and we can read what it writes",
+            arguments: [InstalledEtcd.reference, .old])
+        func serves(version: InstalledEtcd) throws {
+            try #require(
+                FileManager.default.isExecutableFile(atPath: version.server),
+                "\(version.server) is missing: see Tests/run.sh")
+            let folder = try Folder()
+            let directory = folder["data"]
+            let puts = 400
+            let last = try write(try goldenParts(in: folder), to: directory, puts: puts)
+            let disk = FileSystem()
+            let wal = joinPath(directory, "member/wal")
+            #expect(try SegmentName.list(in: wal, on: disk).count > 2, "the log is in several files")
+
+            let server = try RunningServer(version, on: directory, logTo: folder)
+            // 24 keys from the database, 3 from the golden log, and those that we added.
+            let count = try server.control(["get", "", "--prefix", "--keys-only", "--limit", "0"]).output
+                .split(separator: "\n").filter { !$0.isEmpty }.count
+            #expect(count == 27 + puts)
+            for number in [0, 1, 77, puts - 1] {
+                let (status, output) = try server.control(["get", "ours/\(1000 + number)", "--print-value-only"])
+                #expect(status == 0 && output == String(repeating: "v", count: number % 300) + "\n")
+            }
+            #expect(try server.control(["get", "tail1", "--keys-only"]).output.contains("tail1"))
+            for number in 0..<20 { #expect(try server.control(["put", "theirs/\(number)", "x"]).status == 0) }
+            server.stop()
+
+            // Its entries must follow ours, and we must be able to read the complete log.
+            let recorded = try LogReader.survey(wal, on: disk)
+            let snapshot = try #require(
+                try SnapshotFiles.newest(among: recorded, in: joinPath(directory, "member/snap"), on: disk))
+            let start = LogPosition(term: snapshot.metadata.term, index: snapshot.metadata.index)
+            let contents = try LogReader.read(wal, on: disk, from: start)
+            #expect(contents.last.index.rawValue >= last.index.rawValue + 20)
+            #expect(contents.entries.contains { $0.data.lossyText.contains("theirs/19") })
+
+            try appendEntry(in: directory, contents, with: version, folder)
+            if version == .reference { try checkDatabase(directory, version) }
+        }
+
+        /// Appends another entry to the log, and starts the server again.
+        private func appendEntry(
+            in directory: String, _ contents: LogContents, with version: InstalledEtcd, _ folder: Folder
+        ) throws {
+            let wal = joinPath(directory, "member/wal")
+            let opened = try WriteAheadLog.open(wal, on: FileSystem(), from: contents.start)
+            var log = opened.takeLog()
+            try log.prepareForAppending()
+            var state = try #require(contents.state)
+            let next = contents.last.index.next
+            var batch = LogBatch()
+            batch.add(Entry(term: contents.last.term, index: next, data: put("again", "ours", id: 0x2_0000)))
+            state.commit = next
+            batch.add(state)
+            try log.append(batch)
+            try log.sync()
+            drop(log)
+            let server = try RunningServer(version, on: directory, logTo: folder)
+            #expect(try server.control(["get", "again", "--print-value-only"]).output == "ours\n")
+            #expect(try server.control(["get", "theirs/19", "--print-value-only"]).output == "x\n")
+            server.stop()
+        }
+
+        /// Closes the log, which releases its file locks.
+        private func drop(_ log: consuming WriteAheadLog<FileSystem>) {}
+
+        /// Checks the database with etcd's own etcdutl.
+        private func checkDatabase(_ directory: String, _ version: InstalledEtcd) throws {
+            let (status, output) = try Programs.run(
+                version.etcdutl, ["snapshot", "status", joinPath(directory, "member/snap/db"), "--write-out", "json"])
+            #expect(status == 0 && output.contains("\"totalKey\""), "\(output)")
+        }
+    }
+}

@@ -1,0 +1,150 @@
+// RandomFaultTests.swift: random runs with faults of every kind, in which no rule may be violated.
+//
+// `ETCD_TEST_SEEDS` is the number of runs, and `ETCD_TEST_FIRST_SEED` the first seed. If a run fails, the test prints
+// its seed. Run it alone to repeat the failure.
+
+import Foundation
+import Member
+import Raft
+import Simulation
+import TestSupport
+import Testing
+
+@Suite("Random faults")
+struct RandomFaultTests {
+    static let environment = ProcessInfo.processInfo.environment
+    static let seeds = environment["ETCD_TEST_SEEDS"].flatMap(UInt64.init) ?? defaultSeeds
+    static let firstSeed = environment["ETCD_TEST_FIRST_SEED"].flatMap(UInt64.init) ?? 1
+    static let defaultSeeds: UInt64 = isOptimized ? 120 : 12
+
+    /// How often each kind of event must happen in 1,000 runs.
+    static let minimums: [(kind: ClusterEvent, count: Int)] = [
+        (.puts, 20_000), (.deletions, 1000), (.swaps, 4000), (.reads, 4000), (.localReads, 4000), (.compactions, 500),
+        (.watchEvents, 50_000), (.resumed, 6000), (.messages, 500_000), (.kills, 500), (.powerFailures, 1000),
+        (.powerFailuresAfterKill, 250), (.tornCrashes, 500),
+        (.restarts, 2000),
+        (.partitions, 500), (.pauses, 200), (.hangs, 400), (.snapshots, 500), (.batches, 5000), (.elections, 2000),
+        (.quorumLosses, 300), (.restores, 300), (.votersAdded, 250), (.learnersAdded, 250), (.promotions, 250),
+        (.removals, 250), (.transfers, 300), (.joint, 100), (.alarms, 200), (.comparisons, 5000),
+        (.defragmentations, 200), (.guests, 500),
+        (.leases, 2000), (.renewals, 8000), (.expirations, 1000), (.locks, 1000),
+    ]
+
+    /// Runs the seeds in two tasks.
+    static func run(
+        _ seeds: Range<UInt64>, stopsAtFirst: Bool = false, _ make: @escaping @Sendable (UInt64) -> Chaos
+    ) async -> (counts: Counts<ClusterEvent>, broken: [(seed: UInt64, violation: RuleViolation)]) {
+        await withTaskGroup(of: (Counts<ClusterEvent>, [(UInt64, RuleViolation)]).self) { group in
+            for part in 0..<2 {
+                group.addTask {
+                    var counts = Counts<ClusterEvent>()
+                    var broken: [(UInt64, RuleViolation)] = []
+                    for seed in seeds where seed % 2 == part {
+                        let chaos = make(seed)
+                        if let violation = chaos.run() { broken.append((seed, violation)) }
+                        counts += chaos.cluster.counts
+                        if stopsAtFirst, !broken.isEmpty { break }
+                    }
+                    return (counts, broken)
+                }
+            }
+            var sum = Counts<ClusterEvent>()
+            var all: [(seed: UInt64, violation: RuleViolation)] = []
+            for await (counts, broken) in group {
+                sum += counts
+                all += broken.map { (seed: $0.0, violation: $0.1) }
+            }
+            return (sum, all.sorted { $0.seed < $1.seed })
+        }
+    }
+
+    @Test("no rule is violated with any seed, and every kind of event happens often enough")
+    func rules() async {
+        let start = ContinuousClock.now
+        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + Self.seeds)) { Chaos(seed: $0) }
+        print("chaos, \(Self.seeds) runs in \((ContinuousClock.now - start) / .seconds(1)) s: \(sum)")
+        for (seed, violation) in broken.prefix(5) {
+            Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
+        }
+        guard Self.seeds >= 30 else { return }
+        for (kind, count) in Self.minimums {
+            // With few runs, the number of rare events varies more, so require less.
+            let minimum = Self.seeds >= 1000 ? count * Int(Self.seeds) / 1000 : count * Int(Self.seeds) / 3000
+            #expect(sum[kind] >= minimum, "\(kind.rawValue)")
+        }
+    }
+
+    @Test(
+        "a deliberate bug in the shell is found, with the rule that it violates", .needsOptimizer,
+        // ReopenedDatabaseTests finds the other one, for which random runs need a thousand seeds.
+        arguments: SimulatedMember.Flaws.all.indices.filter {
+            SimulatedMember.Flaws.all[$0].flaw != .reopensDatabaseUnsynced
+        })
+    func shellFlaws(index: Int) async {
+        let (flaw, name, rule) = SimulatedMember.Flaws.all[index]
+        await expectCaught(name, by: rule) { Chaos(seed: $0, flaws: flaw) }
+    }
+
+    @Test(
+        "a deliberate bug in Raft is found, with the rule that it violates", .needsOptimizer,
+        arguments: Raft.Flaws.all.indices)
+    func raftFlaws(index: Int) async {
+        let (flaw, name) = Raft.Flaws.all[index]
+        await expectCaught(name) { Chaos(seed: $0, raftFlaws: flaw) }
+    }
+
+    /// These runs are longer, and each ends with a round trip through all versions.
+    @Test("no rule is violated while an operator upgrades, downgrades and cancels")
+    func versions() async {
+        let runs = max(1, Self.seeds / 25)
+        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + runs)) {
+            Chaos(seed: $0, changesVersions: true)
+        }
+        print("versions, \(runs) runs: \(sum)")
+        for (seed, violation) in broken.prefix(5) {
+            Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
+        }
+        guard runs >= 40 else { return }
+        // The round trip alone has two downgrades, and cancels none.
+        #expect(sum[.downgrades] > 2 * Int(runs) && sum[.cancelledDowngrades] > 0)
+    }
+
+    @Test("a deliberate bug with versions is found by the rule that it violates", .needsOptimizer)
+    func versionFlaws() {
+        let bugs: [(Member.Flaws, RuleViolation.Rule)] = [
+            (.upgradesUnasked, .versionsRiseOnRequest), (.reportsStorageEarly, .storageVersionsAreTrue),
+        ]
+        for (flaw, rule) in bugs {
+            // In some runs, the last downgrade fails first.
+            let seed = (UInt64(1)...200).first {
+                Chaos(seed: $0, changesVersions: true, memberFlaws: flaw).run()?.rule == rule.rawValue
+            }
+            #expect(seed != nil, "\(rule.rawValue)")
+            print("planted: a violation of \(rule.rawValue), caught at seed \(seed ?? 0)")
+        }
+    }
+
+    private func expectCaught(
+        _ name: String, by rule: RuleViolation.Rule? = nil, _ make: @escaping @Sendable (UInt64) -> Chaos
+    ) async {
+        // Some bugs have an effect only in rare situations, so this may need more runs than the first test in a debug
+        // build.
+        let (_, broken) = await Self.run(1..<1001, stopsAtFirst: true, make)
+        guard let first = broken.first else {
+            Issue.record("\(name): not caught")
+            return
+        }
+        if let rule { #expect(first.violation.rule == rule.rawValue, "\(name): \(first.violation)") }
+        print("planted: \(name), caught at seed \(first.seed) by \(first.violation)")
+    }
+
+    @Test("equal seeds lead to equal runs", .needsOptimizer)
+    func repeats() {
+        let runs = (1...2).map { _ in
+            let chaos = Chaos(seed: 7)
+            _ = chaos.run()
+            return chaos.cluster.counts
+        }
+        #expect(runs[0] == runs[1])
+    }
+}

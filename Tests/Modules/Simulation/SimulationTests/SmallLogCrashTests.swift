@@ -1,0 +1,115 @@
+// SmallLogCrashTests.swift: checks that the simulated disk finds missing syncs.
+//
+// The test writes records to a SmallLog and simulates a crash at every write, sync and other change of the disk. It
+// tries all ways in which unsynced data can survive. After each crash, it opens the log again. The log must contain all
+// acknowledged records in order, and at most one more. If the log leaves out one of its syncs, the test must find a
+// lost record.
+
+import Bytes
+import Disk
+import RandomGenerator
+import Simulation
+import TestSupport
+import Testing
+
+@Suite("Crashes of a small log")
+struct SmallLogCrashTests {
+    struct Report {
+        var crashPoints = Counts<DiskOperation>()
+        var recoveries = 0
+        var losses: [String] = []
+    }
+
+    /// The acknowledged records, and the one that is being written.
+    private final class Promise {
+        var acknowledged: [ByteSlice] = []
+        var pending: ByteSlice?
+    }
+
+    /// Writes records with a log that leaves out a step, and simulates a crash at each point.
+    private func crashEverywhere(_ seed: UInt64, without: LeftOut?, failingSync: Bool = false) -> Report {
+        var random = RandomGenerator(seed: seed)
+        var report = Report()
+        let promise = Promise()
+        // Checksums protect against sectors that were partly written, so the disk may produce them here.
+        var settings = SimulatedDisk.Settings()
+        settings.sectorsAreAtomic = false
+        let disk = SimulatedDisk(settings, random: random.fork("disk"))
+        var survivalRandom = random.fork("survival")
+        disk.atCrashPoint = { [unowned disk] point in
+            for survival in Survival.all {
+                let left = disk.afterCrash(survival, random: &survivalRandom)
+                report.recoveries += 1
+                if let loss = Self.findLoss(left, promise, without) {
+                    report.losses.append("\(loss), at \(point), survival \(survival)")
+                }
+            }
+        }
+        do {
+            var log = try SmallLog(disk, without: without)
+            if failingSync { disk.fail(DiskFault(.sync, after: 7)) }
+            for number in 0..<40 {
+                let text = ByteSlice([UInt8](repeating: UInt8(33 + number), count: 1 + random.roll(1500)))
+                promise.pending = text
+                try log.append(text)
+                promise.acknowledged.append(text)
+                promise.pending = nil
+                if number % 13 == 12 { try log.moveToNewFile() }
+            }
+        } catch {
+            // The log must stop after a failed sync. The last crash is checked below.
+        }
+        disk.atCrashPoint = nil
+        for survival in Survival.all {
+            let left = disk.afterCrash(survival, random: &survivalRandom)
+            report.recoveries += 1
+            if let loss = Self.findLoss(left, promise, without) {
+                report.losses.append("\(loss), at the end, \(survival)")
+            }
+        }
+        report.crashPoints = disk.crashPoints
+        return report
+    }
+
+    /// Returns an error in the log after a crash, or nil.
+    private static func findLoss(_ disk: SimulatedDisk, _ promise: Promise, _ without: LeftOut?) -> String? {
+        do {
+            let log = try SmallLog(disk, without: without)
+            let expected = promise.acknowledged
+            guard log.records.count >= expected.count, Array(log.records.prefix(expected.count)) == expected else {
+                return "\(log.records.count) records are left of \(expected.count)"
+            }
+            let extra = log.records.dropFirst(expected.count)
+            return extra.isEmpty || Array(extra) == [promise.pending] ? nil : "an unexpected record"
+        } catch {
+            return "\(error)"
+        }
+    }
+
+    @Test("a correct log loses no acknowledged record in any crash", arguments: 0..<4)
+    func losesNothing(seed: UInt64) {
+        let report = crashEverywhere(seed, without: nil)
+        #expect(report.losses.isEmpty, "\(report.losses.prefix(3))")
+        #expect(report.recoveries > 400)
+        if seed == 0 { print("bench: small log, crash points: \(report.crashPoints); \(report.recoveries) recoveries") }
+        for kind in [DiskOperation.write, .sync, .create, .rename, .remove, .syncDirectory] {
+            #expect(report.crashPoints[kind] > 0, "no crash point of kind \(kind)")
+        }
+    }
+
+    @Test("a correct log stops after a failed sync, and loses no acknowledged record", arguments: 0..<4)
+    func failingSync(seed: UInt64) {
+        let report = crashEverywhere(seed, without: nil, failingSync: true)
+        #expect(report.losses.isEmpty, "\(report.losses.prefix(3))")
+        #expect(report.crashPoints[.write] < 12, "the log continued after a failed sync")
+    }
+
+    @Test("if any step is left out, the test finds an error", .needsOptimizer, arguments: LeftOut.allCases)
+    func leavingOutIsCaught(step: LeftOut) {
+        // A single seed may not show the bug, but one of six must.
+        let losses = (0..<6).flatMap { seed in
+            crashEverywhere(seed, without: step, failingSync: step == .stopAfterFailedSync).losses
+        }
+        #expect(!losses.isEmpty, "no crash showed that \(step.rawValue) was left out")
+    }
+}

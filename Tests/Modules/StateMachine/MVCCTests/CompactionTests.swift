@@ -1,0 +1,212 @@
+// CompactionTests.swift: which revisions a compaction keeps, and crashes during a compaction.
+
+import Backend
+import Bytes
+import EtcdAPI
+import Identifiers
+import MVCC
+import Protobuf
+import RandomGenerator
+import TestSupport
+import Testing
+
+@Suite("Compaction")
+struct CompactionTests {
+    private func stored(_ fixture: Fixture) throws -> [String] {
+        var history = try History(of: fixture.backend, from: KeyRevision(main: 0, sub: 0))
+        var list: [String] = []
+        while history.isValid {
+            list.append("\(history.stored.revision)" + (history.stored.isTombstone ? "t" : ""))
+            try history.next()
+        }
+        return list
+    }
+
+    @Test("the newest change of each key up to C is kept; a deletion only if it is exactly at C")
+    func keeps() throws {
+        let fixture = try Fixture()
+        try fixture.put("a", "1")  // 2
+        try fixture.put("b", "1")  // 3
+        try fixture.put("a", "2")  // 4
+        try fixture.delete("b")  // 5
+        try fixture.put("c", "1")  // 6
+        try fixture.delete("c")  // 7
+        try fixture.put("a", "3")  // 8
+        try fixture.compact(7)
+        #expect(try stored(fixture) == ["4_0", "7_0t", "8_0"])
+        #expect(fixture.store.keyCount == 2 && fixture.store.olderChangeCount == 1)
+        try fixture.compact(8)
+        #expect(try stored(fixture) == ["8_0"])
+        #expect(fixture.store.keyCount == 1 && fixture.store.olderChangeCount == 0)
+    }
+
+    @Test("a key that is written all the time keeps the right revisions, also if the next compaction replaces this one")
+    func busy() throws {
+        let fixture = try Fixture()
+        for number in 0..<500 { try fixture.put("busy", "\(number)") }  // 2 to 501
+        try fixture.put("other", "1")  // 502
+        func write(_ steps: Int) throws {
+            for _ in 0..<steps where fixture.store.isCompacting {
+                for _ in 0..<50 { try fixture.put("busy", "again") }
+                try fixture.compactionStep(budget: 100)
+            }
+        }
+        try fixture.beginCompaction(400)
+        try write(4)
+        #expect(fixture.store.isCompacting == true)
+        let second = fixture.store.revision.rawValue - 10
+        try fixture.beginCompaction(second)
+        try write(1000)
+        let expected = ["502_0"] + (second...fixture.store.revision.rawValue).map { "\($0)_0" }
+        #expect(try stored(fixture) == expected)
+    }
+
+    @Test("if a compaction deletes the last keys, the revision is still known after a restart")
+    func everything() throws {
+        let fixture = try Fixture()
+        try fixture.put("a", "1")
+        try fixture.delete("a")
+        try fixture.put("b", "1")
+        try fixture.delete("b")
+        try fixture.compact(5)
+        try fixture.put("c", "1")
+        try fixture.delete("c")
+        try fixture.compact(7)
+        #expect(try stored(fixture) == ["7_0t"])
+        try fixture.commit()
+        let again = try fixture.restarted()
+        #expect(again.store.revision == 7 && again.store.compacted == 7 && !again.store.isCompacting)
+        #expect(try again.put("d", "1").header?.revision == 8)
+    }
+
+    @Test("after a crash at any step, the restarted store finishes the compaction and rejects older reads")
+    func crashes() throws {
+        for crashAfter in 0..<40 {
+            let fixture = try Fixture()
+            for number in 0..<60 { try fixture.put("k\(number % 9)", "\(number)") }
+            for number in 0..<4 { try fixture.delete("k\(number)") }
+            try fixture.commit()
+            try fixture.beginCompaction(55)
+            for _ in 0..<crashAfter where fixture.store.isCompacting {
+                try fixture.compactionStep(budget: 2)
+            }
+            try fixture.commit()
+            let again = try fixture.restarted()
+            #expect(again.store.compacted == 55)
+            #expect(try rejection { _ = try again.range(RangeRequest(key: "k1", revision: 54)) } == .compacted)
+            while again.store.isCompacting {
+                try again.compactionStep(budget: 3)
+                #expect(try again.hash(60).compacted == 55)
+            }
+            #expect(again.store.finishedCompaction == 55 && again.store.check() == nil)
+            // The result is the same as without a crash.
+            let other = try Fixture()
+            for number in 0..<60 { try other.put("k\(number % 9)", "\(number)") }
+            for number in 0..<4 { try other.delete("k\(number)") }
+            try other.compact(55)
+            #expect(try stored(again) == stored(other), "crash after \(crashAfter) steps")
+            #expect(try again.hash(60).hash == other.hash(60).hash)
+        }
+    }
+
+    @Test("the hashes that the last ten compactions have computed are still available, and equal to those before them")
+    func olderHashes() throws {
+        let fixture = try Fixture()
+        for number in 0..<60 { try fixture.put("k\(number % 9)", "\(number)") }
+        var hashes: [Int64: UInt32] = [:]
+        for revision in stride(from: Int64(5), through: 60, by: 5) {
+            hashes[revision] = try fixture.hash(revision).hash
+            try fixture.compact(revision)
+        }
+        for revision in stride(from: Int64(15), through: 60, by: 5) {
+            #expect(try fixture.hash(revision).hash == hashes[revision])
+            #expect(try fixture.hash(revision).compacted == revision - 5)
+        }
+        for revision in [Int64(10), 14, 59] {
+            #expect(try rejection { _ = try fixture.hash(revision) } == .compacted)
+        }
+    }
+
+    @Test("a compaction waits for reads at older revisions, and only for those")
+    func readers() throws {
+        let fixture = try Fixture()
+        for number in 0..<30 { try fixture.put("k\(number % 10)", "\(number)") }
+        let request = RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: 20)
+        let expected = try fixture.range(request).kvs
+        let cursor = try fixture.begin(request)
+        #expect(try !fixture.runSlice(cursor, budget: 2))
+        try fixture.beginCompaction(25)
+        #expect(try rejection { _ = try fixture.range(request) } == .compacted)
+        for _ in 0..<20 { try fixture.compactionStep() }
+        #expect(fixture.store.isCompacting && fixture.store.isCompactionWaiting)
+        while try !fixture.runSlice(cursor, budget: 1) {}
+        let reply = cursor.bytes.slice()
+        #expect(try RangeResponse(decoding: reply).kvs == expected)
+        #expect(fixture.store.isCompactionWaiting == false)
+        while fixture.store.isCompacting { try fixture.compactionStep() }
+        // Abandoning a cursor twice is allowed, and afterwards nothing delays the compaction.
+        let other = try fixture.store.openHash(at: 0)
+        fixture.store.abandon(other)
+        fixture.store.abandon(other)
+        try fixture.compact(31)
+        #expect(fixture.store.olderChangeCount == 0)
+    }
+
+    @Test("an old revision of a key is found in few steps, also after many compactions")
+    func longHistory() throws {
+        let fixture = try Fixture()
+        var random = RandomGenerator(seed: 1)
+        for round in 1...20 {
+            for _ in 0..<300 { try fixture.put("busy", "\(fixture.store.revision.next)") }
+            let oldest = max(2, fixture.store.compacted.rawValue + Int64(1 + random.roll(round * 10)))
+            try fixture.compact(oldest)
+            #expect(fixture.store.check() == nil)
+            for revision in stride(from: oldest, through: fixture.store.revision.rawValue, by: 97) {
+                let receiver = try fixture.begin(RangeRequest(key: "busy", revision: Revision(rawValue: revision)))
+                #expect(try fixture.runSlice(receiver, budget: 1000))
+                let bytes = receiver.bytes.slice()
+                #expect(try RangeResponse(decoding: bytes).kvs.first?.value.lossyText == "\(revision)")
+            }
+        }
+    }
+
+    @Test("after many insertions and deletions, order and history are still correct", .needsOptimizer)
+    func many() throws {
+        let fixture = try Fixture(MemoryFile(capacity: 512 << 20))
+        var random = RandomGenerator(seed: 11)
+        var living = Set<String>()
+        let count = Settings.isLong ? 200_000 : 6_000
+        for round in 0..<6 {
+            for _ in 0..<count {
+                let key =
+                    random.pick(["/registry/pods/", "/registry/", "", "zz"])
+                    + String(random.roll(2 * count), radix: 36)
+                if key.isEmpty { continue }
+                if random.once(in: 3), living.contains(key) || random.once(in: 9) {
+                    try fixture.delete(key)
+                    living.remove(key)
+                } else {
+                    try fixture.put(key, "\(round)")
+                    living.insert(key)
+                }
+            }
+            if round % 2 == 1 {
+                // Deleting all keys with one prefix merges nodes of the ordered index.
+                try fixture.delete("/registry/pods/", "/registry/pods0")
+                living = living.filter { !$0.hasPrefix("/registry/pods/") }
+            }
+            try fixture.compact(fixture.store.revision.rawValue)
+            try fixture.commit()
+            #expect(fixture.store.check() == nil)
+            let all = try fixture.range(RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), keysOnly: true))
+            #expect(
+                all.kvs.map { $0.key.utf8Text ?? "" } == living.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) })
+            #expect(fixture.store.olderChangeCount == 0)
+            let again = try fixture.restarted()
+            #expect(again.store.check() == nil)
+            #expect(
+                try again.range(RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), keysOnly: true)).kvs
+                    == all.kvs)
+        }
+    }
+}

@@ -1,0 +1,226 @@
+// RealStoreTests.swift: comparing the store with that of etcd, request by request.
+//
+// Both receive the same random requests: the store as encoded messages, etcd as JSON through its gateway. All
+// responses must be equal, except for the member and the term in the header. Errors must have the same code and
+// text. HashKV is compared at many revisions, before and after compactions, through the URL that etcd members use
+// among themselves.
+
+import Bytes
+import EtcdAPI
+import Foundation
+import Identifiers
+import JSON
+import MVCC
+import Protobuf
+import RandomGenerator
+import RawClient
+import TestSupport
+import Testing
+
+/// An etcd that starts with an empty data directory.
+private final class RealServer {
+    private let process = Process()
+    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("mvcc-\(UUID().uuidString)")
+    private let client: String
+    private let peer: String
+
+    init() throws {
+        let path = InstalledEtcd.reference.server
+        try #require(FileManager.default.isExecutableFile(atPath: path), "\(path) is missing; Tests/run.sh installs it")
+        client = "http://127.0.0.1:\(FreePorts.take())"
+        peer = "http://127.0.0.1:\(FreePorts.take())"
+        process.executableURL = URL(fileURLWithPath: path)
+        process.arguments = [
+            "--name", "one", "--data-dir", folder.path, "--listen-client-urls", client, "--advertise-client-urls",
+            client,
+            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "one=\(peer)",
+            "--log-level", "error", "--logger", "zap", "--unsafe-no-fsync",
+        ]
+        process.standardOutput = FileHandle.nullDevice
+        process.standardError = FileHandle.nullDevice
+        try process.run()
+        for _ in 0..<200 where process.isRunning {
+            if let health = try? ask(client + "/health", nil), health["health"]?.string == "true" { return }
+            Thread.sleep(forTimeInterval: 0.05)
+        }
+        Issue.record("etcd did not start")
+    }
+
+    deinit {
+        if process.isRunning {
+            process.terminate()
+            process.waitUntilExit()
+        }
+        try? FileManager.default.removeItem(at: folder)
+    }
+
+    private func text(_ url: String, _ body: ByteSlice?, _ method: String) throws -> ByteSlice {
+        let curl = Process()
+        curl.executableURL = URL(fileURLWithPath: "/usr/bin/curl")
+        curl.arguments = ["-s", "-m", "10", "-X", method, url] + (body == nil ? [] : ["-d", "@-"])
+        let (input, output) = (Pipe(), Pipe())
+        curl.standardInput = input
+        curl.standardOutput = output
+        try curl.run()
+        if let body { input.fileHandleForWriting.write(Data(body.array)) }
+        try input.fileHandleForWriting.close()
+        let data = output.fileHandleForReading.readDataToEndOfFile()
+        curl.waitUntilExit()
+        return ByteSlice([UInt8](data))
+    }
+
+    private func ask(_ url: String, _ body: ByteSlice?, method: String = "GET") throws -> JSONValue {
+        let text = try text(url, body, method)
+        return try JSONValue(parsing: text.view)
+    }
+
+    /// Sends a request through the gateway. Returns the response, or the error as "code text".
+    func call<Request: WireMessage, Response: WireMessage>(
+        _ path: String, _ request: Request, _ name: String, _ reply: String, as _: Response.Type = Response.self
+    ) throws -> Result<Response, Rejected> {
+        var body = ByteBuffer()
+        try GatewayJSON.api.write(request.encoded(), as: "etcdserverpb." + name, into: &body)
+        let text = try text(client + path, body.slice(), "POST")
+        let json = try JSONValue(parsing: text.view)
+        if let error = json["message"]?.string { return .failure(Rejected("\(json["code"]?.integer() ?? 0) \(error)")) }
+        return .success(try Response(decoding: try GatewayJSON.api.read(text, as: "etcdserverpb." + reply)))
+    }
+
+    /// Requests a hash in the way in which members do it.
+    func hash(_ revision: Int64) throws -> (hash: UInt32, compacted: Int64)? {
+        let reply = try? ask(peer + "/members/hashkv", ByteSlice(utf8: "{\"revision\":\(revision)}"))
+        guard let reply, let hash: UInt32 = reply["hash"]?.integer() else { return nil }
+        return (hash, reply["compact_revision"]?.integer() ?? 0)
+    }
+}
+
+/// The error of a rejected request, as text.
+struct Rejected: Error, Equatable {
+    let text: String
+    init(_ text: String) { self.text = text }
+    init(_ error: APIError) { text = "\(error.code.rawValue) \(error)" }
+}
+
+@Suite("Comparison with a real etcd", .needsOtherPrograms, .serialized)
+struct RealStoreTests {
+    /// Returns the result of our store in the same form as etcd's.
+    private func ours<Response>(_ body: () throws -> Response) throws -> Result<Response, Rejected> {
+        do {
+            return .success(try body())
+        } catch let error as StoreError {
+            guard case .rejected(let rejection) = error else { throw error }
+            return .failure(Rejected(rejection))
+        }
+    }
+
+    /// Keeps only the revision, because cluster, member and term differ.
+    private func masked(_ header: ResponseHeader?) -> ResponseHeader? {
+        header.map { ResponseHeader(revision: $0.revision) }
+    }
+
+    private func compare(_ real: RealServer, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String) throws
+    {
+        switch random.random.roll(10) {
+        case 0..<4:
+            let request = random.put()
+            guard RequestCheck.check(try view(request)) == nil else { return }
+            var (mine, theirs) = (
+                try ours { try fixture.put(request) },
+                try real.call("/v3/kv/put", request, "PutRequest", "PutResponse", as: PutResponse.self)
+            )
+            mine = mine.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
+            theirs = theirs.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
+            #expect(mine == theirs, "\(label) \(request)")
+        case 4:
+            let request = random.delete()
+            var (mine, theirs) = (
+                try ours { try fixture.delete(request) },
+                try real.call(
+                    "/v3/kv/deleterange", request, "DeleteRangeRequest", "DeleteRangeResponse",
+                    as: DeleteRangeResponse.self)
+            )
+            mine = mine.map { DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs) }
+            theirs = theirs.map {
+                DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs)
+            }
+            #expect(mine == theirs, "\(label) \(request)")
+        case 5, 6:
+            let request = random.range()
+            var (mine, theirs) = (
+                try ours { try fixture.range(request, budget: 2) },
+                try real.call("/v3/kv/range", request, "RangeRequest", "RangeResponse", as: RangeResponse.self)
+            )
+            mine = mine.map { RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count) }
+            theirs = theirs.map {
+                RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count)
+            }
+            #expect(mine == theirs, "\(label) \(request)")
+        default:
+            let request = random.txn()
+            let bytes = request.encoded()
+            let rejection = RequestCheck.check(try TxnRequest.View(decoding: bytes.view))
+            // etcd crashes if a transaction deletes a key and then wants to keep its value.
+            guard !random.crashesEtcd(request) else { return }
+            var mine: Result<TxnResponse, Rejected> =
+                try rejection.map { .failure(Rejected($0)) } ?? ours { try fixture.txn(request) }
+            var theirs = try real.call("/v3/kv/txn", request, "TxnRequest", "TxnResponse", as: TxnResponse.self)
+            mine = mine.map { TxnResponse(header: masked($0.header), succeeded: $0.succeeded, responses: $0.responses) }
+            theirs = theirs.map {
+                TxnResponse(header: masked($0.header), succeeded: $0.succeeded, responses: $0.responses)
+            }
+            #expect(mine == theirs, "\(label) \(request)")
+        }
+    }
+
+    private func view(_ request: PutRequest) throws -> PutRequest.View {
+        // Keep the bytes alive as long as the view is used.
+        let bytes = request.encoded()
+        let view = try PutRequest.View(decoding: bytes.view)
+        return withExtendedLifetime(bytes) { view }
+    }
+
+    @Test("random requests and compactions give the same responses and hashes")
+    func sameResponses() throws {
+        for seed in Settings.seeds(1) {
+            let real = try RealServer()
+            let fixture = try Fixture()
+            var random = RandomRequests(seed: seed)
+            for step in 0..<(Settings.isLong ? 1500 : 250) {
+                let label = "ETCD_TEST_FIRST_SEED=\(seed) step \(step)"
+                random.revision = fixture.store.revision.rawValue
+                random.compacted = fixture.store.compacted.rawValue
+                try compare(real, fixture, &random, label)
+                if step % 90 == 89 { try compareCompaction(real, fixture, &random, label) }
+                if step % 30 == 29 { try compareHashes(real, fixture, &random, label) }
+            }
+        }
+    }
+
+    private func compareCompaction(
+        _ real: RealServer, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
+    ) throws {
+        let first = max(fixture.store.compacted.rawValue, 1)
+        let target = first + Int64(random.random.roll(Int(fixture.store.revision.rawValue - first) + 1))
+        let request = CompactionRequest(revision: Revision(rawValue: target), physical: true)
+        let theirs = try real.call(
+            "/v3/kv/compaction", request, "CompactionRequest", "CompactionResponse", as: CompactionResponse.self)
+        let mine = try ours { try fixture.compact(target) }
+        switch (mine, theirs) {
+        case (.success, .success): break
+        case (.failure(let left), .failure(let right)): #expect(left == right, "\(label)")
+        default: Issue.record("\(label): compaction at \(target): \(mine) and \(theirs)")
+        }
+    }
+
+    private func compareHashes(
+        _ real: RealServer, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
+    ) throws {
+        let first = max(fixture.store.compacted.rawValue, 1)
+        for _ in 0..<6 {
+            let at = first + Int64(random.random.roll(Int(fixture.store.revision.rawValue - first) + 1))
+            let mine = try fixture.hash(at, budget: 7)
+            let theirs = try #require(try real.hash(at), "\(label): no hash at \(at)")
+            #expect(mine.hash == theirs.hash && mine.compacted == theirs.compacted, "\(label): hash at \(at)")
+        }
+    }
+}

@@ -1,0 +1,244 @@
+// RealSoftwareTests.swift: etcd and its tools read the files that we write.
+
+import Backend
+import BoltFile
+import Bytes
+import Foundation
+import Identifiers
+import JSON
+import RandomGenerator
+import RawClient
+import TestSupport
+import Testing
+import Work
+
+enum RealSoftware {
+    static let checkout = URL(fileURLWithPath: #filePath)
+        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+
+    /// Runs a program until it exits, and returns its output.
+    static func run(_ program: String, _ arguments: [String]) throws -> (
+        status: Int32, output: ByteSlice, errors: String
+    ) {
+        let process = Process()
+        process.executableURL = URL(fileURLWithPath: program)
+        process.arguments = arguments
+        process.environment = ["ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"]
+        let folder = FileManager.default.temporaryDirectory
+        let (out, err) = (
+            folder.appendingPathComponent(UUID().uuidString), folder.appendingPathComponent(UUID().uuidString)
+        )
+        for file in [out, err] { try Data().write(to: file) }
+        defer { for file in [out, err] { try? FileManager.default.removeItem(at: file) } }
+        process.standardOutput = try FileHandle(forWritingTo: out)
+        process.standardError = try FileHandle(forWritingTo: err)
+        try process.run()
+        process.waitUntilExit()
+        return (
+            process.terminationStatus, ByteSlice([UInt8](try Data(contentsOf: out))),
+            String(decoding: try Data(contentsOf: err), as: UTF8.self)
+        )
+    }
+}
+
+/// A temporary folder that is deleted after the test.
+final class Folder {
+    let url = FileManager.default.temporaryDirectory.appendingPathComponent("bolt-\(UUID().uuidString)")
+    init() throws { try FileManager.default.createDirectory(at: url, withIntermediateDirectories: true) }
+    deinit { try? FileManager.default.removeItem(at: url) }
+}
+
+extension MemoryFile {
+    func save(to url: URL) throws { try Data(image[0..<length].array).write(to: url) }
+}
+
+@Suite("Real etcd and its tools", .needsOtherPrograms)
+struct RealSoftwareTests {
+    /// Random changes in etcd's buckets: revisions in ascending order, of which some are deleted again as by a
+    /// compaction, values of several pages, and small buckets that change.
+    private func work(_ backend: inout Backend, _ file: MemoryFile, seed: UInt64, from first: Int64) throws {
+        var random = RandomGenerator(seed: seed)
+        var revision = first
+        for _ in 0..<6 {
+            for _ in 0..<400 {
+                try put(&backend, revision, valueBytes: random.roll(40) == 0 ? random.roll(20_000) : random.roll(300))
+                revision += 1
+            }
+            for _ in 0..<300 {
+                let old = revisionKey(first + Int64(random.roll(Int(revision - first - 1))))
+                try backend.delete(old.view, in: .key)
+            }
+            for lease in 0..<UInt64(random.roll(60)) {
+                var key = ByteBuffer(capacity: 8)
+                key.append(bigEndian: lease)
+                try backend.put(key.view, key.view, in: .lease)
+            }
+            try backend.commit(to: file)
+        }
+    }
+
+    /// Stores an encoded mvccpb.KeyValue for a key that was created at this revision.
+    private func put(_ backend: inout Backend, _ revision: Int64, valueBytes: Int) throws {
+        var value = ByteBuffer()
+        let name = ByteSlice(utf8: "ours/\(revision)")
+        value.append(UInt8(0x0A))
+        value.append(varint: UInt64(name.count))
+        value.append(name)
+        for field in [UInt8(0x10), 0x18] {
+            value.append(field)
+            value.append(varint: UInt64(revision))
+        }
+        value.append(UInt8(0x20))
+        value.append(UInt8(1))
+        value.append(UInt8(0x2A))
+        value.append(varint: UInt64(valueBytes))
+        value.append([UInt8](repeating: UInt8(ascii: "v"), count: valueBytes))
+        let key = revisionKey(revision)
+        try backend.put(key.view, value.view, in: .key)
+    }
+
+    private func revisionKey(_ revision: Int64) -> ByteSlice {
+        var key = ByteBuffer(capacity: 17)
+        key.append(bigEndian: revision)
+        key.append(UInt8(ascii: "_"))
+        key.append(bigEndian: Int64(0))
+        return key.slice()
+    }
+
+    @Test("etcdutl accepts our files and computes the same hash", arguments: [1, 2, 3] as [UInt64])
+    func status(seed: UInt64) throws {
+        let folder = try Folder()
+        defer { withExtendedLifetime(folder) {} }
+        let file = MemoryFile()
+        var backend = try file.open()
+        try work(&backend, file, seed: seed, from: 2)
+        // Add a bucket inside another one, which etcd never does.
+        var plain = try BoltFile(mapping: file.image.view, fileLength: file.length)
+        let (outer, inner): (ByteSlice, ByteSlice) = ("nested", "inner")
+        let parent = try plain.createBucket(outer.view)
+        let child = try plain.createBucket(inner.view, in: parent)
+        for number in 0..<500 {
+            let key = ByteSlice(utf8: "\(number)")
+            try plain.put(key.view, key.view, in: child)
+            try plain.put(key.view, outer.view, in: parent)
+        }
+        if let batch = try plain.freeze() {
+            file.execute(batch)
+            plain.becameDurable(batch.transaction)
+        }
+        let version = try file.version()
+        #expect(version.check() == [])
+        let path = folder.url.appendingPathComponent("db")
+        try file.save(to: path)
+        let utility = InstalledEtcd.reference.etcdutl
+        let (code, output, errors) = try RealSoftware.run(utility, ["snapshot", "status", path.path, "-w", "json"])
+        try #require(code == 0, "\(errors)")
+        let status = try JSONValue(parsing: output.view)
+        var hash = try WholeHash(of: version, .file)
+        try hash.finish()
+        #expect(status["hash"]?.integer() == hash.hash)
+        #expect(status["revision"]?.integer() == hash.revision.rawValue)
+        #expect(status["totalKey"]?.integer() == hash.keyCount)
+        #expect(status["totalSize"]?.integer() == version.byteCount)
+        withExtendedLifetime(file) {}
+    }
+
+    @Test("a real etcd starts with a database that we wrote, and we can read what it adds")
+    func server() throws {
+        let folder = try Folder()
+        defer { withExtendedLifetime(folder) {} }
+        let golden = RealSoftware.checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")
+        let member = folder.url.appendingPathComponent("member")
+        try FileManager.default.copyItem(at: golden, to: member)
+        let database = member.appendingPathComponent("snap/db")
+        // Defragment the database with our own writer, and then add some keys.
+        let file = MemoryFile(ByteSlice([UInt8](try Data(contentsOf: database))))
+        var backend = try file.open()
+        var work = Defragmentation()
+        var slice = Budget(1000)
+        while try backend.defragment(&work, &slice) != .finished {
+            slice = Budget(1000)
+            if work.pause == .forCommit { try backend.commit(to: file) }
+        }
+        let keysBefore = try liveKeys(backend)
+        #expect(backend.applied.index == 100)
+        for revision in 63..<663 as Range<Int64> { try put(&backend, revision, valueBytes: Int(revision) * 7 % 9000) }
+        try backend.commit(to: file)
+        #expect(try file.version().check() == [])
+        try file.save(to: database)
+
+        // The log in that directory contains three more puts, which the server applies at startup.
+        let server = try Server(folder.url)
+        let reply = try server.ask("/v3/kv/range", "{\"key\":\"AA==\",\"range_end\":\"AA==\",\"count_only\":true}")
+        #expect(reply["count"]?.string == "\(keysBefore + 600 + 3)")
+        #expect(reply["header"]?["revision"]?.string == "665")
+        let one = try server.ask("/v3/kv/range", "{\"key\":\"\(Data("ours/100".utf8).base64EncodedString())\"}")
+        let base64Length = (700 + 2) / 3 * 4
+        #expect(one["kvs"]?.elements?.first?["value"]?.string?.count == base64Length)
+        for number in 0..<50 {
+            let key = Data("theirs/\(number)".utf8).base64EncodedString()
+            _ = try server.ask("/v3/kv/put", "{\"key\":\"\(key)\",\"value\":\"\(key)\"}")
+        }
+        server.stop()
+
+        let after = MemoryFile(ByteSlice([UInt8](try Data(contentsOf: database))))
+        #expect(try after.version().check() == [])
+        let reopened = try after.open()
+        #expect(reopened.applied.index > 103)
+        #expect(try liveKeys(reopened) == keysBefore + 600 + 3 + 50)
+        withExtendedLifetime((file, after)) {}
+    }
+
+    /// The number of keys that exist, determined from the puts and deletions in the history.
+    private func liveKeys(_ backend: borrowing Backend) throws -> Int {
+        var alive: Set<[UInt8]> = []
+        var cursor = try backend.tree(.key).cursor()
+        var found = try cursor.first()
+        while found {
+            let name = cursor.value[2..<(2 + Int(cursor.value[1]))].array
+            if cursor.key.count == 18 { alive.remove(name) } else { alive.insert(name) }
+            found = try cursor.next()
+        }
+        return alive.count
+    }
+}
+
+/// An etcd that is started on an existing data directory.
+private final class Server {
+    private let process = Process()
+    private let url: String
+
+    init(_ folder: URL) throws {
+        url = "http://127.0.0.1:\(FreePorts.take())"
+        process.executableURL = URL(fileURLWithPath: InstalledEtcd.reference.server)
+        process.arguments = [
+            "--name", "c1", "--data-dir", folder.path, "--listen-client-urls", url, "--advertise-client-urls", url,
+            "--listen-peer-urls", "http://127.0.0.1:\(FreePorts.take())", "--log-level", "error", "--logger", "zap",
+            "--initial-advertise-peer-urls", "http://127.0.0.1:28880", "--initial-cluster", "c1=http://127.0.0.1:28880",
+            "--initial-cluster-token", "craft",
+        ]
+        // If this test crashes, the server continues to run. It must not keep the test's output open then.
+        process.standardOutput = FileHandle.nullDevice
+        process.standardError = FileHandle.nullDevice
+        try process.run()
+        for _ in 0..<200 where process.isRunning {
+            if let health = try? ask("/health", nil), health["health"]?.string == "true" { return }
+            Thread.sleep(forTimeInterval: 0.1)
+        }
+        Issue.record("etcd did not start on our data directory")
+    }
+
+    func ask(_ path: String, _ body: String?) throws -> JSONValue {
+        let data = body.map { ["-d", $0] } ?? []
+        let reply = try RealSoftware.run("/usr/bin/curl", ["-s", "-m", "10", url + path] + data)
+        return try JSONValue(parsing: reply.output.view)
+    }
+
+    func stop() {
+        guard process.isRunning else { return }
+        process.terminate()
+        process.waitUntilExit()
+    }
+
+    deinit { stop() }
+}

@@ -1,0 +1,221 @@
+// DefragmentationTests.swift: the file becomes smaller while it is written and read.
+//
+// CrashTests also defragments its files, and cuts the power meanwhile.
+
+import BoltFile
+import Bytes
+import RandomGenerator
+import Simulation
+import TestSupport
+import Testing
+import Work
+
+@Suite("Defragmentation")
+struct DefragmentationTests {
+    private let name: ByteSlice = "key"
+
+    private func key(_ number: Int) -> ByteSlice {
+        var key = ByteBuffer(capacity: 8)
+        key.append(bigEndian: UInt64(number))
+        return key.slice()
+    }
+
+    /// Writes `count` keys with ascending numbers, and deletes all but each `step`th.
+    private func fill(
+        _ file: inout BoltFile, on disk: MemoryFile, _ count: Int, keeping step: Int, valueBytes: Int
+    ) throws -> BucketHandle {
+        let bucket = try file.createBucket(name.view)
+        let value = ByteSlice([UInt8](repeating: 7, count: valueBytes))
+        for number in 0..<count {
+            let key = key(number)
+            try file.put(key.view, value.view, in: bucket)
+            if number % 1000 == 999 { try file.commit(to: disk) }
+        }
+        for number in 0..<count where number % step != 0 {
+            let key = key(number)
+            try file.delete(key.view, in: bucket)
+        }
+        try file.commit(to: disk)
+        return bucket
+    }
+
+    /// Does one slice, and the commit that it needs. Returns whether the work is finished.
+    private func slice(of work: inout Defragmentation, _ file: inout BoltFile, on disk: MemoryFile) throws -> Bool {
+        var budget = Budget(WorkLimits().slice)
+        let completion = try file.defragment(&work, &budget)
+        if work.pause == .forCommit { try file.commit(to: disk) }
+        return completion == .finished
+    }
+
+    /// Runs a defragmentation. `meanwhile` is called after each slice.
+    private func defragment(
+        _ file: inout BoltFile, on disk: MemoryFile, meanwhile: (inout BoltFile) throws -> Void = { _ in }
+    ) throws {
+        var work = Defragmentation()
+        while try !slice(of: &work, &file, on: disk) {
+            if work.pause == .forReaders { throw Finding(description: "the defragmentation is blocked") }
+            try meanwhile(&file)
+        }
+    }
+
+    @Test("if two values fit on a page, and every second one is deleted, the others move together at once")
+    func merging() throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        _ = try fill(&file, on: disk, 1000, keeping: 2, valueBytes: 1800)
+        let pages = file.usedByteCount / 4096
+        #expect((250...270).contains(pages), "\(pages) pages contain 500 values")
+    }
+
+    @Test("values of a page and a half share their pages, also after deletions", arguments: [1, 2, 3])
+    func sharing(step: Int) throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        _ = try fill(&file, on: disk, 600, keeping: step, valueBytes: 6000)
+        // Alone, each value would need two pages.
+        let pages = file.usedByteCount / 4096
+        #expect(pages < 600 / step * 17 / 10, "\(pages) pages contain \(600 / step) values")
+        #expect(step > 1 || file.freePageCount < 10, "growing leaves have left holes")
+        try defragment(&file, on: disk)
+        #expect(file.freePageCount < pages / 4, "\(file.freePageCount) pages stay free beside \(pages)")
+        #expect(file.check() == [])
+    }
+
+    @Test("random files keep their content and have almost no free pages afterwards")
+    func content() throws {
+        var (free, all) = (0, 0)
+        for seed in 1...10 as ClosedRange<UInt64> {
+            let (disk, model) = try grownFile(seed: seed, pageSize: 1024, buckets: [["a"], ["b"]])
+            var file = try disk.open()
+            let before = (disk.length, file.byteCount)
+            try defragment(&file, on: disk)
+            #expect(file.check() == [])
+            let version = try disk.version()
+            #expect(version.check() == [])
+            try model.compare(to: version.root, "seed \(seed)")
+            #expect(file.byteCount < before.1 && disk.length < before.0, "seed \(seed)")
+            #expect(disk.length == file.byteCount)
+            #expect(file.freePageCount <= file.byteCount / 1024 / 4, "seed \(seed)")
+            (free, all) = (free + file.freePageCount, all + file.byteCount / 1024)
+        }
+        // In files this small, the result depends on where the slices end: between 1 and 18 % stay free.
+        #expect(free <= all / 12)
+    }
+
+    @Test(
+        "half-empty leaves are packed, and the file never needs much more space", .needsOptimizer,
+        arguments: [2, 3, 30])
+    func packing(step: Int) throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        let bucket = try fill(&file, on: disk, 60_000, keeping: step, valueBytes: 200)
+        let before = file.byteCount
+        var (longest, turns) = (0, 0)
+        try defragment(&file, on: disk) { file in
+            longest = max(longest, file.byteCount)
+            // Writes continue.
+            turns += 1
+            let key = key(1_000_000 + turns % 10)
+            try file.put(key.view, name.view, in: bucket)
+        }
+        try file.commit(to: disk)
+        #expect(Double(longest) <= 1.1 * Double(before))
+        #expect(Double(disk.length) < 1.15 * Double(before) / Double(step))
+        #expect(try file.tree(of: bucket).count() == 60_000 / step + min(turns, 10))
+        #expect(file.check() == [])
+        // There is nothing left to do, so another run copies almost nothing.
+        let written = file.transaction
+        try defragment(&file, on: disk)
+        #expect(file.transaction - written < 6)
+    }
+
+    @Test("values of many pages are moved, too")
+    func largeValues() throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        let bucket = try fill(&file, on: disk, 900, keeping: 3, valueBytes: 20_000)
+        let before = file.byteCount
+        try defragment(&file, on: disk)
+        #expect(disk.length < before / 2)
+        #expect(try file.tree(of: bucket).count() == 300)
+        #expect(file.check() == [])
+    }
+
+    @Test("in a file with large pages, the leaves of a branch with more than a thousand of them are moved")
+    func largePages() throws {
+        let disk = MemoryFile(pageSize: 32_768, reserve: 128 << 20)
+        var file = try disk.open()
+        let bucket = try file.createBucket(name.view)
+        // Each value fills a leaf.
+        let value = ByteSlice([UInt8](repeating: 7, count: 20_000))
+        for number in 0..<1250 {
+            let key = key(number)
+            try file.put(key.view, value.view, in: bucket)
+        }
+        try file.commit(to: disk)
+        for number in 0..<150 {
+            let key = key(number)
+            try file.delete(key.view, in: bucket)
+        }
+        try file.commit(to: disk)
+        let before = file.byteCount
+        var steps = 0
+        try defragment(&file, on: disk) { _ in
+            steps += 1
+            try must(steps < 100, "the defragmentation does not end")
+        }
+        #expect(disk.length < before - 100 * 32_768)
+        #expect(try file.tree(of: bucket).count() == 1100)
+        #expect(file.check() == [])
+    }
+
+    @Test("no byte of a deleted value remains, whether others write or read meanwhile", arguments: 1...30)
+    func erasing(seed: UInt64) throws {
+        var random = RandomGenerator(seed: seed)
+        let disk = MemoryFile()
+        var file = try disk.open()
+        let bucket = try file.createBucket(name.view)
+        func put(_ number: Int, byte: UInt8, in file: inout BoltFile) throws {
+            let key = key(number)
+            let value = ByteSlice([UInt8](repeating: byte, count: random.pick([16, 200, 200, 5000, 9000])))
+            try file.put(key.view, value.view, in: bucket)
+        }
+        func hasSecret() -> Bool {
+            stride(from: 0, to: disk.length, by: 8).contains {
+                disk.mapping.littleEndian(at: $0, as: UInt64.self) == 0xEEEE_EEEE_EEEE_EEEE
+            }
+        }
+        let secrets = stride(from: 0, to: 400, by: random.pick([2, 9, 100]))
+        for number in 0..<400 { try put(number, byte: secrets.contains(number) ? 0xEE : 7, in: &file) }
+        try file.commit(to: disk)
+        var reader = seed % 3 == 0 ? file.pin() : nil
+        for key in secrets.map(key) { try file.delete(key.view, in: bucket) }
+        #expect(hasSecret())
+        var work = Defragmentation()
+        while try !slice(of: &work, &file, on: disk) {
+            if work.pause == .forReaders, let version = reader.take() { file.unpin(version) }
+            if seed % 2 == 0 { try put(random.roll(400), byte: 7, in: &file) }
+        }
+        #expect(!hasSecret())
+        try file.commit(to: disk)
+        #expect(file.check() == [])
+    }
+
+    @Test("the pages of a pinned version stay in the file until it is released")
+    func pinned() throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        let bucket = try fill(&file, on: disk, 20_000, keeping: 10, valueBytes: 200)
+        let version = file.pin()
+        let before = version.byteCount
+        var work = Defragmentation()
+        while work.pause != .forReaders { _ = try slice(of: &work, &file, on: disk) }
+        #expect(disk.length >= before && version.check() == [])
+        #expect(try version.root.bucket(name.view)?.count() == 2000)
+        file.unpin(version)
+        while try !slice(of: &work, &file, on: disk) {}
+        #expect(disk.length < before / 4)
+        #expect(try file.tree(of: bucket).count() == 2000)
+        withExtendedLifetime(disk) {}
+    }
+}

@@ -1,0 +1,200 @@
+// FileSystemTests.swift: system errors, other processes and threads, which only the real disk can show.
+
+import Bytes
+import Disk
+import Files
+import Foundation
+import Synchronization
+import TestSupport
+import Testing
+
+@Suite("The real disk")
+struct FileSystemTests {
+    let disk = FileSystem()
+
+    /// Runs a program and returns its exit status and its output.
+    private func run(_ arguments: [String]) throws -> (Int32, String) {
+        let process = Process()
+        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
+        process.arguments = arguments
+        let pipe = Pipe()
+        process.standardOutput = pipe
+        try process.run()
+        let output = pipe.fileHandleForReading.readDataToEndOfFile()
+        process.waitUntilExit()
+        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
+    }
+
+    @Test("a full disk and a failing disk cause different errors, each with a remedy")
+    func errorsOfDevices() throws {
+        let full = try disk.open("/dev/full", .writing)
+        let byte: ByteSlice = "x"
+        let error = #expect(throws: DiskError.self) {
+            try withExtendedLifetime(byte) { try full.write(byte.view, at: 0) }
+        }
+        #expect(error?.kind == .noSpace)
+        #expect(
+            error?.description
+                == "write /dev/full: no space is left on the device (errno 28); free space or enlarge the disk, then start again"
+        )
+        // A process never has memory at address 0. The system reports reading it as an I/O error.
+        let memory = try disk.open("/proc/self/mem", .reading)
+        var buffer = ByteBuffer()
+        let failure = #expect(throws: DiskError.self) { _ = try memory.read(1, at: 0, into: &buffer) }
+        #expect(failure?.kind == .inputOutput)
+        #expect(buffer.view.isEmpty)
+    }
+
+    @Test("a file is created with the requested permissions")
+    func filePermissions() throws {
+        let directory = try TemporaryDirectory()
+        _ = try disk.open(directory.path + "/p", .creatingNew)
+        #expect(try disk.status(of: directory.path + "/p")?.permissions.rawValue == 0o600)
+    }
+
+    @Test("removing a tree removes a link, and keeps the directory that it points to")
+    func linksInTrees() throws {
+        let directory = try TemporaryDirectory()
+        let (tree, kept) = (directory.path + "/tree", directory.path + "/kept")
+        try disk.createDirectories(tree + "/inner")
+        try disk.createDirectories(kept + "/inner")
+        _ = try run(["ln", "-s", kept, tree + "/inner/link"])
+        try disk.removeTree(tree)
+        #expect(try disk.list(directory.path) == ["kept"])
+        #expect(try disk.list(kept) == ["inner"])
+    }
+
+    @Test("child processes do not inherit file descriptors")
+    func closeOnExec() throws {
+        let directory = try TemporaryDirectory()
+        let file = try disk.open(directory.path + "/a", .creatingNew)
+        let manager = FileManager.default
+        let numbers = try manager.contentsOfDirectory(atPath: "/proc/self/fd").filter {
+            (try? manager.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")) == directory.path + "/a"
+        }
+        let number = try #require(numbers.first)
+        let facts = try String(contentsOfFile: "/proc/self/fdinfo/\(number)", encoding: .utf8)
+        let flags = try #require(
+            facts.split(separator: "\n").first { $0.hasPrefix("flags:") }?.split(separator: "\t").last)
+        #expect(try #require(Int(flags, radix: 8)) & 0o2_000_000 != 0, "O_CLOEXEC is missing in \(flags)")
+        _ = file
+    }
+
+    @Test("a program that the user has named does not read our input")
+    func emptyInput() throws {
+        let script = #"[ "$(readlink /proc/self/fd/0)" = /dev/null ]"#
+        #expect(ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script], adding: [:])) == 0)
+    }
+
+    @Test("a process is found while it replaces its program, as the scripts of the archive do")
+    func findingDuringExec() throws {
+        let (script, name) = (#"exec sh -c "$0" "$0" "$1""#, UUID().uuidString)
+        let process = try ChildProcess.start(["sh", "-c", script, script, name], adding: [:])
+        let misses = (0..<200).count { _ in ChildProcess.find([name]) != process }
+        ChildProcess.send(.kill, to: process)
+        _ = ChildProcess.wait(for: process)
+        #expect(misses == 0)
+        #expect(ChildProcess.find([name]) == nil)
+    }
+
+    @Test("other programs see our locks, separately for each kind", .needsOtherPrograms)
+    func locksBetweenProcesses() throws {
+        let directory = try TemporaryDirectory()
+        let path = directory.path + "/locked"
+        let file = try disk.open(path, .creatingNew)
+        let recordLock = [
+            "python3", "-c",
+            """
+            import fcntl, sys
+            try: fcntl.lockf(open(sys.argv[1], 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError: sys.exit(1)
+            """, path,
+        ]
+        #expect(try file.tryLock(.exclusive))
+        #expect(try run(["flock", "-n", path, "true"]).0 == 1)
+        #expect(try run(recordLock).0 == 0)
+        try file.unlock(.exclusive)
+        #expect(try run(["flock", "-n", path, "true"]).0 == 0)
+        #expect(try file.tryLock(.openFileDescription))
+        #expect(try run(["flock", "-n", path, "true"]).0 == 0)
+        #expect(try run(recordLock).0 != 0)
+        try file.unlock(.openFileDescription)
+        #expect(try run(recordLock).0 == 0)
+    }
+
+    @Test("a mapping reserves 10 GiB of addresses without using memory")
+    func largeReservation() throws {
+        let directory = try TemporaryDirectory()
+        let file = try disk.open(directory.path + "/a", .creatingNew)
+        let mapping = try file.map(reserving: 10 << 30)
+        #expect(mapping.count == 0)
+        try file.truncate(to: 3 << 30)
+        #expect(try mapping.updateCount() == 3 << 30)
+        // The file has no data on disk, but its last byte can be read.
+        #expect(mapping[((3 << 30) - 1)..<(3 << 30)].array == [0])
+    }
+
+    @Test("many threads read a mapping while another thread writes to the file")
+    func threads() throws {
+        let directory = try TemporaryDirectory()
+        let file = try disk.open(directory.path + "/a", .creatingNew)
+        let mapping = try file.map(reserving: 1 << 20)
+        let semaphore = BinarySemaphore()
+        let seen = Atomic(0)
+        let pages = 64
+        let readers = (0..<3).map { number in
+            WorkerThread(named: "reader \(number)") {
+                var known = 0
+                while known < pages {
+                    let count = mapping.count / 4096
+                    // A page is written before it becomes readable, so readers always see a complete page.
+                    for page in known..<count
+                    where mapping[(page * 4096)..<((page + 1) * 4096)].array.allSatisfy({ $0 == UInt8(page) }) {
+                        seen.add(1, ordering: .relaxed)
+                    }
+                    known = count
+                    _ = semaphore.wait(upTo: 100_000)
+                }
+            }
+        }
+        for page in 0..<pages {
+            let bytes = ByteSlice([UInt8](repeating: UInt8(page), count: 4096))
+            try withExtendedLifetime(bytes) { try file.write(bytes.view, at: page * 4096) }
+            _ = try mapping.updateCount()
+            semaphore.signal()
+        }
+        for reader in readers { reader.join() }
+        #expect(seen.load(ordering: .relaxed) == 3 * pages)
+    }
+
+    @Test("several signals wake a thread once, and without a signal the wait times out")
+    func semaphore() {
+        let semaphore = BinarySemaphore()
+        semaphore.signal()
+        semaphore.signal()
+        #expect(semaphore.wait(upTo: 1))
+        let before = SystemClock.monotonicNanoseconds
+        #expect(!semaphore.wait(upTo: 5_000_000))
+        #expect(SystemClock.monotonicNanoseconds - before >= 5_000_000)
+        let thread = WorkerThread(named: "signaler") { semaphore.signal() }
+        semaphore.wait()
+        thread.join()
+    }
+
+    @Test("the clock agrees with the system's")
+    func clocks() {
+        let before = Date().timeIntervalSince1970
+        let wall = Double(SystemClock.wallNanoseconds) / 1e9
+        // A second as a Double has six digits after the point here.
+        #expect((before - 1e-3...Date().timeIntervalSince1970 + 1e-3).contains(wall))
+    }
+
+    @Test("reading past the end of a mapping stops the process")
+    func viewBeyondTheEnd() async {
+        await #expect(processExitsWith: .failure) {
+            let directory = try TemporaryDirectory()
+            let file = try FileSystem().open(directory.path + "/a", .creatingNew)
+            _ = try file.map(reserving: 4096)[0..<1]
+        }
+    }
+}

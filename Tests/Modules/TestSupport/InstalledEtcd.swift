@@ -1,0 +1,43 @@
+// InstalledEtcd.swift: where the programs of etcd are that tests compare ours with.
+//
+// `Tests/run.sh all` installs them, and a test fails if its programs are missing. To compare with another version, change the
+// first of the two here, and the folder in Tests/Processes/harness/servers.py.
+
+internal import Foundation
+
+package struct InstalledEtcd: Hashable, Sendable, CustomStringConvertible {
+    package let version: String
+    private let folder: String
+
+    /// The version that ours is compared with, from Debian 13.
+    package static let reference = InstalledEtcd(
+        version: "3.5.16",
+        folder: (ProcessInfo.processInfo.environment["ETCD_DEBIAN"] ?? checkout.appendingPathComponent(".debian").path)
+            + "/trixie/usr/bin")
+    /// An older version, from Debian 12. It has no `etcdutl`.
+    package static let old = InstalledEtcd(version: "3.4.23", folder: "/usr/bin")
+
+    private static let checkout: URL = {
+        var checkout = URL(fileURLWithPath: #filePath)
+        for _ in 0..<3 { checkout.deleteLastPathComponent() }
+        return checkout
+    }()
+
+    package var server: String { folder + "/etcd" }
+    package var etcdctl: String { folder + "/etcdctl" }
+    package var etcdutl: String { folder + "/etcdutl" }
+    package var description: String { "etcd \(version)" }
+
+    /// Removes the space after each comma between two values. Debian's JSON gateway writes it, unlike that of etcd itself.
+    package static func withoutSpaces(_ json: [UInt8]) -> [UInt8] {
+        var result: [UInt8] = []
+        var (isInString, isEscaped) = (false, false)
+        for byte in json {
+            if !isInString, byte == UInt8(ascii: " "), result.last == UInt8(ascii: ",") { continue }
+            if byte == UInt8(ascii: "\""), !isEscaped { isInString.toggle() }
+            isEscaped = byte == UInt8(ascii: "\\") && !isEscaped
+            result.append(byte)
+        }
+        return result
+    }
+}

@@ -1,0 +1,33 @@
+// TestSupport.swift: what a test needs from its surroundings: other programs, the optimizer, or our own programs.
+//
+// `swift test` leaves out the tests that need one of the first two, so that it passes in a new clone, and in minutes.
+//
+// READ NEXT  test_modules.py and test_modules_in_depth.py, which run them.
+
+internal import Foundation
+package import Testing
+
+extension Trait where Self == ConditionTrait {
+    /// It needs etcd, protoc, openssl or another program that the build does not need. `Tests/run.sh all` installs them,
+    /// and a program that is missing then is a failure.
+    package static var needsOtherPrograms: Self {
+        .enabled(if: ProcessInfo.processInfo.environment["ETCD_OTHER_PROGRAMS"] != nil, "runs in `Tests/run.sh all`")
+    }
+
+    /// It takes more than three seconds in the quick build. `Tests/run.sh all` and `swift test -c release` run it.
+    package static var needsOptimizer: Self { .enabled(if: isOptimized, "runs in the optimized build") }
+}
+
+package let isOptimized = !_isDebugAssertConfiguration()
+
+/// Whether benchmarks run at full size and print their times, which ETCD_BENCH=1 asks for. The quick build refuses.
+package var benchmarksAreFull: Bool {
+    guard ProcessInfo.processInfo.environment["ETCD_BENCH"] != nil else { return false }
+    if !isOptimized { Issue.record("a benchmark needs the optimizer: use `swift test -c release`") }
+    return isOptimized
+}
+
+/// The path of one of our programs, from the same build as the running tests.
+package func builtProgram(_ name: String) -> String {
+    URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent().appendingPathComponent(name).path
+}

@@ -1,0 +1,174 @@
+// ClaimTests.swift: no picture states something that did not happen.
+//
+// Every picture lists what it states (Claims.swift). Here, all pictures of random runs are drawn, from complete and from
+// incomplete traces, and each statement is compared with what the simulator knows (ObservedRun.swift).
+//
+// ETCD_TEST_SEEDS=N runs N seeds.
+
+import Diagrams
+import Foundation
+import Identifiers
+import Raft
+import RandomGenerator
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Statements of pictures")
+struct ClaimTests {
+    private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 5
+
+    @Test("every statement of every picture of a random run is true", .needsOptimizer, arguments: 1...seeds)
+    func random(seed: UInt64) throws {
+        let run = ObservedRun(seed: seed)
+        var counts: [String: Int] = [:]
+        for part in 0...2 {
+            let isWhole = part == 0
+            let history = Played.history(
+                isWhole ? run.records : run.cutTraces(seed: seed * 10 + UInt64(part)), isComplete: false)
+            let judge = Judge(run: run, history: history)
+            for (kind, filter) in Self.choices(history, seed: seed) {
+                var request = PictureRequest(history)
+                request.filter = filter
+                guard let picture = try? kind.draw(request, width: 100) else { continue }
+                for claim in picture.claims {
+                    counts[Judge.name(of: claim), default: 0] += 1
+                    // The values in an `#expect` would fill megabytes.
+                    if judge.isTrue(claim) { continue }
+                    Issue.record("\(kind) of \(isWhole ? "complete" : "cut") traces \(part): \(claim)")
+                }
+            }
+        }
+        #expect(counts["received", default: 0] > 50 && counts["committed", default: 0] > 0, "\(counts)")
+        #expect(counts["voted", default: 0] > 0 && counts["confirmed", default: 0] > 0, "\(counts)")
+    }
+
+    /// Pictures of the whole run, of parts of it, and of single requests.
+    private static func choices(_ history: CausalHistory, seed: UInt64) -> [(PictureKind, Filter)] {
+        var random = RandomGenerator(seed: seed)
+        var choices = PictureKind.allCases.filter { $0 != .election }.map { ($0, Filter()) }
+        for kind in [PictureKind.election, .replication] {
+            for _ in 0..<4 {
+                var filter = Filter()
+                let begin = random.roll(max(1, history.count - 1))
+                filter.window = begin...min(history.count - 1, begin + random.roll(700))
+                choices.append((kind, filter))
+            }
+        }
+        // The part around each start and each election.
+        for (position, event) in history.order.enumerated() {
+            let isStart = history.payload(RaftStarted.self, at: Int(event)) != nil
+            guard isStart || history.payload(RoleChanged.self, at: Int(event))?.isElection == true else { continue }
+            var filter = Filter()
+            filter.window = max(0, position - 100)...min(history.count - 1, position + 100)
+            choices.append((.election, filter))
+        }
+        for (kind, methods) in [(PictureKind.write, Set([TraceMethod.put])), (.read, [.range])] {
+            let requests = history.requests(methods)
+            for _ in 0..<(requests.isEmpty ? 0 : 12) {
+                var filter = Filter()
+                filter.request = "\(history.record(at: random.pick(requests)).sequence.rawValue)"
+                choices.append((kind, filter))
+            }
+        }
+        return choices
+    }
+
+    @Test("in complete traces, almost every message is known to be received or lost")
+    func decided() {
+        var fates: [Fate: Int] = [:]
+        let run = ObservedRun(seed: 3)
+        let history = Played.history(run.records, isComplete: false)
+        for event in 0..<history.count {
+            if let sent = history.message(sentAt: event) { fates[sent.fate, default: 0] += 1 }
+        }
+        let all = fates.values.reduce(0, +)
+        #expect(all > 1000 && fates[.lost, default: 0] > 10, "\(fates)")
+        #expect(fates[.notRecorded, default: 0] < all / 5, "\(fates)")
+    }
+
+    @Test("the comparison notices a wrong statement of each kind")
+    func planted() throws {
+        let run = ObservedRun(seed: 1)
+        let history = Played.history(run.records, isComplete: false)
+        let judge = Judge(run: run, history: history)
+        let picture = try PictureKind.write.draw(PictureRequest(history), width: 100)
+        for case .committed(let index, let term, let holders, let event) in picture.claims {
+            #expect(judge.isTrue(.committed(index, term, on: holders, at: event)))
+            #expect(!judge.isTrue(.committed(index, term, on: [holders[0]], at: event)), "one member is no majority")
+            #expect(!judge.isTrue(.committed(index, Term(rawValue: term.rawValue + 1), on: holders, at: event)))
+            #expect(!judge.isTrue(.overwritten(index, term)))
+        }
+        let received = try #require((0..<history.count).first { history.message(sentAt: $0)?.fate == .received })
+        #expect(!judge.isTrue(.message(.lost, at: received)) && judge.isTrue(.message(.received, at: received)))
+        let (term, leader) = try #require(run.leaders.first)
+        let other = try #require(run.samples[0].keys.first { $0 != leader })
+        #expect(!judge.isTrue(.leads(other, term, at: nil)) && !judge.isTrue(.elected(leader, term, false)))
+        #expect(!judge.isTrue(.inactive(leader, .down, at: received)))
+        #expect(!judge.isTrue(.confirmed(leader, by: [leader], at: received)))
+    }
+}
+
+/// Compares the statements of pictures with a run.
+struct Judge {
+    let run: ObservedRun
+    let history: CausalHistory
+
+    static func name(of claim: Claim) -> String {
+        if case .message(let fate, _) = claim { return "\(fate)" }
+        return String("\(claim)".prefix { $0 != "(" })
+    }
+
+    func isTrue(_ claim: Claim) -> Bool {
+        switch claim {
+        case .message(let fate, let event): return isTrue(fate, history.record(at: event))
+        case .committed(let index, let term, let holders, let event):
+            let now = Int(ObservedRun.moment(history.record(at: event)))
+            let isDurable = holders.allSatisfy {
+                run.durable[.init(member: $0, index: index, term: term)].map { $0 <= now + 1 } == true
+            }
+            return run.committed[index] == term && isDurable && isMajority(holders)
+        case .overwritten(let index, let term):
+            return run.committed[index] != term
+        case .voted(let member, let candidate, let term, let granted):
+            return run.votes[.init(member: member, term: term)].map { ($0 == candidate) == granted } ?? true
+        case .elected(let member, let term, let isWon): return (run.leaders[term] == member) == isWon
+        case .leads(let member, let term, nil): return run.leaders[term] == member
+        case .leads(let member, let term, let event?):
+            return samples(of: member, at: event).contains { $0.isUp && $0.role == .leader && $0.term == term }
+        case .inactive(let member, let activity, let event):
+            return samples(of: member, at: event).contains { activity == .down ? !$0.isUp : $0.isPaused }
+        case .known(let index, let term, _): return run.committed[index] == term
+        case .confirmed(let leader, let members, _): return isMajority(members + [leader])
+        }
+    }
+
+    private func isMajority(_ members: [MemberID]) -> Bool {
+        run.voters.intersection(members).count > run.voters.count / 2
+    }
+
+    private func isTrue(_ fate: Fate, _ sending: TraceRecord) -> Bool {
+        // Pictures mark what they infer about a member without a trace. Others received what it sent. What it has received
+        // follows from what it sent later, and can be wrong.
+        if history.isInferred(sending.member) { return fate == .received || fate == .notRecorded }
+        if case .raftMessageSent(let sent) = sending.event, history.isInferred(sent.message.to), fate == .received {
+            return true
+        }
+        let name = run.names[TraceOrigin(member: sending.member, epoch: sending.epoch)]?[sending.sequence]
+        let isReceived = name.map(run.received.contains) ?? false
+        return switch fate {
+        case .received: isReceived
+        case .lost: !isReceived
+        case .neverSent, .merged: name == nil
+        case .notRecorded: true
+        }
+    }
+
+    /// The states of a member around an event of another one, whose clock can differ by 50 ms in the pictures.
+    private func samples(of member: MemberID, at event: Int) -> [ObservedRun.Sample] {
+        let now = Int(ObservedRun.moment(history.record(at: event)))
+        return (now - 50...now + 50).compactMap { run.samples.indices.contains($0) ? run.samples[$0][member] : nil }
+    }
+}

@@ -1,0 +1,49 @@
+// CrowdingTests.swift: in the pictures of all scenarios, text must not cover arrows or other text.
+
+import Diagrams
+import Identifiers
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Crowding", .serialized)
+struct CrowdingTests {
+    @Test(
+        "labels in detailed pictures cover nothing", .needsOptimizer,
+        arguments: KnownScenario.all.map(\.name))
+    func requests(name: String) throws {
+        var drawn: [PictureKind] = []
+        defer {
+            #expect(
+                drawn.contains(.timeline) && (drawn.count > 3 || name.contains("vote") || name.hasSuffix("election")))
+        }
+        for kind in [PictureKind.write, .read, .timeline, .election, .replication] {
+            // There is no such picture if the scenario has no write or read.
+            guard let picture = try? Played.picture(name, kind) else { continue }
+            drawn.append(kind)
+            let crowding = Crowding(picture.canvas.dot)
+            #expect(crowding.onArrows == [], "\(kind)")
+            #expect(crowding.onWords == [], "\(kind)")
+        }
+    }
+
+    @Test("text on an arrow and on text is detected")
+    func seen() {
+        var canvas = Canvas(title: "A test", subtitle: "", about: "")
+        let from = canvas.mark(.dot, at: Point(0, 100), Palette.entry, classes: "message append")
+        let to = canvas.mark(.ring, at: Point(200, 120), Palette.entry, classes: "message append")
+        canvas.arrow(from: from, to: to, Palette.append, classes: "message append")
+        canvas.text("clear", at: Point(80, 90), classes: "note")
+        var crowding = Crowding(canvas.dot)
+        #expect(crowding.arrows.count == 1 && crowding.words.count == 1)
+        #expect(crowding.onArrows == [] && crowding.onWords == [])
+
+        canvas.text("struck", at: Point(80, 109), classes: "message append")
+        canvas.text("clean", at: Point(84, 91), classes: "note")
+        crowding = Crowding(canvas.dot)
+        #expect(crowding.onArrows == ["struck"])
+        #expect(crowding.onWords == ["clear / clean"])
+    }
+}

@@ -1,0 +1,321 @@
+// DemoPicturesTests.swift: the pictures of all scenarios must match their golden files.
+//
+// Golden files contain the DOT text and the text form of each picture. If a change is intended, run the tests with
+// ETCD_REWRITE_GOLDENS=1, look at the pictures, and review the difference before committing it.
+
+import Bytes
+import Diagrams
+import Foundation
+import FoundationXML
+import Graphviz
+import Identifiers
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+/// Runs each scenario once for all tests.
+enum Played {
+    static func records(_ name: String, seed: UInt64 = 1) throws -> [TraceRecord] {
+        let scenario = try #require(KnownScenario.named(name))
+        let trace = ClusterTrace()
+        _ = try Scenario(tracingTo: trace).run(scenario.script(seed: seed))
+        return trace.records
+    }
+
+    static func history(_ records: [TraceRecord], isComplete: Bool = true) -> CausalHistory {
+        var loader = HistoryLoader()
+        loader.isComplete = isComplete
+        for record in records { loader.add(record) }
+        return loader.finish()
+    }
+
+    static func picture(_ name: String, _ kind: PictureKind? = nil, width: Int = 100) throws -> Picture {
+        let scenario = try #require(KnownScenario.named(name))
+        let own = try #require(PictureKind(rawValue: scenario.picture))
+        let request = PictureRequest(history(try records(name)), title: scenario.title)
+        return try (kind ?? own).draw(request, width: width)
+    }
+
+    static func rendered(_ canvas: Canvas, _ format: PictureFormat) throws -> ByteBuffer {
+        var output = ByteBuffer()
+        try Graphviz.render(canvas.dot, as: format, into: &output)
+        return output
+    }
+
+    static func svg(_ canvas: Canvas) throws -> String {
+        let raw = try rendered(canvas, .svg)
+        return canvas.svg(finishing: raw.view.lossyText)
+    }
+
+    /// Compares `text` with a golden file, or writes the file.
+    static func expectGolden(_ text: String, _ name: String) throws {
+        let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden/\(name)")
+        if ProcessInfo.processInfo.environment["ETCD_REWRITE_GOLDENS"] != nil {
+            try FileManager.default.createDirectory(
+                at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
+            try text.write(to: file, atomically: true, encoding: .utf8)
+        }
+        let golden = try String(contentsOf: file, encoding: .utf8)
+        #expect(text == golden, "\(name) is not what it was")
+    }
+}
+
+@Suite("Pictures of scenarios", .serialized)
+struct DemoPicturesTests {
+    static let names = KnownScenario.all.map(\.name)
+
+    @Test("there are scenarios for everything important that can happen to a cluster, with unique names")
+    func scenarios() {
+        #expect(Set(Self.names).count == Self.names.count)
+        for name in [
+            "leader-dies", "split-vote", "minority-leader", "follower-repair", "slow-disk", "add-and-remove",
+            "joint-consensus", "snapshot",
+        ] {
+            #expect(Self.names.contains(name))
+        }
+    }
+
+    @Test("every picture matches its golden files, also when drawn twice", .needsOptimizer, arguments: names)
+    func goldens(name: String) throws {
+        let picture = try Played.picture(name)
+        try Played.expectGolden(picture.canvas.dot, "\(name).dot")
+        try Played.expectGolden(picture.text.plain, "\(name).txt")
+        let again = try Played.picture(name)
+        #expect(again.canvas.dot == picture.canvas.dot && again.text == picture.text)
+    }
+
+    @Test("members that were killed before they wrote their last events are named in one line")
+    func killed() throws {
+        let records = try Played.records("leader-dies")
+        let crash = try #require(
+            records.firstIndex {
+                if case .faultInjected = $0.event { true } else { false }
+            })
+        // The crash gets the number of the first lost event, as `playground` does it.
+        let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(40)
+        var rest = records
+        rest[crash].sequence = records[lost[lost.startIndex]].sequence
+        for place in lost.reversed() { rest.remove(at: place) }
+        let history = Played.history(rest)
+        for kind in [PictureKind.election, .replication, .timeline] {
+            let text = try kind.draw(PictureRequest(history), width: 200).text.plain
+            #expect(text.contains("\nThe trace of n1 ends early: it was killed"), "\(text.suffix(600))")
+            #expect(!text.contains("incomplete") && !text.contains("no trace has as sent"), "\(text.suffix(600))")
+        }
+    }
+
+    @Test("a leader whose trace just ends, because it was killed, is drawn as down until it starts again")
+    func unrecordedCrash() throws {
+        let records = try Played.records("leader-dies").filter {
+            if case .faultInjected = $0.event { false } else { true }
+        }
+        let text = try PictureKind.timeline.draw(PictureRequest(Played.history(records)), width: 100).text.plain
+        let lines = text.split(separator: "\n")
+        let crash = try #require(lines.firstIndex { $0.contains("n1 crashes") }, "\(text)")
+        let restart = try #require(lines.lastIndex { $0.contains("n1 starts") }, "\(text)")
+        #expect(lines[(crash + 1)..<restart].allSatisfy { $0.dropFirst(8).hasPrefix(":") }, "\(text)")
+    }
+
+    @Test("a picture that begins in the middle of an election also counts the earlier votes")
+    func earlierVotes() throws {
+        var request = PictureRequest(Played.history(try Played.records("leader-dies")))
+        let history = request.history
+        let last = try #require(
+            history.order.lastIndex { history.payload(VoteCounted.self, at: Int($0))?.pre == false })
+        request.filter.window = last...history.count - 1
+        let text = try PictureKind.election.draw(request, width: 100).text.plain
+        #expect(text.contains("Votes for n3 in term 3: n1 –, n2 yes, n3 yes: a majority."), "\(text.suffix(600))")
+        #expect(!text.contains("Votes for n1"))
+    }
+
+    @Test("a timeline shows a crash before the timeouts that it causes, and the restart when it happened")
+    func crashInTimeline() throws {
+        let picture = try Played.picture("leader-dies", .timeline)
+        let lines = picture.text.plain.split(separator: "\n")
+        /// The first line with these words.
+        func line(_ words: String) throws -> Int {
+            try #require(lines.firstIndex { $0.contains(words) }, "no line says \(words)")
+        }
+        #expect(try line("n1 crashes") < line("n2 reaches its election timeout in term 2"))
+        #expect(try line("n3 becomes leader in term 3") < line("n1 restores term 2"))
+    }
+
+    @Test("events are shown in the order in which they happened", arguments: names)
+    func displayOrder(name: String) throws {
+        let history = Played.history(try Played.records(name))
+        let times = history.shown().map { history.time(of: $0.event)?.monotonic ?? 0 }
+        #expect(times.last ?? 0 > 0 && times == times.sorted())
+    }
+
+    @Test(
+        "every picture of every scenario can be drawn in every width, and no line is too long", .needsOptimizer,
+        arguments: names)
+    func widths(name: String) throws {
+        for kind in [PictureKind.election, .replication, .timeline] {
+            for width in [60, 100, 160] {
+                let picture = try Played.picture(name, kind, width: width)
+                for line in picture.text.plain.split(separator: "\n") {
+                    #expect(TextPage.columns(line) <= width, "\(kind): \(line)")
+                }
+            }
+        }
+    }
+
+    @Test(
+        "an SVG is well-formed, has a role, a title and a description, and one title per group", .needsOptimizer,
+        arguments: names)
+    func svg(name: String) throws {
+        let page = try Played.svg(try Played.picture(name).canvas)
+        let parser = XMLParser(data: Data(page.utf8))
+        let reader = SVGReader()
+        parser.delegate = reader
+        #expect(parser.parse(), "\(String(describing: parser.parserError))")
+        #expect(reader.role == "img")
+        #expect(reader.titles.first == KnownScenario.named(name)?.title)
+        #expect((reader.descriptions.first?.count ?? 0) > 60)
+        #expect(!reader.titles.contains { $0.hasPrefix("n") && $0.count > 2 && Int($0.dropFirst()) != nil })
+        #expect(reader.classes.contains { $0.contains("note") })
+        #expect(!page.contains("<!--"))
+        #expect(try Played.svg(try Played.picture(name).canvas) == page)
+    }
+
+    @Test("the PNG of every scenario is not blank", .needsOptimizer, arguments: names)
+    func pixels(name: String) throws {
+        for kind in [PictureKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
+            // No leader is elected, so the logs have only the grey entries of term 1.
+            if name == "vote-survives-crash", kind == .replication { continue }
+            let canvas = try Played.picture(name, kind).canvas
+            let png = try Played.rendered(canvas, .png)
+            let pixels = try Pixels(png: png.view)
+            #expect(pixels.blankness == nil, "\(name), \(kind): \(pixels)")
+        }
+    }
+
+    @Test("a page without a drawing counts as blank, even if it has a headline", .needsOptimizer)
+    func blank() throws {
+        let empty = Canvas(title: "A headline of some length", subtitle: "and what it means", about: "")
+        var large = empty
+        _ = large.pin(at: Point(900, 900))
+        var white = empty
+        white.box(at: Point(400, 400), width: 800, height: 700, Palette.blank)
+        var black = large
+        for row in 0..<30 {
+            black.text(Words(String(repeating: "letters ", count: 12)), at: Point(0, 60 + 28 * Double(row)))
+        }
+        for canvas in [empty, large, white, black] {
+            let png = try Played.rendered(canvas, .png)
+            #expect(try Pixels(png: png.view).blankness != nil)
+        }
+    }
+
+    @Test("a PDF can be rendered")
+    func pages() throws {
+        let pdf = try Played.rendered(try Played.picture("leader-dies").canvas, .pdf)
+        #expect(pdf.view.prefix(4) == ByteView(stringLiteral: "%PDF"))
+    }
+
+    // MARK: - Events that a picture depends on
+
+    @Test("if a kind of event is removed, the missing numbers are reported", .needsOptimizer)
+    func gaps() throws {
+        let records = try Played.records("leader-dies")
+        for kind in Set(records.map { "\(type(of: $0.event.payload).kind.name)" }).sorted() {
+            let rest = records.filter { "\(type(of: $0.event.payload).kind.name)" != kind }
+            let history = Played.history(rest)
+            // Missing events at the end of a boot cannot be noticed, because no later number follows.
+            let isLastOnly = records.allSatisfy { record in
+                "\(type(of: record.event.payload).kind.name)" != kind
+                    || !rest.contains {
+                        $0.member == record.member && $0.epoch == record.epoch && $0.sequence > record.sequence
+                    }
+            }
+            #expect(history.problems.count > 0 || isLastOnly, "\(kind)")
+            guard !isLastOnly else { continue }
+            for picture in [PictureKind.election, .replication, .timeline] {
+                let dot = try picture.draw(PictureRequest(history), width: 100).canvas.dot
+                #expect(dot.contains("The traces are incomplete"), "\(picture) without \(kind)")
+            }
+        }
+    }
+
+    @Test("the timeline has a line for every kind of event in the trace format")
+    func vocabulary() throws {
+        var records: [TraceRecord] = []
+        func add(_ event: Event) {
+            let number = EventSequence(rawValue: UInt64(records.count + 1))
+            records.append(TraceRecord(member: 1, epoch: BootEpoch(rawValue: 1), sequence: number, event: event))
+        }
+        for row in Event.table.rows where row.kind.number != TimeoutDrawn.kind.number {
+            add(try #require(row.event(row.blank)))
+        }
+        add(.timeoutDrawn(TimeoutDrawn(ticks: 7)))
+        var request = PictureRequest(Played.history(records))
+        request.filter.showsAll = true
+        let whole = try PictureKind.timeline.draw(request, width: 100).canvas.dot
+        for kind in Set(records.map(Removing.kind)) {
+            request.history = Played.history(Removing.without(kind, records))
+            #expect(try PictureKind.timeline.draw(request, width: 100).canvas.dot != whole, "\(kind)")
+        }
+    }
+
+    // MARK: - Clocks
+
+    @Test("clocks that differ by hours change no vote and no leader, and no clock puts an effect before its cause")
+    func clocks() throws {
+        let records = try Played.records("leader-dies")
+        let hour: Int64 = 3_600_000_000_000
+        let votes = { (records: [TraceRecord]) in
+            let history = Played.history(records)
+            return Set(history.tallies(in: history.elections.flatMap(\.steps)).flatMap(\.claims))
+        }
+        for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
+            let stamped = records.enumerated().map { place, record in
+                var record = record
+                // In the third run, all clocks run backwards.
+                let run = Int64(place) * 1_000_000 * (number == 2 ? -1 : 1)
+                let wall = 1_800_000_000_000_000_000 + skews[Int(record.member.rawValue) % 3] + run
+                record.time = TraceTime(monotonic: UInt64(bitPattern: wall), wall: wall)
+                return record
+            }
+            #expect(votes(stamped.shuffled()) == votes(records))
+            let history = Played.history(stamped)
+            var seen: Set<Int> = []
+            for event in history.shown().map(\.event) {
+                let lane = history.lanes[history.lane(of: event)].events
+                #expect(event == lane.lowerBound || seen.contains(event - 1))
+                if case .raftMessageReceived = history.record(at: event).event, let sending = history.partner(of: event)
+                {
+                    #expect(seen.contains(sending))
+                }
+                seen.insert(event)
+            }
+        }
+    }
+}
+
+/// Collects what a screen reader and a style sheet would use.
+private final class SVGReader: NSObject, XMLParserDelegate {
+    var role: String?
+    var titles: [String] = []
+    var descriptions: [String] = []
+    var classes: Set<String> = []
+    private var text = ""
+
+    func parser(
+        _ parser: XMLParser, didStartElement name: String, namespaceURI: String?, qualifiedName: String?,
+        attributes: [String: String]
+    ) {
+        text = ""
+        if name == "svg" { role = attributes["role"] }
+        if let found = attributes["class"] { classes.insert(found) }
+    }
+
+    func parser(_ parser: XMLParser, foundCharacters string: String) { text += string }
+
+    func parser(_ parser: XMLParser, didEndElement name: String, namespaceURI: String?, qualifiedName: String?) {
+        if name == "title" { titles.append(text) }
+        if name == "desc" { descriptions.append(text) }
+    }
+}

@@ -1,0 +1,346 @@
+// LayoutTests.swift: unusual names and keys, and filters.
+
+import Bytes
+import Diagrams
+import Foundation
+import FoundationXML
+import Graphviz
+import Identifiers
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Layout", .serialized)
+struct LayoutTests {
+    /// A scenario in which the members and keys have the given names.
+    private func records(named name: String, key: String) throws -> [TraceRecord] {
+        try Played.records("follower-repair").map { record in
+            var record = record
+            switch record.event {
+            case .memberStarted(var started):
+                started.name = name + started.name
+                record.event = .memberStarted(started)
+            case .requestReceived(var request):
+                let bytes = ByteSlice(utf8: key)
+                request.key = TraceBytes(bytes.view)
+                record.event = .requestReceived(request)
+            default: break
+            }
+            return record
+        }
+    }
+
+    @Test(
+        "long names, markup, quotes, other scripts and control characters do not break a picture", .needsOptimizer,
+        arguments: [
+            String(repeating: "a-very-long-name-", count: 20), "<B>&amp;\"'</TABLE>", "\\N\\G\\l\\", "ключ 鍵 🗝",
+            "\u{0}\u{1}\u{7F}\r\n\t",
+            "\u{202E}backwards\u{2028}", "]]><!-- --><script>", "%s%n", "", "\u{FFFE}\u{FEFF}",
+        ])
+    func strangers(text: String) throws {
+        let records = try records(named: text, key: text)
+        for kind in [PictureKind.election, .replication, .timeline] {
+            let picture = try kind.draw(PictureRequest(Played.history(records)), width: 100)
+            let page = try Played.svg(picture.canvas)
+            let parser = XMLParser(data: Data(page.utf8))
+            #expect(parser.parse(), "\(kind): \(String(describing: parser.parserError))")
+            for line in picture.text.plain.split(separator: "\n") {
+                #expect(!line.unicodeScalars.contains { $0.value < 32 || $0.value == 127 || $0.value == 0x202E })
+            }
+        }
+    }
+
+    @Test("one request out of many is found without following them all, and an old one by its index", .needsOptimizer)
+    func many() throws {
+        let node = RecordedNode(0x8e9e_05c5_2164_694d, name: "n1", clock: .init())
+        for number in 0..<20_000 { node.write(.put, [("x", "\(number)")]) }
+        let history = CausalHistory.of([node])
+        // Following them all would take longer than the test command allows.
+        #expect(try text(.write, history, Filter()).contains("put x 19999"))
+        var filter = Filter()
+        filter.indexes = 1_000...1_000
+        #expect(try text(.write, history, filter).contains("index 1000, term 2"))
+    }
+
+    @Test("binary keys are escaped and shortened in the middle")
+    func keys() {
+        let bytes = ByteSlice([0, 255, 65, 34, 10])
+        #expect(Lettering.printable(bytes.view) == "\\x00\\xffA\"\\x0a")
+        let long = ByteSlice(utf8: String(repeating: "key/", count: 50))
+        #expect(Lettering.printable(long.view, limit: 12) == "key/key/…ey/")
+        #expect(
+            Lettering.decimal(-0.04, 1) == "0" && Lettering.decimal(12.345, 2) == "12.35"
+                && Lettering.decimal(-3.5, 1) == "-3.5")
+    }
+
+    @Test("a shortened key fits no other key of its picture, wherever they differ", arguments: [4, 9, 16, 24])
+    func keyNames(limit: Int) {
+        let texts = ["pods", "podsets", "services/specs"].flatMap { kind in
+            ["default", "team-1", "team-2"].flatMap { space in
+                ["web", "web-1-canary-release", "web-2-canary-release"].map { "\(kind)/\(space)/\($0)" }
+            }
+        }
+        let keys = texts.map { ByteSlice(utf8: "/registry/" + $0) }
+        let names = KeyNames(keys)
+        #expect(names.prefix == "/registry/")
+        for (key, text) in zip(keys, texts) {
+            let parts = names.name(key, limit: limit).split(separator: "…", omittingEmptySubsequences: false)
+            let fitting = texts.filter { other in
+                parts.count == 1
+                    ? other == parts[0]
+                    : parts.count == 2
+                        ? other.hasPrefix(parts[0]) && other.hasSuffix(parts[1]) : other.contains(parts[1])
+            }
+            #expect(fitting == [text], "\(parts)")
+        }
+        #expect(KeyNames().name(keys[0], limit: 20) == "/registry/pods/…/web")
+    }
+
+    @Test("a long word is split at the width of the page, also if its characters take two columns")
+    func wideWords() {
+        #expect(TextPage.wrapped("a 漢字漢字漢", width: 5) == ["a", "漢字", "漢字", "漢"])
+        #expect(TextPage.wrapped("abcdefg", width: 3) == ["abc", "def", "g"])
+    }
+
+    @Test("a filter draws the selected part and counts what it hides")
+    func filters() throws {
+        let history = Played.history(try Played.records("leader-dies"))
+        var filter = Filter()
+        filter.terms = 3...3
+        let late = try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(late.text.plain.contains("Votes for n3 in term 3") && !late.text.plain.contains("Votes for n1"))
+        filter = Filter()
+        filter.members = ["n2", "3"]
+        let two = try PictureKind.timeline.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(two.canvas.dot.contains("lane-n2"))
+        #expect(!two.canvas.dot.contains("lane-n1") && two.text.plain.contains("unselected events"))
+        filter.members = ["n9"]
+        #expect(throws: PictureError.self) {
+            try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        }
+        filter = Filter()
+        filter.indexes = 6...6
+        let entry = try TimelinePicture.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(entry.text.plain.contains("Append 3/6") && !entry.text.plain.contains("Append 2/4"))
+        filter.indexes = 99...99
+        #expect(throws: PictureError.self) {
+            try TimelinePicture.draw(PictureRequest(history, filter: filter), width: 100)
+        }
+        filter = Filter()
+        filter.window = 0...100
+        #expect(
+            try !PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100).text.plain.contains(
+                "n3 won"))
+        filter.window = 90_000...90_001
+        #expect(throws: PictureError.self) {
+            try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        }
+        filter.window = nil
+        filter.showsAll = true
+        let all = try PictureKind.timeline.draw(PictureRequest(history, filter: filter), width: 100)
+        let some = try PictureKind.timeline.draw(PictureRequest(history), width: 100)
+        #expect(all.canvas.dot.count > 2 * some.canvas.dot.count && !all.text.plain.contains("heartbeats,"))
+        #expect(some.text.plain.contains("heartbeats,"))
+    }
+
+    @Test(
+        "a few folded events do not get a line of their own in a timeline", .needsOptimizer,
+        arguments: KnownScenario.all.map(\.name))
+    func folds(name: String) throws {
+        let lines = try Played.picture(name, .timeline, width: 160).text.plain.split(separator: "\n")
+        let folds = lines.filter { $0.contains("  ..  ") }
+        #expect(lines.contains { $0.contains("(+ 1 minor event)") })
+        #expect(!folds.contains { $0.contains("(1 minor event)") || $0.contains("(2 minor events)") })
+        #expect(folds.count * 4 < lines.count, "\(folds.count) of \(lines.count)")
+        // The legend explains the symbols.
+        let dot = try Played.picture(name, .timeline).canvas.dot
+        #expect(dot.contains("class=\"legend\"") && dot.contains("follower"))
+    }
+
+    @Test("a leader's crash is drawn above the election that follows, although no message orders the two")
+    func preferences() throws {
+        let about = try Played.picture("leader-dies", .election).text.plain
+        let crash = try #require(about.range(of: "n1 crashed", options: .backwards))
+        let timeout = try #require(about.range(of: "n2 asked for pre-votes"))
+        #expect(crash.lowerBound < timeout.lowerBound)
+    }
+
+    @Test("the detailed logs have each append that was rejected, and the repair")
+    func repair() throws {
+        let words = try Played.picture("follower-repair", .replication).text.plain
+        for part in [
+            "n1 rejects prevLogIndex 7, prevLogTerm 3", "n1 truncates its log from entry 6", "match 8, next 9",
+            "t2× t2× t2×",
+        ] {
+            #expect(words.split(whereSeparator: \.isWhitespace).joined(separator: " ").contains(part), "\(words)")
+        }
+    }
+
+    private func text(_ kind: PictureKind, _ history: CausalHistory, _ filter: Filter) throws -> String {
+        try kind.draw(PictureRequest(history, filter: filter), width: 120).text.plain
+    }
+
+    /// The column headers of the logs.
+    private func columns(_ page: String) -> [Substring] {
+        let head = page.split(separator: "\n").first { $0.hasPrefix("    ") } ?? ""
+        return head.split(separator: " ")
+    }
+
+    @Test("a member that stopped before the selected part is drawn as down until it starts again")
+    func stoppedEarlier() throws {
+        var records = try Played.records("leader-dies")
+        let crash = try #require(records.firstIndex { if case .faultInjected = $0.event { true } else { false } })
+        records[crash].event = .memberStopped(MemberStopped(reason: "shutdown"))
+        let history = Played.history(records)
+        let stop = try #require(history.order.firstIndex { history.payload(MemberStopped.self, at: Int($0)) != nil })
+        var filter = Filter()
+        filter.window = (stop + 1)...history.count
+        let election = try text(.election, history, filter)
+        #expect(election.contains("n1 started again") && election.contains(/before +down/), "\(election)")
+    }
+
+    @Test("after a restart, the logs of the only voter are shown, although it exchanges no messages")
+    func restartedAlone() throws {
+        var loader = HistoryLoader()
+        for term in UInt64(1)...2 {
+            var started = RaftStarted()
+            (started.first, started.configuration.voters) = (1, [7])
+            started.entries = [TraceEntry(term: 1, kind: .normal, sizeBytes: 0)]
+            let role = RoleChanged(role: .leader, term: Term(rawValue: term), vote: 7, leader: 7, commit: 1, last: 1)
+            for (number, event) in [Event.raftStarted(started), .roleChanged(role)].enumerated() {
+                loader.add(
+                    TraceRecord(
+                        member: 7, epoch: BootEpoch(rawValue: term),
+                        sequence: EventSequence(rawValue: UInt64(number) + 1), event: event))
+            }
+        }
+        #expect(try text(.replication, loader.finish(), Filter()).contains("leader in term 2"))
+    }
+
+    @Test("members with the same name are shown with their IDs, and a filter selects all of them")
+    func sameName() throws {
+        var records = try Played.records("leader-dies")
+        for place in records.indices where records[place].member == 3 {
+            guard case .memberStarted(var started) = records[place].event else { continue }
+            started.name = "n2"
+            records[place].event = .memberStarted(started)
+        }
+        let history = Played.history(records)
+        #expect(try text(.timeline, history, Filter()).contains("n2:3 becomes leader in term 3"))
+        #expect(MemberNames(history).members(called: "n2") == [2, 3])
+    }
+
+    @Test("a vote is rejected because of an old log, whatever the member voted for before")
+    func rejectedPreVote() throws {
+        var records = try Played.records("leader-dies")
+        for place in records.indices {
+            guard case .voteDecided(var reply) = records[place].event, reply.pre, reply.vote == 1 else { continue }
+            (reply.granted, reply.lastTerm, reply.lastIndex) = (false, 1, 1)
+            records[place].event = .voteDecided(reply)
+        }
+        let timeline = try text(.timeline, Played.history(records), Filter())
+        #expect(timeline.contains("n2 rejects n3: its log, which ends at 1/1"))
+        #expect(!timeline.contains("it voted for n1"))
+    }
+
+    @Test("a request that a follower has forwarded is found by the ID of its entry")
+    func forwarded() throws {
+        let real = SampleHistories.realNode()
+        let records = real.order.map { event in
+            var record = real.record(at: Int(event))
+            if case .requestProposed(var proposed) = record.event {
+                (proposed.index, proposed.term) = (.zero, .zero)
+                record.event = .requestProposed(proposed)
+            }
+            return record
+        }
+        var filter = Filter()
+        filter.request = "133"
+        let timeline = try text(.timeline, Played.history(records), filter)
+        #expect(timeline.contains("forwards request 133 to the leader"))
+        #expect(timeline.contains("writes y at revision 7.0"))
+        #expect(try text(.mvcc, Played.history(records), filter).contains("\ny "))
+    }
+
+    @Test("a key selects an entry that was overwritten: appended, sent, truncated, never committed")
+    func lostEntry() throws {
+        let history = Played.history(try Played.records("follower-repair"))
+        var filter = Filter()
+        filter.keys = ["y"]
+        let timeline = try text(.timeline, history, filter)
+        for words in ["put y", "n1 appends entry 7 of term 2", "Append 2/7", "n1 truncates its log from entry 6 on"] {
+            #expect(timeline.contains(words), "\(words)")
+        }
+        for words in ["commits up to", "Append 3/6", "put x", "put z", "appends entry 6", "replies to request"] {
+            #expect(!timeline.contains(words), "\(words)")
+        }
+        let logs = try text(.replication, history, filter)
+        #expect(
+            columns(logs) == ["7"] && logs.contains("n1 appends entry 7 of term 2")
+                && logs.contains("truncates its log from entry 6"))
+        let election = try text(.election, history, filter)
+        #expect(
+            election.contains("n1 could not commit `put y`") && election.contains("Votes for n2 in term 3"))
+        #expect(!election.contains("put z"))
+    }
+
+    @Test("a key selects the first acknowledgement of its entry by each follower, and no rejection")
+    func acknowledgements() throws {
+        let history = Played.history(try Played.records("follower-repair"))
+        var filter = Filter()
+        filter.keys = ["x"]
+        let lines = try text(.timeline, history, filter).split(separator: "\n")
+        let replies = lines.filter { $0.contains("n1 -> n3") && !$0.contains("Append") }
+        #expect(replies.count == 1 && replies.allSatisfy { $0.contains("ok · match 8") }, "\(replies)")
+        // Without the filter, the same follower first rejects an append.
+        #expect(try text(.timeline, history, Filter()).contains("n1 -> n3 rejected"))
+    }
+
+    @Test("a key selects transactions that change it, and a request selects only its own effects")
+    func selection() throws {
+        let history = SampleHistories.realNode()
+        var filter = Filter()
+        filter.keys = ["z"]
+        let timeline = try text(.timeline, history, filter)
+        for words in [
+            "writes z at revision 5.1", "appends entry 8 of", "deletes z at revision 8.0", "appends entry 12 of",
+        ] {
+            #expect(timeline.contains(words), "\(words)")
+        }
+        for words in ["appends entry 7 of", "appends entry 9 of", "put y"] {
+            #expect(!timeline.contains(words), "\(words)")
+        }
+        #expect(columns(try text(.replication, history, filter)) == ["8", "12"])
+        // Events before the selected part still count for the state.
+        let election = try text(.election, history, filter)
+        #expect(election.contains("`delete z` was committed"))
+        #expect(election.contains("first led in term 2"))
+
+        filter = Filter()
+        filter.request = "52"
+        let write = try text(.timeline, history, filter)
+        #expect(write.contains("proposes request 52 as entry 2/5") && write.contains("writes x at revision 2.0"))
+        #expect(write.contains("sends 1 response") && !write.contains("entry 6") && !write.contains("put y"))
+        filter.request = "204"
+        let read = try text(.timeline, history, filter)
+        #expect(read.contains("get x") && read.contains("replies to request 204") && !read.contains("appends entry"))
+        for kind in [PictureKind.replication, .election] {
+            #expect(throws: PictureError.self) { try text(kind, history, filter) }
+        }
+        filter.keys = ["y"]
+        #expect(throws: PictureError.self, "request 204 is about x") { try text(.timeline, history, filter) }
+    }
+
+    @Test("a filter that does not apply to a picture is rejected, not ignored")
+    func rejections() {
+        var (all, terms, keys) = (Filter(), Filter(), Filter())
+        (all.showsAll, terms.terms, keys.keys) = (true, 2...2, ["x"])
+        for kind in PictureKind.allCases {
+            #expect((kind.rejection(of: all) != nil) == [.write, .read, .mvcc].contains(kind))
+            #expect((kind.rejection(of: terms) != nil) == (kind == .read))
+            #expect(kind.rejection(of: keys) == nil)
+        }
+    }
+}

@@ -1,0 +1,321 @@
+// NodePicturesTests.swift: the pictures of a write, a read and the keys of one member.
+//
+// Their golden files work as described in DemoPicturesTests.swift.
+
+import Bytes
+import Diagrams
+import Foundation
+import Graphviz
+import Identifiers
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Pictures of a node")
+struct NodePicturesTests {
+    enum Kind: String, CaseIterable, Sendable {
+        case writeOne, writeThree, writeWatched, writeRefused, writeTxn, writeCompact, writeSlowDisk, writeOverwritten
+        case readOne, readSerializable, readBehind, readThree, readFollower, readUnconfirmed, readRefused, readLost
+        case readRestarted
+        case keys, keysWatched, keysEarlier, keysExpired, keysOfRequest, realWrite, realRead, realKeys, realLog
+
+        var picture: PictureKind {
+            switch self {
+            case .writeOne, .writeThree, .writeWatched, .writeRefused, .writeTxn, .writeCompact, .writeSlowDisk,
+                .writeOverwritten, .realWrite:
+                .write
+            case .readOne, .readSerializable, .readBehind, .readThree, .readFollower, .readUnconfirmed, .readRefused,
+                .readLost, .readRestarted, .realRead:
+                .read
+            case .keys, .keysWatched, .keysEarlier, .keysExpired, .keysOfRequest, .realKeys: .mvcc
+            case .realLog: .replication
+            }
+        }
+
+        /// The number of the request to draw, or nil if the picture chooses the right one by itself.
+        private func chosen(in history: CausalHistory) -> String? {
+            let (methods, isLast): (Set<TraceMethod>, Bool)
+            switch self {
+            case .writeCompact: (methods, isLast) = ([.compact], true)
+            case .readRefused, .readLost: (methods, isLast) = ([.range], true)
+            case .readThree: (methods, isLast) = ([.range], false)
+            case .keysOfRequest: (methods, isLast) = ([.put], false)
+            default: return nil
+            }
+            let requests = history.requests(methods)
+            let event = isLast ? requests.last : requests.first
+            // With missing events, the request may be lost too. Then the picture must not show another one.
+            return event.map { "\(history.record(at: $0).sequence.rawValue)" } ?? "lost"
+        }
+
+        func draw(_ history: CausalHistory? = nil, width: Int = 100) throws -> Picture {
+            let history = try history ?? sample()
+            var request = PictureRequest(history)
+            request.filter.request = chosen(in: history)
+            return try picture.draw(request, width: width)
+        }
+
+        func sample() throws -> CausalHistory {
+            switch self {
+            case .writeOne: SampleHistories.oneWrite()
+            case .writeThree: SampleHistories.threeNodes()
+            case .writeRefused: SampleHistories.rejected()
+            case .readSerializable: SampleHistories.staleRead()
+            case .readRestarted: SampleHistories.restarted()
+            case .readBehind: SampleHistories.behind()
+            case .writeTxn: SampleHistories.transaction()
+            case .writeCompact: SampleHistories.compaction()
+            case .writeSlowDisk: Played.history(try Played.records("slow-disk"))
+            case .writeOverwritten: Played.history(try Played.records("minority-leader"))
+            case .readThree, .readLost: Played.history(try Played.records("read-index"))
+            case .readFollower: SampleHistories.followerRead()
+            case .readUnconfirmed: SampleHistories.unconfirmed()
+            case .readRefused: SampleHistories.forgotten()
+            case .keysExpired: SampleHistories.expired()
+            case .keysEarlier: SampleHistories.earlier()
+            case .readOne, .keys, .keysOfRequest: SampleHistories.keys()
+            case .writeWatched, .keysWatched: SampleHistories.watched()
+            case .realWrite, .realRead, .realKeys, .realLog: SampleHistories.realNode()
+            }
+        }
+    }
+
+    @Test("DOT and text of every picture match the golden files", arguments: Kind.allCases)
+    func goldens(kind: Kind) throws {
+        let picture = try kind.draw()
+        try Played.expectGolden(picture.canvas.dot, "node-\(kind.rawValue).dot")
+        try Played.expectGolden(picture.text.plain, "node-\(kind.rawValue).txt")
+        #expect(try kind.draw().canvas.dot == picture.canvas.dot, "the same history, the same picture")
+    }
+
+    @Test("no line of text is wider than the page", arguments: [40, 60, 80, 132])
+    func widths(width: Int) throws {
+        for kind in Kind.allCases {
+            for line in try kind.draw(width: width).text.plain.split(separator: "\n") {
+                #expect(TextPage.columns(line) <= width, "\(kind): \(line)")
+            }
+        }
+    }
+
+    @Test("clocks that differ by hours or run backwards do not change the picture of three members")
+    func clocks() throws {
+        let hour: Int64 = 3_600_000_000_000
+        let usual = try Kind.writeThree.draw(SampleHistories.threeNodes(skews: [0, 0, 0]))
+        for skews in [[0, hour, -2 * hour], [5 * hour, -hour, 1], [-hour, 7, 9 * hour]] {
+            let other = try Kind.writeThree.draw(SampleHistories.threeNodes(skews: skews))
+            #expect(other.canvas.dot == usual.canvas.dot && other.text == usual.text)
+        }
+    }
+
+    @Test("the durations of a write add up exactly to the time between arrival and response")
+    func sums() throws {
+        for (history, expected) in [
+            (SampleHistories.oneWrite(), Int64(1_473_000)), (SampleHistories.threeNodes(), 1_972_000),
+        ] {
+            let request = PictureRequest(history)
+            let path = try #require(history.requests([.put]).last.flatMap(history.writePath))
+            let (start, end) = (try #require(history.time(of: path.received)), try #require(path.flushed))
+            let whole = Int64(try #require(history.time(of: end)).monotonic) - Int64(start.monotonic)
+            let fall = Waterfall(path, in: history, request.names)
+            #expect(fall.total == whole)
+            #expect(whole == expected)
+        }
+    }
+
+    @Test("the PNG of every picture is not blank", .needsOptimizer, arguments: Kind.allCases)
+    func pixels(kind: Kind) throws {
+        let png = try Played.rendered(try kind.draw().canvas, .png)
+        let pixels = try Pixels(png: png.view)
+        #expect(pixels.blankness == nil, "\(kind): \(pixels)")
+    }
+
+    // A leader without a majority proposed entry 7. The next leader wrote another entry 7, which was committed. The
+    // picture must not show that commit as part of this write.
+    @Test("an entry that another leader overwrote is not shown as committed, applied or answered")
+    func overwritten() throws {
+        let history = try Kind.writeOverwritten.sample()
+        let path = try #require(history.requests([.put]).compactMap(history.writePath).last { $0.overwritten != nil })
+        #expect(path.overwritten != nil && path.successor == 3 && path.index == 7 && path.term == 2)
+        #expect(path.committed == nil && path.decided == nil && path.applyIssued == nil && path.applied == nil)
+        let dot = try Kind.writeOverwritten.draw().canvas.dot
+        #expect(dot.contains("It was discarded") && dot.contains("no reply"))
+        #expect(!dot.contains("committed to 7") && !dot.contains(">OK"))
+    }
+
+    @Test("if a transaction and a put are applied together, each picture shows only its own changes")
+    func together() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        node.writeTogether(txn: [("x", "1")], put: [("y", "2")])
+        var request = PictureRequest(CausalHistory.of([node]))
+        request.filter.keys = ["x"]
+        let txn = try PictureKind.write.draw(request, width: 200).text.plain
+        #expect(txn.contains("comparisons held") && txn.contains("2.0 x") && !txn.contains("3.0 y"), "\(txn)")
+        request.filter.keys = ["y"]
+        let put = try PictureKind.write.draw(request, width: 200).text.plain
+        #expect(!put.contains("comparisons") && !put.contains("2.0 x") && put.contains("3.0 y"), "\(put)")
+    }
+
+    @Test("a key filter selects the acknowledgement of an entry, also if the member had acknowledged another one there")
+    func oldLeaderReturns() throws {
+        let trace = ClusterTrace()
+        _ = try Scenario(tracingTo: trace).run(
+            """
+            members n1 n2 n3 n4 n5
+            elect n1
+            run 20
+            partition n1 n2 | n3 n4 n5
+            put n1 x=1
+            put n1 x=2
+            put n1 x=3
+            put n1 x=4
+            tick 10
+            elect n3
+            tick 12
+            heal
+            tick 5
+            transfer n3 -> n1
+            run 30
+            put n1 y=1
+            run 30
+            """)
+        var request = PictureRequest(Played.history(trace.records))
+        request.filter.keys = ["y"]
+        let text = try PictureKind.timeline.draw(request, width: 200).text.plain
+        for follower in 2...5 { #expect(text.contains("n\(follower) -> n1 ok · match"), "\(text)") }
+    }
+
+    @Test("a read that failed is not explained with a later compaction")
+    func laterCompaction() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        node.write(.put, [("x", "1")])
+        node.read("x", at: 4)
+        for value in 2...5 { node.write(.put, [("x", "\(value)")]) }
+        node.compact(5)
+        let text = try PictureKind.mvcc.draw(PictureRequest(CausalHistory.of([node])), width: 200).text.plain
+        #expect(text.contains("`get x --rev=4` failed: revision 4 did not exist yet"), "\(text)")
+    }
+
+    @Test("a member without a trace is not shown as having lost messages")
+    func untraced() throws {
+        for kind in [Kind.writeThree, .readUnconfirmed] {
+            let sample = try kind.sample()
+            let records = (0..<sample.count).map { sample.record(at: $0) }
+            let own = records.filter { $0.member == 0x8e9e_05c5_2164_694d }
+            #expect(own.count < records.count)
+            let dot = try kind.draw(Played.history(own)).canvas.dot
+            #expect(!dot.contains("×"), "\(kind)")
+        }
+    }
+
+    @Test("text in pictures of writes and reads does not cover arrows or other text", arguments: Kind.allCases)
+    func crowding(kind: Kind) throws {
+        guard kind.picture == .write || kind.picture == .read else { return }
+        let crowding = Crowding(try kind.draw().canvas.dot)
+        #expect(crowding.arrows.count >= 2 && crowding.words.count >= 3)
+        #expect(crowding.onArrows == [], "\(kind)")
+        #expect(crowding.onWords == [], "\(kind)")
+    }
+
+    @Test("long names and binary keys do not break a picture, and markup in them is shown as text")
+    func strangeKeys() throws {
+        let node = RecordedNode(7, name: "a <b>name</b> & that is much longer than any lane is wide", clock: .init())
+        let key = "<b>\u{0}\u{1}\"\\key&" + String(repeating: "long", count: 40)
+        node.write(.put, [(key, "\u{7f}</td>")])
+        node.read(key)
+        let history = CausalHistory.of([node])
+        for picture in [
+            try PictureKind.write.draw(PictureRequest(history), width: 80),
+            try PictureKind.read.draw(PictureRequest(history), width: 80),
+            try PictureKind.mvcc.draw(PictureRequest(history), width: 80),
+        ] {
+            #expect(!picture.canvas.dot.contains("\u{0}"))
+            // In a quoted label, a bracket is harmless. In an HTML label, it would be a syntax error or an element.
+            let markup = picture.canvas.dot.split(separator: "\n").filter { $0.contains("label=<") }
+            #expect(!markup.isEmpty && markup.allSatisfy { !$0.contains("<b>") && !$0.contains("</td>") })
+            for line in picture.text.plain.split(separator: "\n") { #expect(TextPage.columns(line) <= 80) }
+        }
+    }
+
+    @Test("an empty trace has no picture, and the error explains why")
+    func nothing() throws {
+        let empty = HistoryLoader().finish()
+        #expect(throws: PictureError.self) { try PictureKind.write.draw(PictureRequest(empty), width: 80) }
+        #expect(throws: PictureError.self) { try PictureKind.read.draw(PictureRequest(empty), width: 80) }
+        #expect(throws: PictureError.self) { try PictureKind.mvcc.draw(PictureRequest(empty), width: 80) }
+    }
+
+    @Test("filters select a request by its number and keys by their prefix")
+    func filters() throws {
+        var request = PictureRequest(SampleHistories.keys())
+        request.filter.keys = ["y"]
+        #expect(try PictureKind.write.draw(request, width: 100).text.plain.hasPrefix("`put y"))
+        request.filter.keys = []
+        request.filter.request = "3"
+        #expect(try PictureKind.write.draw(request, width: 100).text.plain.contains("This is request 3 of"))
+        request.filter = Filter()
+        request.filter.keys = ["x"]
+        let keys = try PictureKind.mvcc.draw(request, width: 100)
+        #expect(!keys.text.plain.contains("\ny "))
+        #expect(keys.text.plain.contains("\nx "))
+        request.filter.window = 0...Int.max
+        #expect(try PictureKind.mvcc.draw(request, width: 100).text == keys.text)
+        request.filter.members = ["n9"]
+        #expect(throws: PictureError.self) { try PictureKind.mvcc.draw(request, width: 100) }
+    }
+
+    @Test("keys and revisions that do not fit into the picture are counted")
+    func counts() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        for number in 10...25 { node.write(.put, [("k\(number)", "1")]) }
+        for number in 10...25 { node.read("k\(number)") }
+        let text = try PictureKind.mvcc.draw(PictureRequest(CausalHistory.of([node])), width: 200).text.plain
+        let counts = "2 older revisions and 2 other keys"
+        #expect(text.contains("Not shown: \(counts)."), "\(text.suffix(300))")
+    }
+
+    @Test("a read of a hidden key is left out, even before that key is written")
+    func hiddenKey() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        node.write(.put, [("x", "1")])
+        for key in ["load/1", "y"] { node.read(key, isThere: false) }
+        var request = PictureRequest(CausalHistory.of([node]))
+        request.filter.hiddenKeys = ["load/"]
+        let text = try PictureKind.mvcc.draw(request, width: 200).text.plain
+        #expect(text.contains("get y") && !text.contains("load/"), "\(text)")
+    }
+
+    @Test("revisions that came with a snapshot from the leader are mentioned")
+    func untracedRevisions() throws {
+        let node = RecordedNode(7, name: "n1", clock: .init())
+        node.write(.put, [("x", "1")])
+        node.tracer.emit(StoreRestored(revision: 9, compacted: 0, keys: 1, revisions: 8))
+        let text = try PictureKind.mvcc.draw(PictureRequest(CausalHistory.of([node])), width: 200).text.plain
+        #expect(text.contains("The traces lack the revisions 3 to 9"), "\(text)")
+    }
+
+    @Test("a client does not wait for the disk of the leader if it is slower than the quorum")
+    func slowDisk() throws {
+        let text = try Kind.writeSlowDisk.draw().text.plain
+        let lines = text.split(separator: "\n")
+        #expect(text.contains("did not wait for its own disk") && text.contains("on disk only later"), "\(text)")
+        #expect(lines.contains { $0.hasPrefix("total ") && $0.contains(" 5 ms") }, "\(text)")
+    }
+
+    @Test("revisions can be selected by their request and by their log entries")
+    func revisions() throws {
+        var request = PictureRequest(SampleHistories.realNode())
+        request.filter.indexes = 8...9
+        let some = try PictureKind.mvcc.draw(request, width: 100).text.plain
+        #expect(some.contains(/revision +5 +║6\n/) && !some.contains("  7.0"))
+        request.filter = Filter()
+        request.filter.request = "133"
+        let one = try PictureKind.mvcc.draw(request, width: 100).text.plain
+        #expect(one.contains(/revision +7\n/) && one.contains("\ny ") && !one.contains("\nz "))
+        request.filter = Filter()
+        request.filter.terms = 1...1
+        #expect(throws: PictureError.self) { try PictureKind.mvcc.draw(request, width: 100) }
+        #expect(throws: PictureError.self) { try PictureKind.write.draw(request, width: 100) }
+    }
+}

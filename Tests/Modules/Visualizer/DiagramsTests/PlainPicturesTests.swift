@@ -1,0 +1,150 @@
+// PlainPicturesTests.swift: the pictures of the first two levels are true, and fit one screen and one slide.
+//
+// All episodes of random simulated runs are drawn, and compared with what the simulator knows, as in ClaimTests.swift.
+// test_true_pictures.py does the same for real playgrounds, and measures the rendered slides.
+
+import Diagrams
+import Foundation
+import Simulation
+import TestSupport
+import Testing
+import TraceModel
+
+@Suite("Plain pictures")
+struct PlainPicturesTests {
+    private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 3
+
+    @Test("the scenarios match the golden files", arguments: [PictureLevel.plain, .lecture])
+    func scenarios(level: PictureLevel) throws {
+        var all = ""
+        let extras: [(String, PictureKind?)] = [
+            ("replication", .write), ("minority-leader", .write), ("replication", .mvcc),
+        ]
+        for (name, kind) in KnownScenario.all.map({ ($0.name, PictureKind(rawValue: $0.picture)) }) + extras {
+            var request = PictureRequest(Played.history(try Played.records(name)))
+            request.level = level
+            let picture = try #require(kind).draw(request, width: 100)
+            #expect(Self.excesses(of: picture) == [], "\(name)")
+            all += "==== \(name)\n\(picture.text.plain)\n"
+        }
+        try Played.expectGolden(all, "\(level)-pictures.txt")
+    }
+
+    @Test(
+        "the episodes of a random run are true, and within the limits", .needsOptimizer, arguments: 1...seeds,
+        [PictureLevel.plain, .lecture])
+    func random(seed: UInt64, level: PictureLevel) throws {
+        let run = ObservedRun(seed: seed)
+        var stated: Set<String> = []
+        for records in [run.records, run.cutTraces(seed: seed)] {
+            var request = PictureRequest(Played.history(records, isComplete: false))
+            request.level = level
+            let judge = Judge(run: run, history: request.history)
+            for kind in [PictureKind.election, .replication, .write, .read, .mvcc] {
+                let episodes: [Int?] =
+                    kind == .mvcc ? [] : kind == .write || kind == .read ? [9, 40, 70] : [1, 2, 3, 4]
+                for episode in [nil] + episodes {
+                    request.episode = episode
+                    guard let picture = try? kind.draw(request, width: 80) else { break }
+                    let wrong = picture.claims.filter { !judge.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
+                    if !wrong.isEmpty { Issue.record("\(wrong) in\n\(picture.text.plain)") }
+                    stated.formUnion(picture.claims.map(Judge.name))
+                }
+            }
+        }
+        // These seeds show that the check is not empty. In other runs, the episodes may have no committed entry.
+        #expect(seed > 3 || stated.isSuperset(of: ["elected", "known"]), "\(stated)")
+    }
+
+    @Test("members that lack only a write which is then discarded have missed nothing")
+    func discarded() throws {
+        let trace = ClusterTrace()
+        let script = [
+            "members n1 n2 n3", "elect n1", "run 20", "crash n2", "crash n3", "put n1 x=1", "tick 25", "restart n2",
+            "restart n3", "elect n2", "tick 5",
+        ]
+        _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
+        var request = PictureRequest(Played.history(trace.records))
+        request.level = .plain
+        let answer = try PictureKind.replication.draw(request, width: 80).canvas.title
+        #expect(answer == "n1 kept `put x`, which the new leader n2 lacks. The repair discarded it.")
+        #expect(LogStates(request.history).repairs.count == 1)
+    }
+
+    @Test("an election is blamed on the crash of the leader, and not on an earlier fault of a follower")
+    func culprit() throws {
+        let trace = ClusterTrace()
+        let script = [
+            "members n1 n2 n3 n4 n5", "elect n1", "run 20", "partition n5 | n1 n2 n3 n4", "tick 25", "crash n1",
+            "tick 40",
+        ]
+        _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
+        var request = PictureRequest(Played.history(trace.records))
+        request.level = .plain
+        #expect(try PictureKind.election.draw(request, width: 80).canvas.title.hasPrefix("The leader n1 crashed."))
+    }
+
+    @Test("the lack of a leader is not blamed on a member that runs again")
+    func endedFault() throws {
+        let trace = ClusterTrace()
+        let script = [
+            "members n1 n2 n3", "elect n2", "run 20", "crash n1", "run 20", "crash n3", "run 20", "restart n3",
+            "tick 3",
+            "crash n2", "tick 30",
+        ]
+        _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
+        var request = PictureRequest(Played.history(trace.records))
+        request.level = .plain
+        let answer = try PictureKind.election.draw(request, width: 80).canvas.title
+        #expect(answer == "n1 crashed, and the leader n2 crashed. No leader was elected.")
+    }
+
+    @Test("copies from a later term are not counted for a write that found no majority")
+    func lateCopies() throws {
+        let trace = ClusterTrace()
+        let script = [
+            "members n1 n2 n3", "elect n1", "run 20", "crash n2", "crash n3", "put n1 x=1", "tick 25", "restart n2",
+            "elect n1", "tick 5",
+        ]
+        _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
+        let picture = try PictureKind.write.draw(PictureRequest(Played.history(trace.records)), width: 200)
+        #expect(picture.text.plain.contains("a copy on 1 of 3 disks"))
+    }
+
+    @Test("a detailed picture exceeds the limits")
+    func planted() throws { #expect(Self.excesses(of: try Played.picture("minority-leader")).count >= 3) }
+
+    private static func excesses(of picture: Picture) -> [String] {
+        let lines = picture.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
+        let size = extent(of: picture.canvas.dot)
+        let limits = [
+            ("columns", lines.map { TextPage.columns($0) }.max() ?? 0, 80), ("lines", lines.count, 46),
+            ("pixels wide", size.width, 1280), ("pixels high", size.height, 720),
+        ]
+        return limits.filter { $0.1 > $0.2 }.map { "\($0.1) \($0.0)" }
+    }
+
+    /// In pixels, with the border.
+    private static func extent(of dot: String) -> (width: Int, height: Int) {
+        var (right, bottom) = (0.0, 0.0)
+        for line in dot.split(separator: "\n") where line.contains("pos=") {
+            let numbers = line.split { !$0.isNumber && $0 != "." }.dropFirst().prefix(4).compactMap { Double($0) }
+            (right, bottom) = (max(right, numbers[0] + 36 * numbers[2]), max(bottom, numbers[1] + 36 * numbers[3]))
+        }
+        return (Int(2 * (right + 36)), Int(2 * (bottom + 36)))
+    }
+
+    @Test("a term has the same colour in the pictures as on the stage, whose colours the replay uses")
+    func colors() throws {
+        var top = URL(fileURLWithPath: #filePath)
+        for _ in 0..<4 { top.deleteLastPathComponent() }
+        let style = try String(
+            contentsOf: top.appendingPathComponent("Visualizer/Page/ReplayPage/Ring.css"), encoding: .utf8)
+        for (name, term) in [("soft", 1), ("hue0", 2), ("hue1", 3), ("hue2", 4), ("hue3", 5), ("hue0", 6)]
+            as [(String, UInt64)]
+        {
+            #expect(
+                style.contains("--\(name): light-dark(\(Palette.line(ofTerm: term).hex.lowercased()),"), "term \(term)")
+        }
+    }
+}

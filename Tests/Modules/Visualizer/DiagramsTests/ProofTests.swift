@@ -1,0 +1,322 @@
+// ProofTests.swift: each picture must depend on exactly the events that it claims to show.
+//
+// There are four tests for every picture of a write, a read or the keys of a member:
+//
+//     IN PLACE   Replace the events of one kind by events that no picture draws, and keep their numbers. The kinds
+//                for which the picture changes must be exactly those listed in `drawnFrom`.
+//     COMPLETE   Find all kinds of events that the source code of a picture mentions. They must all be listed, so no
+//                code reads an event that the tests do not cover.
+//     GONE       Remove all events of one kind, including their numbers. The picture must report that events are
+//                missing.
+//     TORN       Remove every fifth event. The picture must report it. It may fail only if the request itself is
+//                missing.
+
+import Bytes
+import Diagrams
+import Foundation
+import Identifiers
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Events that pictures depend on")
+struct ProofTests {
+    typealias Kind = NodePicturesTests.Kind
+
+    @Test(
+        "a picture changes if events listed for it are replaced, and only then", .needsOptimizer,
+        arguments: Kind.allCases)
+    func inPlace(kind: Kind) throws {
+        let sample = try kind.sample()
+        let records = (0..<sample.count).map { sample.record(at: $0) }
+        let whole = try kind.draw().canvas.dot
+        var changed: Set<String> = []
+        for name in Set(records.map(Removing.kind)) {
+            let rest = Removing.without(name, records)
+            let dot = try? kind.draw(Played.history(rest)).canvas.dot
+            if dot != whole { changed.insert(name) }
+        }
+        let drawn = Self.drawnFrom[kind] ?? []
+        #expect(
+            changed == drawn,
+            "\(kind): new \(changed.subtracting(drawn).sorted()), gone \(drawn.subtracting(changed).sorted())")
+    }
+
+    /// For each picture, the kinds of events that it depends on, among those in its trace.
+    static let drawnFrom: [Kind: Set<String>] = [
+        .writeOne: [
+            "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "pages-durable",
+            "pages-issued", "request-completed", "request-proposed", "request-received", "revision-written",
+            "write-issued",
+        ],
+        .writeThree: [
+            "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started",
+            "raft-message-received", "raft-message-sent", "request-completed", "request-proposed", "request-received",
+            "revision-written", "write-issued", "role-changed",
+        ],
+        .writeWatched: [
+            "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "request-completed",
+            "request-proposed", "request-received", "revision-written", "watch-events-sent", "write-issued",
+        ],
+        .writeRefused: [
+            "responses-sent", "member-started", "request-received", "request-rejected",
+        ],
+        .writeTxn: [
+            "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "request-completed",
+            "request-proposed", "request-received", "revision-written", "comparison-evaluated", "txn-decided",
+            "write-issued",
+        ],
+        .writeCompact: [
+            "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "request-completed",
+            "request-proposed", "request-received", "write-issued",
+        ],
+        .writeSlowDisk: [
+            "commit-advanced", "entries-appended", "entry-applied", "log-synced", "member-started", "pages-issued",
+            "raft-message-received", "raft-message-sent", "request-completed", "request-proposed", "request-received",
+            "revision-written", "write-issued", "fault-injected", "role-changed",
+        ],
+        .writeOverwritten: [
+            "entries-appended", "log-synced", "member-started", "raft-message-received", "raft-message-sent",
+            "request-proposed", "request-received", "write-issued", "fault-injected", "entry-applied", "role-changed",
+            "entries-truncated",
+        ],
+        .readOne: [
+            "responses-sent", "member-started", "range-evaluated", "read-index-requested", "read-index-known",
+            "read-queued", "request-completed", "request-received", "revision-written",
+        ],
+        .readSerializable: [
+            "responses-sent", "member-started", "range-evaluated", "request-completed", "request-received",
+            "revision-written",
+        ],
+        .readBehind: [
+            "responses-sent", "entries-applied", "member-started", "range-evaluated", "read-index-requested",
+            "read-index-known", "read-queued", "request-completed", "request-received", "revision-written",
+        ],
+        .readThree: [
+            "member-started", "raft-message-received", "raft-message-sent", "range-evaluated", "read-index-known",
+            "read-queued", "read-round-started", "read-round-confirmed", "request-completed", "request-received",
+            "revision-written", "role-changed",
+        ],
+        .readFollower: [
+            "responses-sent", "entries-applied", "member-started", "raft-message-received", "raft-message-sent",
+            "range-evaluated", "read-index-known", "read-queued", "read-round-started", "read-round-confirmed",
+            "request-completed", "request-received", "revision-written", "role-changed",
+        ],
+        .readUnconfirmed: [
+            "responses-sent", "member-started", "raft-message-received", "raft-message-sent", "read-queued",
+            "read-round-started", "request-received", "request-rejected", "role-changed",
+        ],
+        .readRefused: [
+            "responses-sent", "member-started", "request-received", "request-rejected",
+        ],
+        .readLost: [
+            "member-started", "raft-message-sent", "read-queued", "request-received", "role-changed", "fault-injected",
+        ],
+        .readRestarted: [
+            "responses-sent", "member-started", "range-evaluated", "request-completed", "request-received",
+        ],
+        .keys: [
+            "compaction-scheduled", "compaction-step", "member-started", "range-evaluated", "request-completed",
+            "request-received", "request-rejected", "revision-written",
+        ],
+        .keysWatched: [
+            "member-started", "revision-written", "watch-events-sent", "watcher-created",
+        ],
+        .keysExpired: ["member-started", "revision-written", "lease-revoked", "entry-applied"],
+        .keysEarlier: [
+            "member-started", "revision-written", "store-restored",
+        ],
+        .keysOfRequest: [
+            "compaction-scheduled", "compaction-step", "entry-applied", "member-started", "range-evaluated",
+            "request-completed", "request-proposed", "request-received", "request-rejected", "revision-written",
+        ],
+        .realWrite: [
+            "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "pages-durable",
+            "pages-issued", "request-completed", "request-proposed", "request-received", "revision-written",
+            "write-issued", "role-changed",
+        ],
+        .realRead: [
+            "responses-sent", "member-started", "range-evaluated", "request-completed", "request-received",
+            "revision-written", "role-changed",
+        ],
+        .realKeys: [
+            "compaction-scheduled", "compaction-step", "member-started", "range-evaluated", "request-completed",
+            "request-received", "revision-written",
+        ],
+        .realLog: [
+            "commit-advanced", "entries-appended", "entries-applied", "member-started", "member-stopped",
+            "entry-applied", "revision-written", "role-changed", "write-durable",
+        ],
+    ]
+
+    // MARK: - Complete
+
+    /// The source files of each picture that read events. Names of members come from `member-started`, in
+    /// Episodes.swift.
+    static let sources: [(pictures: Set<PictureKind>, files: [String])] = [
+        (
+            [.write, .read],
+            [
+                "History/TraceModel/Episodes/WriteEpisode", "History/TraceModel/Episodes/ReadEpisode",
+                "History/TraceModel/Episodes/ClientRequest",
+            ]
+        ),
+        ([.mvcc], ["History/TraceModel/Episodes/KeyLives", "History/TraceModel/Members/Keyspace"]),
+    ]
+
+    @Test("every kind of event that a picture's source mentions is covered by a test")
+    func complete() throws {
+        for (pictures, files) in Self.sources {
+            var named: Set<String> = []
+            for file in files {
+                let source = try String(
+                    contentsOf: Self.visualizer.appendingPathComponent("\(file).swift"), encoding: .utf8)
+                named.formUnion(Self.kinds(namedIn: source))
+            }
+            #expect(named.count >= 8, "\(files): this test reads nothing")
+            let proven = Kind.allCases.filter { pictures.contains($0.picture) }
+                .reduce(into: Set<String>()) { $0.formUnion(Self.drawnFrom[$1] ?? []) }
+            #expect(named.subtracting(proven).isEmpty, "\(files) name \(named.subtracting(proven).sorted())")
+        }
+    }
+
+    @Test(
+        "pictures, replays and prompts search no events, and the pictures of steps read only episodes",
+        arguments: ["Drawing/Diagrams", "Page/Replay", "Page/Prompts"])
+    func oneAccount(path: String) throws {
+        let folder = Self.visualizer.appendingPathComponent(path)
+        for file in try FileManager.default.subpathsOfDirectory(atPath: folder.path) where file.hasSuffix(".swift") {
+            let source = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)
+            var readers = [".payload(", "EventKinds", ".shown()"]
+            // A sentence needs the fields of the event that it is about.
+            if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause(", "switch step.record"] }
+            if file.hasPrefix("Steps/") { readers += ["history.content(", "Chronicle"] }
+            #expect(readers.filter { source.contains($0) } == [], "\(file)")
+        }
+    }
+
+    /// Finds kinds of events in source code, written as `case .writeIssued(`, `WriteIssued.kind` or `WriteIssued.self`.
+    private static func kinds(namedIn source: String) -> Set<String> {
+        var words: Set<String> = []
+        for found in source.matches(of: /\.([a-z][A-Za-z]+)/) { words.insert(String(found.1)) }
+        for found in source.matches(of: /([A-Z][A-Za-z]+)\.(?:kind|self)/) {
+            words.insert(found.1.prefix(1).lowercased() + found.1.dropFirst())
+        }
+        let all = Event.table.rows.map { "\($0.kind.name)" }
+        return Set(
+            all.filter { name in
+                let parts = name.split(separator: "-")
+                return words.contains(String(parts[0]) + parts.dropFirst().map(\.capitalized).joined())
+            })
+    }
+
+    private static let visualizer = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+        .appendingPathComponent("Visualizer")
+
+    @Test("kinds of events are recognized in all spellings")
+    func readsSources() {
+        let source =
+            "case .readRoundStarted(let round): [PagesIssued.kind, Nothing.kind] (GapX.self, LogSynced.self) path.answered"
+        #expect(Self.kinds(namedIn: source) == ["read-round-started", "pages-issued", "log-synced"])
+    }
+
+    // MARK: - Gone
+
+    @Test(
+        "without all events of one kind, every picture reports that events are missing", .needsOptimizer,
+        arguments: Kind.allCases)
+    func gone(kind: Kind) throws {
+        let sample = try kind.sample()
+        let records = (0..<sample.count).map { sample.record(at: $0) }
+        var reported = 0
+        for name in Set(records.map(Removing.kind)).sorted() {
+            let rest = records.filter { Removing.kind($0) != name }
+            guard Self.isNoticed(rest) else { continue }
+            reported += 1
+            do {
+                let dot = try kind.draw(Played.history(rest)).canvas.dot
+                #expect(dot.contains("are missing"), "\(kind) without \(name)")
+            } catch let error as PictureError {
+                // A picture of a request needs the request.
+                #expect(Self.mayReject(kind, name), "\(kind) without \(name): \(error)")
+            }
+        }
+        #expect(reported >= 3, "\(kind): \(reported) kinds")
+    }
+
+    /// Whether the loss can be noticed. At the end of a boot it cannot, because no later number follows.
+    private static func isNoticed(_ rest: [TraceRecord]) -> Bool {
+        let boots = Dictionary(grouping: rest) { "\($0.member) \($0.epoch)" }
+        return boots.values.contains { events in
+            let last = events.map(\.sequence).max() ?? .none
+            return events.count < Int(clamping: last.rawValue)
+        }
+    }
+
+    /// Whether a picture has nothing to draw without this kind of event.
+    private static func mayReject(_ kind: Kind, _ name: String) -> Bool {
+        switch kind.picture {
+        case .write, .read: name == "request-received"
+        // The revisions of one request are found by following it from its arrival to its effects.
+        case .mvcc:
+            name == "revision-written"
+                || kind == .keysOfRequest && ["request-received", "request-proposed", "entry-applied"].contains(name)
+        default: false
+        }
+    }
+
+    @Test("a loss that the trace itself reports is shown", arguments: PictureKind.allCases)
+    func gap(picture: PictureKind) throws {
+        let sample = SampleHistories.withGap()
+        let records = (0..<sample.count).map { sample.record(at: $0) }
+        let dot = try picture.draw(PictureRequest(sample), width: 100).canvas.dot
+        #expect(dot.contains("are missing; the trace itself reports the loss"))
+        // Without that report, the missing numbers still reveal the loss.
+        let silent = Played.history(Removing.without("gap", records))
+        let other = try picture.draw(PictureRequest(silent), width: 100).canvas.dot
+        #expect(other != dot && other.contains("are missing; a file may be missing"))
+    }
+
+    // MARK: - Torn
+
+    @Test("if scattered events are missing, the picture reports it", .needsOptimizer, arguments: Kind.allCases)
+    func losses(kind: Kind) throws {
+        var rejections: [Int: String] = [:]
+        for phase in 0..<5 {
+            let sample = try kind.sample()
+            let records = (0..<sample.count).map { sample.record(at: $0) }
+            let rest = records.enumerated().filter { $0.offset % 5 != phase }.map(\.element)
+            do {
+                let torn = try kind.draw(Played.history(rest))
+                #expect(
+                    torn.canvas.dot.contains("are missing") || !Self.isNoticed(rest), "\(kind), \(phase)")
+            } catch let error as PictureError {
+                rejections[phase] = error.reason
+            }
+        }
+        let expected = Self.rejected[kind] ?? [:]
+        #expect(
+            Set(rejections.keys) == Set(expected.keys),
+            "\(kind): errors at \(rejections.sorted { $0.key < $1.key })")
+        for (phase, words) in expected { #expect(rejections[phase]?.hasPrefix(words) == true, "\(kind), \(phase)") }
+    }
+
+    /// For each picture, the offsets at which removing every fifth event also removes the only suitable request, and
+    /// the resulting error.
+    static let rejected: [Kind: [Int: String]] = {
+        let none = "these traces contain no "
+        let (write, read, keys) = (none + "write", none + "read", none + "written key")
+        // With a filter for a request, finding its revisions needs more events than its arrival.
+        let filtered = [0, 1, 2, 4].map { ($0, "no revision in these traces matches the filter") }
+        return [
+            .writeThree: [3: write], .writeRefused: [2: write], .writeTxn: [2: write],
+            .writeCompact: [0: "no write in these traces matches"], .writeSlowDisk: [0: write],
+            .writeOverwritten: [0: write], .readSerializable: [0: read], .readBehind: [0: read],
+            .readUnconfirmed: [4: read], .readRefused: [2: read], .readRestarted: [3: read],
+            .keysEarlier: [0: keys], .keysExpired: [0: keys],
+            .keysOfRequest: Dictionary(uniqueKeysWithValues: filtered),
+        ]
+    }()
+}

@@ -1,0 +1,183 @@
+// SandboxTests.swift: the prompt of the page in the browser, compiled for this machine.
+//
+// ETCD_TEST_SEEDS and ETCD_TEST_FIRST_SEED choose the random sessions.
+
+import Foundation
+import RandomGenerator
+import Sandbox
+import TestSupport
+import Testing
+
+@Suite("The sandbox", .serialized)
+struct SandboxTests {
+    @Test("each example in the help works", .needsOptimizer)
+    func examples() throws {
+        let rows = try ShownFilm(["help"]).outputs[1].split(separator: "\n").filter { $0.hasPrefix("  ") }
+        #expect(rows.count > 30)
+        for row in rows {
+            let film = try ShownFilm([String(row.split(separator: "  ")[0])], rest: 500)
+            #expect(!film.failures[1], "\(row): \(film.outputs[1])")
+        }
+    }
+
+    @Test("a wrong line gets an error")
+    func mistakes() throws {
+        let lines = """
+            x, put, put a, put a 1 --x, get a b c, get a* b, get a --rev=x, get a --rev, get a --consistency=x, kill, \
+            kill n9, get a --endpoints=n9, cut n1 leader, partition, partition n1 n2 n3, partition n1|leader, \
+            slow-disk n1 0, put 'a, lease, lease grant, lease grant 99999999999, lease revoke last, lease revoke zz, \
+            txn, txn a then, txn x() = 1 then, txn then kill n1, txn then put a, drop n1 n2 99999999999, draw x, \
+            draw key, draw election x.svg, data x, load 0, load stop, logs n9, logs n1 n2, heal n1, '', put '' 1, \
+            kubectl get pods, disk n9, fill a 0, power-cut n1 db, flip n1 x 1, flip n1 db 99999999, zero n1 log 999
+            """.split(separator: ", ").map(String.init)
+        let film = try ShownFilm(lines, gap: 10)
+        #expect(zip(lines, film.failures.dropFirst()).filter { !$1 }.map(\.0) == [])
+    }
+
+    @Test("flags, prefixes and ranges select the keys")
+    func keys() throws {
+        let reads = [
+            "get a*", "get a --prefix --limit 1", "get ab c --keys-only", "etcdctl get a --rev=2 --endpoints=follower",
+            "get *", "txn value(a) = 3 then del a --prefix else put c 1",
+        ]
+        let film = try ShownFilm(["put a 1", "put ab 2", "put a 3", "put b two words"] + reads)
+        #expect(
+            film.outputs[5...] == [
+                "a\n3\nab\n2", "a\n3", "ab\n\nb\n", "a\n1", "a\n3\nab\n2\nb\ntwo words", "SUCCESS\n\n2",
+            ])
+    }
+
+    @Test("`logs` shows the last events of a member that does nothing", arguments: ["kill", "stop", "pause"])
+    func quietMember(command: String) throws {
+        let film = try ShownFilm(["\(command) n1", "logs n1"], gap: 3000)
+        #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { film.outputs[2].contains($0) })
+    }
+
+    @Test("`draw` answers first, also with --details")
+    func pictures() throws {
+        let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
+        let film = try ShownFilm(
+            ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
+        let answers = [
+            "crashed. n", "crashed. n", "The leader n1 was down, and the others elected n", "`put x 2` succeeded",
+            "`get x` ",
+            "is `2` now",
+        ]
+        for (picture, answer) in zip(film.outputs.suffix(kinds.count), answers) {
+            #expect(picture.prefix { $0 != "\n" }.contains(answer) && !picture.contains("incomplete"), "\(picture)")
+        }
+        #expect(
+            try ShownFilm(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix("`get x` returned `1`"))
+    }
+
+    @Test("a removal that would cost the majority is rejected", arguments: ["kill n2", "pause n2", "isolate n2"])
+    func dangerousRemoval(fault: String) throws {
+        let film = try ShownFilm([fault, "remove n3", "put x 1", "remove n2"])
+        #expect(film.outputs[2...3] == ["Error: etcdserver: unhealthy cluster", "OK"])
+        #expect(film.outputs[4].hasPrefix("n2 was removed"))
+    }
+
+    @Test("the leader rejects what a server rejects")
+    func rejections() throws {
+        let unhealthy = try ShownFilm(["kill n2", "add"], rest: 11_000)
+        #expect(unhealthy.outputs[2].hasSuffix("\nError: etcdserver: unhealthy cluster"))
+        #expect(unhealthy.roles(at: unhealthy.lastStep).count == 3)
+        let learner = try ShownFilm(["add", "add", "transfer n4"], gap: 600)
+        #expect(learner.outputs[2].contains("too many learner members"))
+        #expect(learner.outputs[3].contains("bad leader transferee"))
+        #expect(try ShownFilm(["remove n1"], members: 1).outputs[1].contains("not enough started members"))
+    }
+
+    @Test("each change of the members gets a reply, and no sentence has an old configuration")
+    func replies() throws {
+        let film = try ShownFilm(["add", "transfer n4", "remove n1"], gap: 3000, rest: 3000)
+        #expect(film.outputs[1].hasSuffix("n4 is up to date and votes from now on."))
+        #expect(film.outputs[2] == "n1 has made n4 the leader.")
+        #expect(film.outputs[3].hasPrefix("n1 was removed"))
+        #expect(film.roles(at: film.lastStep) == ["n1": "down", "n2": "follower", "n3": "follower", "n4": "leader"])
+        let told = film.sentences.compactMap { $0.split(separator: "configuration: ").dropFirst().first }
+        let changes = told.indices.filter { $0 == 0 || told[$0] != told[$0 - 1] }.map { told[$0] }
+        #expect(changes == ["voters n1 n2 n3, learners n4", "voters n1 n2 n3 n4", "voters n2 n3 n4"])
+    }
+
+    @Test("`add` continues with a learner that was committed after its request had timed out")
+    func lateAddition() throws {
+        let lines = ["hang-disk n2", "hang-disk n3", "add", "status", "heal", "add"]
+        let film = try ShownFilm(lines, gap: 3000, rest: 3000)
+        #expect(film.outputs[3] == "Error: context deadline exceeded")
+        #expect(film.outputs[6].hasSuffix("n4 is up to date and votes from now on."))
+        #expect(film.roles(at: film.lastStep).keys.sorted() == ["n1", "n2", "n3", "n4"])
+    }
+
+    @Test("the empty entry that replaces a second change has no crown")
+    func crowns() throws {
+        let film = try ShownFilm(["add", "add", "remove n2"], gap: 10)
+        #expect(film.crowns(of: "n1") == [2])
+    }
+
+    @Test(
+        "the sentence tells what the actions of one instant have done",
+        arguments: [
+            (["stop"], " stops: shutdown"), (["stop", "start"], " starts"), (["restart n1"], "n1 starts"),
+            (["pause n2", "resume n2"], "n2 continues"), (["isolate n3"], "n3 is cut off from n1 n2 n4 n5"),
+            (["partition n1 n2"], "n1 n2 are cut off from n3 n4 n5"), (["isolate n3", "heal"], "No link is cut"),
+        ])
+    func sentence(lines: [String], words: String) throws {
+        let film = try ShownFilm(lines, members: 5, gap: 0, rest: 0)
+        #expect(film.sentences.last?.contains(words) == true, "\(film.sentences.suffix(1))")
+        #expect(film.contradictions == [])
+    }
+
+    @Test("the links of a member that cannot report them are shown", arguments: ["kill", "stop", "pause"])
+    func links(command: String) throws {
+        let cut = try ShownFilm(["\(command) n3", "isolate n3"], rest: 0)
+        #expect(cut.sentences.last == "n3 is cut off from n1 n2")
+        let healed = try ShownFilm(["isolate n3", "\(command) n3", "mend n1 n3"], gap: 100, rest: 0)
+        #expect(healed.peers(cutFrom: "n3", at: healed.lastStep) == ["n2"])
+    }
+
+    // MARK: Random sessions
+
+    private static let commands = """
+        kill A, kill A, stop A, stop, start, start, start A, restart A, pause A, resume A, timeout A, timeout A, heal, \
+        heal, isolate A, cut A B, mend A B, partition A | B, drop A B, slow-disk A 300, hang-disk A, mend-disk A, add, \
+        add, remove A, transfer, transfer A, status, logs, logs A, logs A, draw election, draw replication, \
+        draw timeline, draw write, draw read, draw mvcc, draw key x, put x N, put y N --endpoints=A, get x, del x*, \
+        get x --endpoints=A, get x --rev=N, compact N, watch x --endpoints=A, watch x --rev=N, watch stop, load 2, \
+        txn mod("x") > "N" then put y 1 else del x, lease grant 2, put z 1 --lease=last, lease revoke last, \
+        lease keep-alive last --endpoints=A, lease timetolive last, lease list, data config
+        """.split(separator: ", ").map(String.init)
+
+    private static var seeds: Range<UInt64> {
+        let setting = { ProcessInfo.processInfo.environment[$0].flatMap { UInt64($0) } }
+        let first = setting("ETCD_TEST_FIRST_SEED") ?? 1
+        return first..<first + (setting("ETCD_TEST_SEEDS") ?? 20)
+    }
+
+    @Test(
+        "random commands never crash the sandbox, and no sentence contradicts the picture", .needsOptimizer,
+        arguments: seeds)
+    func randomSession(seed: UInt64) throws {
+        var random = RandomGenerator(seed: seed)
+        let size = random.pick([1, 2, 3, 3, 3, 4, 5, 7])
+        let setup = ["\(size)", "\(seed)", random.pick(["etcd", "etcd", "paper", "manual"])]
+        let sandbox = Sandbox(try Setup(setup))
+        let members = (1...size + 1).map { "n\($0)" } + ["leader", "follower"]
+        var (time, script) = (0, setup.joined(separator: " "))
+        for number in 0..<30 {
+            let line = (number == 0 ? "timeout n1" : random.pick(Self.commands))
+                .replacing("A", with: random.pick(members)).replacing("B", with: random.pick(members))
+                .replacing("N", with: "\(random.roll(6))")
+            sandbox.run(until: time)
+            sandbox.perform(line)
+            script += ", \(time): \(line)"
+            time += random.pick([0, 0, 10, 100, 300, 700, 700, 2500])
+        }
+        sandbox.run(until: time)
+        let film = try ShownFilm(sandbox)
+        #expect(film.contradictions == [], "\(script)")
+        for name in film.roles(at: film.lastStep).keys {
+            #expect(Set(film.crowns(of: name)).count == film.crowns(of: name).count, "\(script)")
+        }
+    }
+}

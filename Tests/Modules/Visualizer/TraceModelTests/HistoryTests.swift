@@ -1,0 +1,351 @@
+// HistoryTests.swift: merging the traces of several members into one history, without using clocks.
+
+import Bytes
+import Disk
+import Files
+import Foundation
+import Identifiers
+import Member
+import Raft
+import RaftMessages
+import RandomGenerator
+import Simulation
+import TLAExport
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+/// A record for a small artificial trace.
+private func record(
+    _ member: MemberID, _ sequence: UInt64, epoch: UInt64 = 1, causes: [UInt64] = [], name: (UInt64, UInt64)? = nil,
+    wall: Int64? = nil, _ event: Event
+) -> TraceRecord {
+    TraceRecord(
+        member: member, epoch: BootEpoch(rawValue: epoch), sequence: EventSequence(rawValue: sequence),
+        causes: causes.map { EventSequence(rawValue: $0) },
+        message: name.map { MessageName(ConnectionID(rawValue: $0.0), $0.1) },
+        time: wall.map { TraceTime(monotonic: UInt64(bitPattern: $0), wall: $0) }, event: event)
+}
+
+private let tick = Event.timeoutDrawn(TimeoutDrawn(ticks: 1))
+
+private func sent(to member: MemberID, after ticket: UInt64 = 0) -> Event {
+    var message = TraceMessage()
+    message.to = member
+    return .raftMessageSent(RaftMessageSent(message: message, afterTicket: ticket))
+}
+
+private func received(from member: MemberID) -> Event {
+    var message = TraceMessage()
+    message.from = member
+    return .raftMessageReceived(RaftMessageReceived(message: message))
+}
+
+private func history(_ records: [TraceRecord]) -> CausalHistory {
+    var loader = HistoryLoader()
+    for record in records { loader.add(record) }
+    return loader.finish()
+}
+
+/// The member and number of each event, in causal order.
+private func order(_ history: CausalHistory) -> [String] {
+    history.order.map { event in
+        let record = history.record(at: Int(event))
+        return "\(record.member)/\(record.epoch.rawValue)/\(record.sequence.rawValue)"
+    }
+}
+
+@Suite struct HistoryTests {
+    @Test("a receipt comes after its sending, regardless of file order and clocks")
+    func messages() {
+        let records = [
+            record(1, 1, wall: 9_000_000, tick), record(1, 2, wall: 8_000_000, tick),
+            record(1, 3, name: (7, 1), wall: 7_000_000, sent(to: 2)),
+            record(2, 1, name: (7, 1), wall: -5, received(from: 1)), record(2, 2, name: (8, 1), wall: -6, sent(to: 1)),
+            record(1, 4, name: (8, 1), wall: 0, received(from: 2)),
+        ]
+        let merged = history(records)
+        #expect(order(merged) == ["1/1/1", "1/1/2", "1/1/3", "2/1/1", "2/1/2", "1/1/4"])
+        #expect(merged.order.map { merged.lamport(of: Int($0)) } == [1, 2, 3, 4, 5, 6])
+        #expect(merged.problems.count == 0)
+        #expect(merged.partner(of: 2) == 4 && merged.partner(of: 4) == 2)
+        for seed in 0..<20 {
+            var random = RandomGenerator(seed: UInt64(seed))
+            let shuffled = history(records.shuffled(using: &random))
+            #expect(order(shuffled) == order(merged))
+            #expect(shuffled.record(at: 5) == merged.record(at: 5))
+        }
+    }
+
+    @Test("a later boot comes after all events of the earlier one")
+    func boots() {
+        let merged = history([record(1, 1, epoch: 2, tick), record(1, 1, tick), record(1, 2, tick), record(2, 1, tick)])
+        #expect(order(merged) == ["1/1/1", "2/1/1", "1/1/2", "1/2/1"])
+        #expect(merged.lanes.map(\.epoch.rawValue) == [1, 2, 1])
+    }
+
+    @Test("a member whose trace ends early has crashed, unless it was silent for a similar time before")
+    func silence() {
+        let started = Event.memberStarted(MemberStarted(name: "n", cluster: 1, version: ""))
+        for (last, crashes) in [(6_000_000_000, 0), (1_000_000_000, 1)] as [(Int64, Int)] {
+            let merged = history([
+                record(1, 1, wall: 0, started), record(1, 2, wall: last, tick), record(2, 1, wall: 0, started),
+                record(2, 2, wall: 16_000_000_000, tick),
+            ])
+            #expect(merged.count == 4 + crashes)
+        }
+    }
+
+    @Test("a promise leaves when its log write is durable, or immediately if it already is")
+    func promises() {
+        let durable = Event.writeDurable(WriteDurable(ticket: 5, index: 3))
+        let waits = history([
+            record(1, 1, name: (7, 1), sent(to: 2, after: 5)), record(1, 2, tick), record(1, 3, durable),
+            record(2, 1, name: (7, 1), received(from: 1)),
+        ])
+        #expect(order(waits).last == "2/1/1")
+        let leaves = history([
+            record(1, 1, durable), record(1, 2, name: (7, 1), sent(to: 2, after: 5)), record(1, 3, tick),
+            record(1, 4, .writeDurable(WriteDurable(ticket: 6, index: 4))),
+            record(2, 1, name: (7, 1), received(from: 1)),
+        ])
+        #expect(leaves.lamport(of: 4) == 3)
+    }
+
+    @Test("a sent message counts as lost only if its receiver was traced")
+    func lost() {
+        let merged = history([
+            record(1, 1, name: (7, 1), sent(to: 2)), record(1, 2, name: (9, 1), sent(to: 3)),
+            record(1, 3, name: (7, 2), sent(to: 2)), record(2, 1, name: (7, 2), received(from: 1)),
+            record(2, 2, name: (7, 2), received(from: 1)),
+        ])
+        #expect(merged.lostMessages == [0])
+        #expect((0..<merged.count).count(where: merged.isRepeated) == 1)
+        #expect(merged.partner(of: 2) == 3 && merged.partner(of: 4) == 2)
+    }
+
+    @Test("gaps, contradictions, invalid causes and receipts without a sending are reported")
+    func problems() {
+        let merged = history([
+            record(1, 1, tick), record(1, 4, tick),
+            record(1, 9, .gap(Gap(first: .init(rawValue: 5), last: .init(rawValue: 9)))),
+            record(1, 4, .timeoutDrawn(TimeoutDrawn(ticks: 2))), record(1, 1, tick), record(2, 1, causes: [5], tick),
+            record(2, 2, name: (7, 1), received(from: 1)),
+        ])
+        #expect(
+            Set(merged.problems.list) == [
+                "member 1, boot 1: events 2 to 3 are missing; a file may be missing",
+                "member 1, boot 1: events 5 to 9 are missing; the trace itself reports the loss",
+                "member 1, boot 1: two traces disagree about event 4",
+                "member 2, boot 1: the cause of event 1 is 5, which is not earlier",
+                "member 1: its trace lacks 1 of the messages that others received; a file may be missing",
+            ])
+        #expect(merged.count == 5)
+    }
+
+    @Test("a cycle is always broken at the same place, and reported")
+    func circle() {
+        let records = [
+            record(1, 1, name: (8, 1), received(from: 2)), record(1, 2, name: (7, 1), sent(to: 2)),
+            record(2, 1, name: (7, 1), received(from: 1)), record(2, 2, name: (8, 1), sent(to: 1)),
+        ]
+        for records in [records, records.reversed()] {
+            let merged = history(records)
+            let problem = "event 1 received a message that it caused itself; its sending is ignored"
+            #expect(merged.problems.list == ["member 1, boot 1: \(problem)"])
+            #expect(order(merged) == ["1/1/1", "1/1/2", "2/1/1", "2/1/2"])
+        }
+    }
+
+    @Test("unreadable and incomplete lines are reported and skipped; a directory means all its traces")
+    func files() throws {
+        let disk = FileSystem()
+        let directory = FileManager.default.temporaryDirectory.appendingPathComponent("traces-\(UUID())").path
+        try disk.createDirectory(directory, permissions: .privateDirectory)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        for (name, text) in [
+            ("n1.ndjson", line(record(1, 1, tick)) + "not a line\n" + line(record(1, 2, tick)) + "{\"mem"),
+            ("n2.ndjson", line(record(2, 1, tick))), ("notes.txt", "nothing"),
+        ] {
+            try Data(text.utf8).write(to: URL(fileURLWithPath: "\(directory)/\(name)"))
+        }
+        var loader = HistoryLoader()
+        try loader.load(directory, on: disk)
+        let merged = loader.finish()
+        #expect(merged.count == 3)
+        #expect(merged.problems.list.count == 2)
+        #expect(merged.problems.list[0].contains("line 2"))
+        #expect(merged.problems.list[1] == "\(directory)/n1.ndjson ends with an incomplete line of 5 bytes")
+    }
+
+    private func line(_ record: TraceRecord) -> String {
+        let buffer = LineTranscoder.lines([record])
+        return buffer.view.lossyText
+    }
+
+    @Test("every prefix of the order is a consistent cut, in clusters with lost and repeated messages and crashes")
+    func cuts() {
+        for seed in 1...5 {
+            let traced = TracedCluster(seed: UInt64(seed), snapshotEvery: 10) {
+                $0.conditions = NetworkConditions(
+                    dropPerMille: 80, doublePerMille: 50, delay: 1...40, latePerMille: 50, lateDelay: 50...300)
+                $0.member.raft.preVote = true
+            }
+            traced.write(10, at: traced.elect())
+            traced.cluster.crash(2)
+            traced.cluster.run(for: 2000)
+            traced.cluster.start(2)
+            traced.cluster.run(for: 3000)
+            let merged = traced.history()
+            #expect(merged.problems.count == 0, "\(merged.problems.list)")
+            #expect(merged.count == traced.trace.records.count)
+            var place = [Int](repeating: 0, count: merged.count)
+            for (position, event) in merged.order.enumerated() { place[Int(event)] = position }
+            for lane in merged.lanes {
+                for event in lane.events.dropFirst() where place[event] <= place[event - 1] {
+                    Issue.record("program order is broken at \(event)")
+                }
+            }
+            var pairs = 0
+            for event in 0..<merged.count where merged.payload(RaftMessageReceived.self, at: event) != nil {
+                guard let sending = merged.partner(of: event) else { continue }
+                pairs += 1
+                #expect(place[sending] < place[event])
+            }
+            #expect(pairs > 100)
+            #expect((0..<merged.count).contains(where: merged.isRepeated))
+            // The simulation knows the true order of events. Replaying the merged order must end in the same states.
+            var (merge, truth): ([MemberID: Replica], [MemberID: Replica]) = ([:], [:])
+            for event in merged.order {
+                let record = merged.record(at: Int(event))
+                merge[record.member, default: Replica(record.member)].apply(record.event)
+            }
+            for record in traced.trace.records {
+                truth[record.member, default: Replica(record.member)].apply(record.event)
+            }
+            #expect(merge == truth)
+            for (id, member) in traced.cluster.members {
+                guard let raft = member.raft, let replica = merge[id] else { continue }
+                #expect(replica.term == raft.term && replica.vote == raft.vote && replica.commit == raft.log.committed)
+                #expect(replica.last == raft.log.last.index && replica.first == raft.log.first)
+                #expect(replica.entries.map(\.term) == raft.log.entries.map(\.term))
+                #expect(replica.configuration.voters == raft.configuration.voters.incoming.members)
+            }
+        }
+    }
+
+    @Test("random records never trap when merged, replayed and exported")
+    func random() {
+        let seeds = Int(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 200
+        for seed in 1...seeds {
+            var random = RandomGenerator(seed: UInt64(seed))
+            var records: [TraceRecord] = []
+            let real = TracedCluster.sample
+            for _ in 0..<60 {
+                var record = real[Int.random(in: 0..<real.count, using: &random)]
+                record.member = MemberID(rawValue: UInt64.random(in: 1...3, using: &random))
+                record.epoch = BootEpoch(rawValue: UInt64.random(in: 1...2, using: &random))
+                record.sequence = EventSequence(rawValue: UInt64.random(in: 0...20, using: &random))
+                if Bool.random(using: &random) {
+                    record.message = MessageName(
+                        ConnectionID(rawValue: .random(in: 1...2, using: &random)), .random(in: 1...4, using: &random))
+                }
+                records.append(record)
+            }
+            let merged = history(records)
+            #expect(merged.order.count == merged.count)
+            #expect(Set(merged.order).count == merged.count)
+            _ = TLAExport(merged)
+        }
+    }
+
+    @Test("bench: a million events")
+    func bench() {
+        let full = benchmarksAreFull
+        let traced = TracedCluster(seed: 2)
+        traced.write(full ? 2000 : 20, at: traced.elect())
+        let lines = traced.trace.lines()
+        let copies = full ? 1_000_000 / traced.trace.records.count + 1 : 1
+        // Load the same run several times, each time as other members.
+        let clock = ContinuousClock()
+        var loader = HistoryLoader()
+        let reading = clock.measure {
+            for _ in 0..<copies { loader.load(lines.view, named: "bench") }
+        }
+        let merged = traced.trace.records
+        var second = HistoryLoader()
+        for copy in 0..<UInt64(copies) {
+            for record in merged {
+                var record = record
+                record.member.rawValue += copy * 10
+                record.message?.connection.rawValue += copy * 1000
+                second.add(record)
+            }
+        }
+        let count = second.count
+        let start = clock.now
+        let history = second.finish()
+        let finishing = clock.now - start
+        #expect(history.count == count)
+        #expect(loader.count == count)
+        if full {
+            print(
+                "trace model: \(count) events, \(lines.count * copies) bytes: read in \(reading), merged in \(finishing)"
+            )
+        }
+    }
+}
+
+extension TracedCluster {
+    /// Records of a real run, to be shuffled and changed.
+    static let sample: [TraceRecord] =
+        TracedCluster.snapshot().trace.records + TracedCluster.jointChange().trace.records
+}
+
+extension CausalHistory {
+    /// The sendings of all messages that were lost.
+    var lostMessages: [Int] { (0..<count).filter { message(sentAt: $0)?.fate == .lost } }
+}
+
+@Suite("Members without a trace")
+struct InferredMemberTests {
+    @Test("a message is matched by the event that reports its connection, and one without that event was lost")
+    func transmitted() {
+        let merged = history([
+            record(1, 1, sent(to: 2)), record(1, 2, sent(to: 2)),
+            record(1, 3, name: (7, 1), .raftMessageTransmitted(RaftMessageTransmitted(sent: .init(rawValue: 2)))),
+            record(2, 1, name: (7, 1), received(from: 1)),
+        ])
+        #expect(merged.partner(of: 3) == 1 && merged.partner(of: 1) == 3)
+        #expect(merged.lostMessages == [0] && merged.problems.count == 0)
+    }
+
+    @Test(
+        "the role, term and log of any member follow from the traces of the others", .needsOptimizer,
+        arguments: [1, 2, 3] as [MemberID])
+    func inferred(member: MemberID) throws {
+        for seed in 1...5 {
+            let traced = TracedCluster(seed: UInt64(seed))
+            let first = traced.elect()
+            traced.write(5, at: first)
+            traced.cluster.operate(first, .transferLeadership(to: first == 1 ? 2 : 1))
+            traced.cluster.run(for: 500)
+            traced.write(3, at: try #require(traced.leader))
+            traced.cluster.run(for: 500)
+            var real = Replica(member)
+            for record in traced.trace.records where record.member == member { real.apply(record.event) }
+            let merged = history(traced.trace.records.filter { $0.member != member })
+            #expect(merged.isInferred(member) && merged.problems.count == 0, "\(merged.problems.list)")
+            let inferred = try #require(merged.state(at: merged.wholeCut).replicas[member])
+            #expect(inferred.role == real.role && inferred.term == real.term && inferred.leader == real.leader)
+            #expect(inferred.entries.map(\.term) == real.entries.map(\.term) && inferred.first == real.first)
+            #expect(inferred.commit == real.commit, "seed \(seed)")
+            let export = TLAExport(merged)
+            #expect(export.remarks.isEmpty, "seed \(seed): \(export.remarks)")
+            do { _ = try SpecificationChecker.follow(try parse(export.text)) } catch {
+                Issue.record("seed \(seed): \(error)")
+            }
+        }
+    }
+}

@@ -1,0 +1,367 @@
+// TLAExportTests.swift: exported traces must satisfy the rules of the TLA+ specification, as checked by
+// `SpecificationChecker`.
+
+import Bytes
+import Foundation
+import Identifiers
+import JSON
+import Member
+import Raft
+import RaftMessages
+import Simulation
+import TLAExport
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+func parse(_ view: ByteView) throws -> [JSONValue] {
+    var found: [JSONValue] = []
+    var rest = view
+    while !rest.isEmpty {
+        let end = rest.firstIndex(of: UInt8(ascii: "\n")) ?? rest.count
+        found.append(try JSONValue(parsing: rest.prefix(end)))
+        rest = rest.dropFirst(min(end + 1, rest.count))
+    }
+    return found
+}
+
+/// Checks a complete export. Returns the checker, the lines, and the remarks about unsupported events.
+private func follow(_ traced: TracedCluster, named name: String) throws -> (SpecificationChecker, [JSONValue], [String])
+{
+    #expect(traced.cluster.broken == nil)
+    let history = traced.history()
+    #expect(history.problems.count == 0, "\(history.problems.list)")
+    let export = TLAExport(history)
+    if let directory = ProcessInfo.processInfo.environment["ETCD_TLA_DIR"] {
+        let bytes = (0..<export.text.count).map { export.text[$0] }
+        try Data(bytes).write(to: URL(fileURLWithPath: "\(directory)/\(name).ndjson"))
+    }
+    let lines = try parse(export.text)
+    #expect(lines.count == export.lineCount)
+    // The script that checks traces for the specification sorts the lines first.
+    let rows = export.text.lossyText.split(separator: "\n")
+    #expect(rows == rows.sorted())
+    return (try SpecificationChecker.follow(lines), lines, export.remarks)
+}
+
+@Suite struct TLAExportTests {
+    @Test("an election: one candidate, a majority, one leader")
+    func election() throws {
+        let (checker, _, remarks) = try follow(.election(), named: "election")
+        #expect(remarks.isEmpty)
+        #expect(checker.leaders.count >= 1)
+        for name in [
+            "InitState", "BecomeFollower", "ApplyConfChange", "BecomeCandidate", "BecomeLeader", "Replicate", "Commit",
+            "Ready", "SendRequestVoteRequest", "ReceiveRequestVoteRequest", "SendRequestVoteResponse",
+            "ReceiveRequestVoteResponse", "SendAppendEntriesRequest", "ReceiveAppendEntriesRequest",
+            "SendAppendEntriesResponse", "ReceiveAppendEntriesResponse",
+        ] {
+            #expect(checker.names[name, default: 0] > 0, "\(name)")
+        }
+        #expect(checker.names["InitState"] == 3)
+        #expect(checker.names["ApplyConfChange"] == 9)
+    }
+
+    @Test("replication with lost messages: all logs end up like the leader's")
+    func replication() throws {
+        let traced = TracedCluster.replicationUnderLoss()
+        let (checker, _, remarks) = try follow(traced, named: "replication")
+        #expect(remarks.isEmpty)
+        #expect(traced.cluster.counts[.lost] > 0)
+        #expect(traced.history().lostMessages.count >= traced.cluster.counts[.lost])
+        #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
+        #expect(checker.names["Replicate", default: 0] >= 13)
+    }
+
+    @Test("a restart recovers the state of the last Ready")
+    func restart() throws {
+        let (checker, _, remarks) = try follow(.restart(), named: "restart")
+        #expect(remarks.isEmpty, "\(remarks)")
+        #expect(checker.names["InitState"] == 4)
+        #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
+    }
+
+    @Test("single membership changes: a fourth member joins, another leaves")
+    func single() throws {
+        let (checker, lines, remarks) = try follow(.singleChange(), named: "single-change")
+        #expect(remarks.isEmpty, "\(remarks)")
+        #expect(checker.names["ChangeConf"] == 2)
+        let actions = lines.compactMap { $0["event"]?["prop"]?["cc"]?["changes"]?.elements?.first?["action"]?.string }
+        #expect(actions == ["AddNewServer", "RemoveServer"])
+        #expect(checker.nodes["4"]?.members.voters.contains("4") == true)
+        #expect(checker.nodes.values.contains { $0.role == "StateLeader" && $0.members.voters.count == 3 })
+    }
+
+    @Test("a member that never starts has a line, and a new address is a normal entry")
+    func absentMember() throws {
+        let traced = TracedCluster(seed: 4)
+        let leader = traced.elect()
+        var address = ConfChange(type: .updateNode, nodeID: leader)
+        address.context = ByteSlice(utf8: #"{"id":\#(leader.rawValue),"peerURLs":["http://new:2380"],"name":"n"}"#)
+        traced.cluster.operate(leader, .proposeChange(.single(address)))
+        traced.cluster.run(for: 300)
+        traced.cluster.change(at: leader, .addLearnerNode, 4)
+        traced.cluster.crash(4)
+        traced.cluster.run(for: 300)
+        traced.write(2, at: leader)
+        let export = TLAExport(TracedCluster.history(of: traced.trace.records.filter { $0.member != 4 }))
+        #expect(export.remarks.isEmpty, "\(export.remarks)")
+        let lines = try parse(export.text)
+        let checker = try SpecificationChecker.follow(lines)
+        #expect(checker.names["ChangeConf"] == 1 && checker.nodes["4"]?.log.isEmpty == true)
+        #expect(throws: SpecificationChecker.Violation.self) { try SpecificationChecker.follow(lines.dropLast()) }
+    }
+
+    @Test("a follower that learns of two membership changes at once applies the newer one")
+    func lateChanges() throws {
+        let traced = TracedCluster(seed: 4)
+        let leader = traced.elect()
+        let slow = traced.cluster.members.keys.sorted().first { $0 != leader }!
+        traced.cluster.crash(slow)
+        for kind in [ConfChangeType.addLearnerNode, .addNode] {
+            traced.cluster.change(at: leader, kind, 4)
+            traced.cluster.run(for: 600)
+        }
+        traced.cluster.start(slow)
+        traced.cluster.run(for: 600)
+        traced.write(2, at: leader)
+        let (checker, _, remarks) = try follow(traced, named: "late-changes")
+        #expect(remarks.isEmpty, "\(remarks)")
+        #expect(checker.nodes.values.allSatisfy { $0.members.voters.count == 4 })
+    }
+
+    @Test("the end of a killed member's trace is missing: only heartbeats and replies can be left out")
+    func missingEnd() throws {
+        let records = try TracedCluster.records(of: "leader-dies")
+        let leader = try #require(
+            records.first { if case .roleChanged(let changed) = $0.event { changed.role == .leader } else { false } })
+        let boot = records.indices.filter { (records[$0].member, records[$0].epoch) == (leader.member, leader.epoch) }
+        var remarks: [Int: [String]] = [:]
+        for count in [0, 1, 3, 10, 30, 100] {
+            let lost = Set(boot.suffix(count))
+            let export = TLAExport(
+                TracedCluster.history(of: records.indices.filter { !lost.contains($0) }.map { records[$0] }))
+            remarks[count] = export.remarks
+            if export.remarks.isEmpty { _ = try SpecificationChecker.follow(try parse(export.text)) }
+        }
+        #expect(remarks[3] == [] && remarks[100]?.contains { $0.contains("is killed") } == true, "\(remarks)")
+    }
+
+    @Test("the only member of a cluster is killed: the missing end of its trace follows from its next boot")
+    func killedAlone() throws {
+        let traced = TracedCluster { $0.size = 1 }
+        let leader = traced.elect()
+        traced.write(3, at: leader)
+        traced.cluster.crash(leader)
+        traced.cluster.start(leader)
+        traced.write(2, at: traced.elect())
+        let records = traced.trace.records
+        let firstWrite = try #require(
+            records.firstIndex { if case .requestReceived = $0.event { true } else { false } })
+        let secondBoot = try #require(records.firstIndex { $0.epoch > records[0].epoch })
+        let export = TLAExport(TracedCluster.history(of: Array(records[..<firstWrite] + records[secondBoot...])))
+        #expect(export.remarks.isEmpty, "\(export.remarks)")
+        let checker = try SpecificationChecker.follow(try parse(export.text))
+        #expect(checker.names["Replicate", default: 0] >= 5 && checker.names["InitState"] == 2)
+    }
+
+    @Test("a joint change keeps the outgoing voters until it ends, and is reported as unsupported")
+    func joint() throws {
+        let export = TLAExport(TracedCluster.jointChange().history())
+        #expect(!export.remarks.isEmpty)
+        #expect(export.remarks.allSatisfy { $0.contains("joint") }, "\(export.remarks)")
+        let events = try parse(export.text).compactMap { $0["event"] }
+        #expect(events.contains { $0["conf"]?.elements?.last?.elements?.isEmpty == false })
+        #expect(events.count { $0["name"]?.string == "ChangeConf" } == 2)
+    }
+
+    @Test("a snapshot is written as the append of the entries that it stands for")
+    func snapshot() throws {
+        let traced = TracedCluster.snapshot()
+        let (checker, _, remarks) = try follow(traced, named: "snapshot")
+        #expect(remarks.isEmpty, "\(remarks)")
+        #expect(traced.cluster.counts[.restores] > 0)
+        #expect(Set(checker.nodes.values.map(\.log.count)).count == 1)
+    }
+
+    @Test(
+        "every scenario satisfies the specification, except joint consensus", .needsOptimizer,
+        arguments: KnownScenario.all.map(\.name))
+    func scenarios(name: String) throws {
+        let export = TLAExport(try TracedCluster.history(of: name))
+        if name == "joint-consensus" {
+            #expect(!export.remarks.isEmpty && export.remarks.allSatisfy { $0.contains("joint") })
+        } else {
+            #expect(export.remarks.isEmpty, "\(export.remarks)")
+            _ = try SpecificationChecker.follow(try parse(export.text))
+        }
+    }
+
+    @Test("a member that returns with a later term: its vote requests are ignored, and the old leader is rejected")
+    func disturbance() throws {
+        let records = try TracedCluster.disturbance()
+        let ignored = records.count { if case .voteIgnored = $0.event { true } else { false } }
+        let export = TLAExport(TracedCluster.history(of: records))
+        #expect(ignored > 0 && export.remarks.isEmpty, "\(export.remarks)")
+        let lines = try parse(export.text)
+        #expect(lines.contains { $0["event"]?["msg"]?["reject"]?.bool == true })
+        _ = try SpecificationChecker.follow(lines)
+    }
+
+    @Test("a term that a member learns from a rejected pre-vote is reported as unsupported")
+    func learnedTerm() throws {
+        var records = try TracedCluster.records(of: "prevote")
+        let places = records.indices.filter { place in
+            guard case .raftMessageReceived(let received) = records[place].event else { return false }
+            return received.message.type == .preVoteResp
+        }
+        var message = TraceMessage()
+        (message.type, message.from, message.to, message.term, message.reject) = (.preVoteResp, 2, 1, 9, true)
+        records[try #require(places.first)].event = .raftMessageReceived(RaftMessageReceived(message: message))
+        let remarks = TLAExport(TracedCluster.history(of: records)).remarks
+        #expect(remarks.count == 1 && remarks[0].hasPrefix("member 1 learned term 9 from a message"), "\(remarks)")
+    }
+
+    @Test(
+        "random runs with lost messages, crashes and elections pass the checker unless a remark was made",
+        .needsOptimizer)
+    func seeds() throws {
+        let environment = ProcessInfo.processInfo.environment
+        let first = Int(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
+        let count = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 20
+        var (followed, lines) = (0, 0)
+        for seed in first..<(first + count) {
+            let traced = TracedCluster(seed: UInt64(seed)) {
+                $0.size = seed % 2 == 0 ? 3 : 5
+                $0.conditions = NetworkConditions(
+                    dropPerMille: 60, doublePerMille: 0, delay: 1...30, latePerMille: 20, lateDelay: 50...400)
+                $0.syncTime = 1...20
+                // With pre-votes and CheckQuorum, as in a real cluster.
+                ($0.member.raft.preVote, $0.member.raft.checkQuorum) = (seed % 3 != 0, seed % 3 != 0)
+            }
+            traced.write(6, at: traced.elect())
+            let victim = traced.leader ?? 1
+            traced.cluster.crash(victim, .everything)
+            traced.cluster.run(for: 3000)
+            traced.cluster.start(victim)
+            traced.write(4, at: traced.elect())
+            traced.cluster.run(for: 1000)
+            #expect(traced.cluster.broken == nil)
+            let history = traced.history()
+            #expect(history.problems.count == 0, "ETCD_TEST_FIRST_SEED=\(seed): \(history.problems.list)")
+            let export = TLAExport(history)
+            guard export.remarks.isEmpty else { continue }
+            do {
+                _ = try SpecificationChecker.follow(try parse(export.text))
+                followed += 1
+                lines += export.lineCount
+            } catch let violation as SpecificationChecker.Violation {
+                let before = export.text.lossyText.split(separator: "\n").prefix(violation.line).suffix(20)
+                Issue.record(
+                    "ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)\n\(before.joined(separator: "\n"))")
+            }
+        }
+        print("tla: \(followed) of \(count) seeds followed to the end, \(lines) lines")
+        #expect(followed * 2 >= count)
+    }
+
+    @Test("the same run gives the same file, byte for byte")
+    func repeatable() {
+        let first = TLAExport(TracedCluster.restart().history())
+        let second = TLAExport(TracedCluster.restart().history())
+        let isSame = first.text == second.text
+        #expect(isSame)
+    }
+
+    /// Each case changes or removes one thing. The value is a part of the rule that must detect it.
+    private static let flaws = [
+        "no vote": "granted its vote", "no acknowledgement": "acknowledged", "no Ready": "sender was ready",
+        "early receipt": "sender was ready", "term back": "the term is", "shorter log": "the log has",
+        "forgotten vote": "the vote is", "another commit": "a leader commits", "received twice": "the term is",
+        "wrong voters": "the voters are", "unknown name": "has no Rest", "missing field": "an event has",
+        "pre-candidate": "the role is", "steps down twice": "steps down", "ignored request": "the term is",
+        "reply without rejection": "was sent", "snapshot": "has no MsgSnap", "part of a snapshot": "may use",
+        "forgotten commit": "the commit index is",
+    ]
+
+    @Test("the checker detects a wrong trace", .needsOptimizer, arguments: flaws.keys.sorted())
+    func planted(_ flaw: String) throws {
+        let scenarios = [
+            "pre-candidate": "prevote", "steps down twice": "prevote", "snapshot": "snapshot",
+            "part of a snapshot": "snapshot", "forgotten commit": "leader-dies",
+        ]
+        var history = try scenarios[flaw].map(TracedCluster.history(of:)) ?? TracedCluster.restart().history()
+        if flaw == "reply without rejection" { history = TracedCluster.history(of: try TracedCluster.disturbance()) }
+        if flaw == "ignored request" {
+            // Without these events, the export writes the receipt of the request.
+            let records = try TracedCluster.disturbance().map { record in
+                var record = record
+                if case .voteIgnored = record.event { record.event = .timeoutDrawn(TimeoutDrawn(ticks: 1)) }
+                return record
+            }
+            history = TracedCluster.history(of: records)
+        }
+        let text = TLAExport(history).text.lossyText
+        var rows = text.split(separator: "\n").map(String.init)
+        func first(_ part: String) throws -> Int { try #require(rows.firstIndex { $0.contains(part) }) }
+        func last(_ part: String) throws -> Int { try #require(rows.lastIndex { $0.contains(part) }) }
+        switch flaw {
+        case "no vote": rows.removeAll { $0.contains("ReceiveRequestVoteResponse") }
+        case "no acknowledgement": rows.removeAll { $0.contains("ReceiveAppendEntriesResponse") }
+        case "no Ready": rows.removeAll { $0.contains("\"Ready\"") }
+        case "early receipt":
+            let receipt = rows.remove(at: try first("ReceiveRequestVoteRequest"))
+            rows.insert(receipt, at: try first("SendRequestVoteRequest"))
+        case "term back":
+            let place = try last("\"Ready\"")
+            rows[place] = rows[place].replacing("\"term\":", with: "\"term\":1")
+        case "shorter log":
+            let place = try last("InitState")
+            rows[place] = rows[place].replacing("\"log\":", with: "\"log\":1")
+        case "forgotten vote":
+            let place = try last("InitState")
+            rows[place] = rows[place].replacing(#/"vote":"\d+"/#, with: "\"vote\":\"0\"")
+        case "another commit":
+            let place = try first("\"Commit\"")
+            rows[place] = rows[place].replacing(#/"commit":\d+/#, with: "\"commit\":3")
+        case "received twice":
+            let place = try first("ReceiveRequestVoteRequest")
+            rows.insert(rows[place], at: place)
+        case "wrong voters":
+            let place = try last("\"Ready\"")
+            rows[place] = rows[place].replacing("\"conf\":[[\"1\",", with: "\"conf\":[[\"9\",")
+        case "unknown name":
+            let place = try last("\"Ready\"")
+            rows[place] = rows[place].replacing("\"Ready\"", with: "\"Rest\"")
+        case "missing field":
+            let place = try last("\"Ready\"")
+            rows[place] = rows[place].replacing("\"role\"", with: "\"roll\"")
+        case "pre-candidate":
+            let place = try last("\"StateFollower\"")
+            rows[place] = rows[place].replacing("\"StateFollower\"", with: "\"StatePreCandidate\"")
+        case "steps down twice":
+            // A follower that was a pre-candidate for a while. In the specification, it was a follower all the time.
+            let row = rows[try last("\"name\":\"Ready\",\"nid\":\"3\"")]
+            rows.append(row.replacing("\"Ready\"", with: "\"BecomeFollower\""))
+        case "ignored request": break
+        case "reply without rejection":
+            let place = try last("\"reject\":true")
+            rows[place] = rows[place].replacing("\"reject\":true", with: "\"reject\":false")
+        case "snapshot":
+            let place = try first("\"entries\":3")
+            rows[place] = rows[place].replacing("\"MsgApp\"", with: "\"MsgSnap\"")
+        case "part of a snapshot":
+            for place in rows.indices { rows[place] = rows[place].replacing("\"entries\":3", with: "\"entries\":2") }
+        default:
+            let place = try last("InitState")
+            rows[place] = rows[place].replacing(#/"commit":\d+/#, with: "\"commit\":3")
+        }
+        let changed = try rows.map { row in
+            let bytes = ByteSlice(utf8: row)
+            return try JSONValue(parsing: bytes.view)
+        }
+        let error = #expect(throws: SpecificationChecker.Violation.self) { try SpecificationChecker.follow(changed) }
+        #expect(error?.rule.contains(Self.flaws[flaw]!) == true, "\(String(describing: error))")
+    }
+}

@@ -1,0 +1,73 @@
+// EntryCommandTests.swift: decoding the entries of real logs.
+
+import Bytes
+import EtcdAPI
+import Protobuf
+import TestSupport
+import Testing
+
+@Suite("Requests in recorded logs")
+struct EntryCommandTests {
+    @Test("each entry of 3.4.23, 3.5.1 and 3.6.14 is encoded as it was read")
+    func recorded() throws {
+        let entries = try GoldenEntry.read()
+        #expect(entries.count == 126)
+        #expect(Set(entries.map(\.version)) == ["3.4.23", "3.5.1", "3.6.14"])
+        for entry in entries {
+            let data = try #require(ByteSlice(hex: entry.hex))
+            if entry.kind == "internal" {
+                let request = try InternalRaftRequest(decoding: data)
+                #expect(request.encoded() == data)
+                #expect(request.header != nil && request.command != nil)
+            } else {
+                let request = try V2Request(decoding: data)
+                #expect(request.encoded() == data)
+                #expect(request.method == "PUT")
+                #expect(request.path == "/0/version" || request.path.hasSuffix("/attributes"))
+            }
+        }
+    }
+
+    @Test(
+        "protoc prints the recorded entries in the same way with this project's and with etcd's .proto files",
+        .needsOtherPrograms)
+    func texts() throws {
+        let names = ["internal": "etcdserverpb.InternalRaftRequest", "v2": "etcdserverpb.Request"]
+        for entry in try GoldenEntry.read() where entry.text.utf8.count < 2000 {
+            let name = try #require(names[entry.kind])
+            let lines = try Protoc.decode(entry.hex, as: name)
+            let line = lines.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+            let recorded = entry.text.split(whereSeparator: \.isWhitespace).dropFirst().joined(separator: " ")
+            #expect(line.hasPrefix(recorded) || recorded.hasPrefix(line), "\(entry.version) entry \(entry.index)")
+        }
+    }
+
+    @Test("no v2 method is a valid message", arguments: ["PUT", "POST", "DELETE", "QGET", "SYNC", "GET", "HEAD"])
+    func methods(_ method: String) throws {
+        var request = V2Request()
+        request.id = 7
+        request.method = method
+        request.path = "/1/a"
+        request.val = "x"
+        #expect(throws: WireError.self) { try InternalRaftRequest(decoding: request.encoded()) }
+    }
+
+    @Test("a v2 request writes all fields except the two optional ones")
+    func proto2() {
+        let bytes = V2Request().encoded()
+        #expect(bytes.hex == "080012001a00220028003200380048005000580060006800700078008001" + "00")
+        var request = V2Request()
+        request.prevExist = false
+        request.refresh = true
+        #expect(request.encoded().hex.contains("38004000") && request.encoded().hex.hasSuffix("880101"))
+    }
+
+    @Test("the header is encoded between the fields with lower and higher numbers")
+    func order() throws {
+        let header = RequestHeader(id: 1)
+        let put = InternalRaftRequest(command: .put(PutRequest(key: "k", value: "v")), header: header)
+        #expect(put.encoded().hex == "2206" + "0a016b120176" + "a20602" + "0801")
+        let enable = InternalRaftRequest(command: .authEnable(AuthEnableRequest()), header: header)
+        #expect(enable.encoded().hex == "a20602" + "0801" + "c23e00")
+    }
+}

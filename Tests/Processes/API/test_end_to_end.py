@@ -1,0 +1,206 @@
+"""test_end_to_end.py: runs etcd's own end-to-end tests with our programs.
+
+    ETCD_END_TO_END="TestCtlV3Put TestGateway" pytest Tests/Processes/API/test_end_to_end.py -s    only these, with their output
+    ETCD_PROGRAMS=FOLDER pytest Tests/Processes/API/test_end_to_end.py                             with other programs, such as those of etcd
+
+Debian has the sources of etcd 3.5.16 with almost 300 tests, which start `etcd`, `etcdctl` and `etcdutl` and compare
+their output. They are compiled once, and kept in $ETCD_DEBIAN. All of them use the same ports, and some leave processes
+and files, so each one runs in namespaces and a folder of its own, several at the same time:
+
+    folder/TEST/e2e/        where the test starts
+    folder/TEST/fixtures    certificates, which it finds at ../fixtures
+    folder/TEST/tmp/        its temporary files
+
+end_to_end.txt lists the tests that our programs fail, with the reasons. A test on the list that passes is an error, too.
+
+The tests have time limits for an idle machine, such as one second for a new process. `CORRECTIONS` makes them longer.
+"""
+import fnmatch
+import glob
+import hashlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness.clients.go import RELEASE, go
+from harness.servers import IS_LONG, KILLED_WITH_SCRIPT, PROGRAMS, program, work_directory
+
+pytestmark = [pytest.mark.compilers, pytest.mark.releases, pytest.mark.slow, pytest.mark.timeout(3600)]
+
+SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
+LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")
+#: What the server reports with --cluster-version=3.5, which these tests of etcd 3.5 need.
+ANNOUNCED = "3.5.33"
+#: Most tests wait for elections and timers, so more of them can run than there are processors.
+AT_ONCE = 3 * (os.cpu_count() or 1)
+PATIENCE = 180 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
+#: The same for a test that is known to fail. Some of them would wait forever.
+PATIENCE_IF_FAILING = 30
+#: Patterns in the sources of the tests, and their replacements.
+CORRECTIONS = [
+    # Debian skips the tests that use curl. They work with ours.
+    (r".*Debian-disabled.*\n", ""),
+    # This only reports how reading the terminal of a program ended, and that races with closing the terminal.
+    (r"return proc\.ProcessError\(\)", "return nil"),
+    # etcdctl prints the newest version that it supports.
+    (r"cx\.envMap, version\.Version\)", 'cx.envMap, "etcdctl version: 3.")'),
+    # The output of `set` follows a warning that etcd 3.6 has removed the command.
+    (r'(err := etcdctl\.Set\("a", "1"\)\s+)assert\.NoError\(t, err\)', r'\1assert.ErrorContains(t, err, `VALUE\\n1", expected "1"`)'),
+    # The time for a whole test of etcdctl, usually 15 s.
+    (r"timeout = (2\*cx\.dialTimeout \+ |30 \* )time\.Second", "timeout = 150 * time.Second"),
+    (r"withTestTimeout\(20\*time\.Second\)", "withTestTimeout(150*time.Second)"),
+    # The time for one step, after which a test gives up.
+    (r"time\.After\((\d+ \* )?time\.Second\)(?=:\s+\S*(Fatal|Error))", "time.After(time.Minute)"),
+    (r"(CloseWithTimeout\(\w+, |DialTimeout: +|watchTimeout := )[^,\n]*?time\.Second", r"\1time.Minute"),
+    # A test first looks for goroutines of earlier tests, for 10 ms. If it gets no processor in that time, it reports a leak and skips itself.
+    (r"for (?=time\.Since\(begin\) < d )", 'for stacks == "" || '),
+    # The time for its own goroutines to end.
+    (r"CheckAfterTest\(1 \* ", "CheckAfterTest(20 * "),
+]
+
+
+# ---- Compiling the tests -----------------------------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def compiled():
+    """The program with all tests. Compiles it if it does not exist yet, which needs minutes of CPU time."""
+    # Some tests compare the version of the server with their own one.
+    build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
+    changed = {}
+    for name in [*sorted(glob.glob("tests/e2e/*.go", root_dir=SOURCES)), "client/pkg/testutil/leak.go"]:
+        with open(f"{SOURCES}/{name}") as file:
+            text = file.read()
+        corrected = text
+        for pattern, replacement in CORRECTIONS:
+            corrected = re.sub(pattern, replacement, corrected)
+        if corrected != text:
+            changed[name] = corrected
+    # The folder is replaced when its packages change, and the program with it.
+    digest = hashlib.sha256(json.dumps([build, changed]).encode()).hexdigest()[:12]
+    result = f"{RELEASE}/endtoend-{digest}"
+    if os.path.exists(result):
+        return result
+    replaced = {}
+    for name, text in changed.items():
+        replaced[f"{SOURCES}/{name}"] = path = os.path.join(work_directory(), os.path.basename(name))
+        with open(path, "w") as file:
+            file.write(text)
+    overlay = os.path.join(work_directory(), "overlay.json")
+    with open(overlay, "w") as file:
+        json.dump({"Replace": replaced}, file)
+    go(*build, "-overlay", overlay, "-o", f"{result}.incomplete", ".", folder=f"{SOURCES}/tests/e2e")
+    os.rename(f"{result}.incomplete", result)
+    return result
+
+
+@pytest.fixture(scope="module")
+def names(compiled):
+    listed = subprocess.check_output([compiled, "-test.list=."], cwd=f"{SOURCES}/tests/e2e", text=True)
+    return [name for name in listed.split() if name.startswith("Test")]
+
+
+# ---- The list of exceptions ---------------------------------------------------------------------------------
+
+class Exceptions:
+    """The content of end_to_end.txt."""
+
+    def __init__(self):
+        self.reasons = {"fails": {}, "long": {}, "never": {}}
+        with open(LIST) as file:
+            for line in file:
+                if line.strip() and not line.startswith("#"):
+                    kind, name, reason = line.split(None, 2)
+                    self.reasons[kind][name] = reason.strip()
+
+    def leaves_out(self, name):
+        patterns = [*self.reasons["never"], *([] if IS_LONG else self.reasons["long"])]
+        return any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
+
+    def unexpected(self, result):
+        """What failed although it is not on the list."""
+        return [part for part in result.failed if not self.expected(part)]
+
+    def expected(self, part):
+        """The entry for a test or a part of it, such as TestA/part. An entry also applies to all parts of what it names."""
+        while part not in self.reasons["fails"] and "/" in part:
+            part = part.rpartition("/")[0]
+        return part if part in self.reasons["fails"] else None
+
+
+# ---- Running a test -----------------------------------------------------------------------------------------
+
+class Result:
+    """The output of one test, and the names of its smallest parts that failed. A skipped test counts as failed, too."""
+
+    def __init__(self, name, output, status):
+        self.name, self.output = name, output
+        failed = re.findall(r"^ *--- FAIL: (\S+)", output, re.MULTILINE)
+        self.failed = [part for part in failed if not any(other.startswith(part + "/") for other in failed)]
+        if not failed and (status != 0 or f"--- SKIP: {name} " in output):
+            self.failed = [name]
+        # A part skips itself if a goroutine of the failed part before it is still running.
+        self.skipped = re.findall(r"^ *--- SKIP: (\S+)", output, re.MULTILINE)
+
+
+def make_programs():
+    """The folder of programs to test. `etcd-last-release` is the release to upgrade from."""
+    folder = os.path.join(work_directory(), "programs")
+    os.mkdir(folder)
+    # Most of the time of a test with users would be spent on hashes of passwords.
+    variables = "ETCD_CLUSTER_VERSION=3.5" + ("" if IS_LONG else " ETCD_BCRYPT_COST=4")
+    with open(f"{folder}/etcd", "w") as script:
+        script.write(f'#!/bin/sh\n{variables} exec {shlex.quote(os.path.abspath(program("etcd")))} "$@"\n')
+    os.chmod(f"{folder}/etcd", 0o755)
+    for name in ("etcdctl", "etcdutl"):
+        os.symlink(os.path.abspath(program(name)), f"{folder}/{name}")
+    os.symlink(PROGRAMS["old"], f"{folder}/etcd-last-release")
+    return folder
+
+
+def run(compiled, name, programs, seconds):
+    """Runs a test, which may take this long."""
+    folder = os.path.join(work_directory(), name)
+    for part in ("e2e", "tmp"):
+        os.makedirs(f"{folder}/{part}")
+    os.symlink(f"{SOURCES}/tests/fixtures", f"{folder}/fixtures")
+    environment = {key: os.environ[key] for key in ("PATH", "HOME") if key in os.environ}
+    # When the first process of a PID namespace ends, the kernel kills all others.
+    command = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", *([] if os.geteuid() == 0 else ["--map-root-user"]),
+               "sh", "-c", 'ip link set lo up && exec "$0" "$@"',
+               compiled, "-test.v", f"-test.run=^{name}$", f"-test.timeout={seconds}s", f"-bin-dir={programs}"]
+    result = subprocess.run(KILLED_WITH_SCRIPT + command, cwd=f"{folder}/e2e", env={**environment, "TMPDIR": f"{folder}/tmp"},
+                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    shutil.rmtree(folder, ignore_errors=True)
+    return Result(name, result.stdout.decode(errors="replace"), result.returncode)
+
+
+def test_the_list_names_only_tests_that_exist(names):
+    listed = [name for reasons in Exceptions().reasons.values() for name in reasons]
+    assert [name for name in listed if not fnmatch.filter(names, name.partition("/")[0])] == []
+
+
+def test_the_tests_of_etcd_pass_except_those_on_the_list(compiled, names):
+    programs, exceptions, named = make_programs(), Exceptions(), os.environ.get("ETCD_END_TO_END", "").split()
+    chosen = named or [name for name in names if not exceptions.leaves_out(name)]
+    assert chosen and set(chosen) <= set(names)
+
+    def run_one(name):
+        return run(compiled, name, programs, PATIENCE_IF_FAILING if name in exceptions.reasons["fails"] else PATIENCE)
+
+    with ThreadPoolExecutor(AT_ONCE) as workers:
+        # The tests of etcdctl are short, so they keep all workers busy until the end.
+        results = list(workers.map(run_one, sorted(chosen, key=lambda name: name.startswith("TestCtl"))))
+    for result in results:
+        if named or exceptions.unexpected(result):
+            print(f"---- {result.name}\n{result.output[-8000:]}")
+    failed = [part for result in results for part in exceptions.unexpected(result)]
+    assert not failed, f"these fail: {' '.join(failed)}"
+    met = {exceptions.expected(part) for result in results for part in result.failed + result.skipped}
+    passed = [name for name in exceptions.reasons["fails"] if name.partition("/")[0] in chosen and name not in met]
+    assert not passed, f"these pass, so they do not belong in end_to_end.txt: {' '.join(passed)}"

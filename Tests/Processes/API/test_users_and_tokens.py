@@ -1,0 +1,300 @@
+"""test_users_and_tokens.py: users and tokens, with etcd, with our server, and between them.
+
+etcdctl_output.txt compares what clients see. Here the servers use each other's files and tokens.
+"""
+import os
+import subprocess
+import time
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import METHODS, pb
+from harness.faults.network import Network
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.servers import Server, work_directory
+from harness.storage import boltfile
+
+FAST_LOGINS = "--bcrypt-cost=4"
+INVALID, NO_USER, DENIED = "etcdserver: invalid auth token", "etcdserver: user name is empty", "etcdserver: permission denied"
+#: The commands that create a key pair.
+KEYS = {
+    "RS": "openssl genrsa -out KEY 2048 && openssl rsa -in KEY -pubout -out PUB",
+    "ES256": "openssl ecparam -name prime256v1 -genkey -noout -out KEY && openssl ec -in KEY -pubout -out PUB",
+    # A certificate also contains the public key.
+    "ES384": "openssl ecparam -name secp384r1 -genkey -noout -out KEY && openssl req -x509 -new -key KEY -subj /CN=a -out PUB",
+    "ES512": "openssl ecparam -name secp521r1 -genkey -noout -out KEY && openssl ec -in KEY -pubout -out PUB",
+    "HS": "openssl rand -hex 32 >KEY && cp KEY PUB",
+}
+#: All methods with which tokens can be signed, and their key pairs.
+SIGNATURES = {family + size: pair or family + size
+              for family, pair in (("RS", "RS"), ("PS", "RS"), ("ES", None), ("HS", "HS")) for size in ("256", "384", "512")}
+
+
+def send(channel, name, request, token=None):
+    """Returns the response, or the text of the error."""
+    method = METHODS[name]
+    try:
+        raw = channel.unary_unary(method.path)(request.SerializeToString(), timeout=PATIENCE, metadata=[("token", token)] if token else [])
+        return method.response.FromString(raw)
+    except grpc.RpcError as error:
+        return error.details()
+
+
+def call(server, *request):
+    """The same on a new connection."""
+    with grpc.insecure_channel(server.address) as channel:
+        return send(channel, *request)
+
+
+def succeed(server, name, *request):
+    response = call(server, name, *request)
+    assert not isinstance(response, str), f"{name} on {server.name}: {response}"
+    return response
+
+
+def log_in(server, name, password):
+    return succeed(server, "Authenticate", pb.AuthenticateRequest(name=name, password=password)).token
+
+
+def may(server, name, password):
+    """Which of the keys a, b and c the user may read on this server."""
+    token = log_in(server, name, password)
+    return "".join(key for key in "abc" if not isinstance(call(server, "Range", pb.RangeRequest(key=key.encode()), token), str))
+
+
+def permission(kind, key, end=b""):
+    return pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(permType=kind, key=key, range_end=end))
+
+
+#: Changes after which all buckets have records of every form.
+CHANGES = [
+    ("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
+    ("UserAdd", pb.AuthUserAddRequest(name="alice", password="a", options=pb.UserAddOptions())),
+    ("UserAdd", pb.AuthUserAddRequest(name="cert", options=pb.UserAddOptions(no_password=True))),
+    ("UserAdd", pb.AuthUserAddRequest(name="gone", password="g")),
+    ("RoleAdd", pb.AuthRoleAddRequest(name="web")), ("RoleAdd", pb.AuthRoleAddRequest(name="gone")),
+    ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")),
+    ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
+    ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="gone")),
+    ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
+    ("RoleGrantPermission", permission(0, b"b", b"c")), ("RoleGrantPermission", permission(2, b"b")),
+    ("RoleGrantPermission", permission(1, b"b", b"c")), ("RoleGrantPermission", permission(2, b"b", b"\0")),
+    ("RoleGrantPermission", permission(0, b"a")), ("RoleGrantPermission", permission(0, b"b", b"c")),
+    ("RoleRevokePermission", pb.AuthRoleRevokePermissionRequest(role="web", key=b"b", range_end=b"\0")),
+    ("RoleDelete", pb.AuthRoleDeleteRequest(role="gone")), ("UserDelete", pb.AuthUserDeleteRequest(name="gone")),
+    ("UserChangePassword", pb.AuthUserChangePasswordRequest(name="alice", password="new")),
+]
+READ = ("Range", pb.RangeRequest(key=b"a"))
+NEW_PASSWORD = ("UserChangePassword", pb.AuthUserChangePasswordRequest(name="alice", password="newer"))
+
+
+def secure(server):
+    """Makes all changes, and enables auth."""
+    for change in [*CHANGES, ("AuthEnable", pb.AuthEnableRequest())]:
+        succeed(server, *change)
+    return server
+
+
+def create(kind, *flags):
+    return secure(Server(kind, flags=flags).start())
+
+
+def buckets(server):
+    """The records about users, without the random bytes of the password hashes."""
+    with open(os.path.join(server.directory, "member", "snap", "db"), "rb") as file:
+        found = {path: value for path, value in boltfile.contents(memoryview(file.read())).items() if path[0].startswith(b"auth")}
+    for path, value in found.items():
+        if path[0] == b"authUsers" and len(path) == 2:
+            user = pb.User.FromString(value)
+            user.password = user.password[:7] if user.password else b""
+            found[path] = user.SerializeToString()
+    return found
+
+
+@pytest.mark.etcd
+def test_both_servers_write_the_same_records_and_know_the_users_of_the_other():
+    real, ours = create("real"), create("ours")
+    for server in (real, ours):
+        server.stop()
+    assert buckets(ours) == buckets(real)
+    for kind, directory in (("ours", real.directory), ("real", ours.directory)):
+        other = Server(kind, directory, name=f"{kind}-with-users").start()
+        assert call(other, *READ) == NO_USER, kind
+        assert may(other, "alice", "new") == "ab", kind
+        assert may(other, "root", "r") == "abc", kind
+
+
+def test_a_token_from_before_the_first_tick_of_raft_outlives_that_tick():
+    server = create("ours", FAST_LOGINS, "--heartbeat-interval=3000", "--election-timeout=15000")
+    token = log_in(server, "root", "r")
+    time.sleep(3.5)
+    succeed(server, *READ, token)
+
+
+def test_a_token_is_valid_on_every_member_until_the_password_changes():
+    members = Cluster(["ours"] * 3, [FAST_LOGINS, *STEADY]).start().members
+    secure(members[1])
+    token, root = log_in(members[0], "alice", "new"), log_in(members[2], "root", "r")
+    for member in members:
+        succeed(member, *READ, token)
+    succeed(members[1], *NEW_PASSWORD, root)
+    for member in members:
+        call(member, *READ, root)  # waits until this member has applied the change
+        assert call(member, *READ, token) == INVALID, member.name
+
+
+def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
+    """The member is separated while the password changes, and never applies that entry."""
+    flags = ["--snapshot-count=50", "--experimental-snapshot-catchup-entries=5", FAST_LOGINS, *STEADY]
+    cluster = Cluster(["ours"] * 3, flags=flags, network=Network()).start()
+    leader = secure(cluster.leader())
+    other, late = [member for member in cluster.members if member is not leader]
+    token, root = log_in(leader, "alice", "new"), log_in(leader, "root", "r")
+    succeed(late, *READ, token)
+    cluster.network.close_links([late], [leader, other])
+    cluster.network.close_links([leader, other], [late])
+    succeed(leader, *NEW_PASSWORD, root)
+    for _ in range(150):
+        call(leader, "Put", pb.PutRequest(key=b"a"), root)
+    time.sleep(1)
+    cluster.network.heal()
+    # This waits until the member has received everything. It does so with a new token, because it may not know any old one.
+    succeed(late, *READ, log_in(late, "root", "r"))
+    assert "receiving database snapshot" in late.tail(1000), "the member has not received a snapshot, so this test shows nothing"
+    assert call(late, *READ, token) == INVALID
+
+
+def test_a_client_that_may_not_write_cannot_raise_the_alarm_that_stops_all_writes():
+    """In etcd, it can."""
+    server = create("ours", FAST_LOGINS, f"--quota-backend-bytes={16 << 20}")
+    root, alice = log_in(server, "root", "r"), log_in(server, "alice", "new")
+    # Each put counts as at least 256 bytes, so this small message seems to need more space than there is.
+    request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"z"))] * 70_000)
+    for token, wanted in ((None, NO_USER), (alice, DENIED)):
+        error = call(server, "Txn", request, token)
+        assert error == wanted
+        succeed(server, "Put", pb.PutRequest(key=b"a"), root)
+
+
+def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_member():
+    cluster = Cluster(["ours"] * 2, [FAST_LOGINS, *STEADY])
+    full, other = cluster.members
+    full.flags = [f"--quota-backend-bytes={1 << 20}"]
+    cluster.start()
+    secure(other)
+    root, alice = log_in(other, "root", "r"), log_in(other, "alice", "new")
+    succeed(other, "Put", pb.PutRequest(key=b"a", value=bytes(1 << 20)), root)
+    for _ in range(3):
+        time.sleep(0.5)  # the member compares the size with its quota when it writes pages
+        assert call(other, "Put", pb.PutRequest(key=b"z"), alice) == DENIED
+    assert not succeed(other, "Alarm", pb.AlarmRequest(), root).alarms
+
+
+def fetch(port, path, method="GET", body=None, **headers):
+    """Returns the response, also if its status is an error."""
+    try:
+        return urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, headers, method=method), timeout=PATIENCE)
+    except urllib.error.HTTPError as error:
+        return error
+
+
+@pytest.mark.releases
+@pytest.mark.parametrize("kinds", [["ours", "newest"], ["newest", "ours"]], ids="-".join)
+def test_only_root_promotes_a_learner_at_the_peer_port_and_a_follower_forwards_the_token(kinds):
+    cluster = Cluster(kinds, [FAST_LOGINS, "--strict-reconfig-check=false"]).start()
+    leader, follower = cluster.members
+    learner = cluster.identity(cluster.add("ours", learner=True))
+    for name, request in CHANGES:
+        cluster.ask(name, request)
+    cluster.move_leader(leader)
+    cluster.ask("AuthEnable")
+    root, alice = log_in(leader, "root", "r"), log_in(leader, "alice", "new")
+    for member in cluster.members:
+        member.metadata = [("token", root)]
+    # The ID of no member shows whether the user has passed the check: then the status is 404.
+    for headers, status in (({}, 500), ({"Authorization": "forged.1"}, 500), ({"Authorization": alice}, 500), ({"Authorization": root}, 404)):
+        cluster.move_leader(leader)
+        assert fetch(leader.peer_port, "/members/promote/1", "POST", **headers).status == status, headers
+    wait_for(lambda: follower.ask("MemberPromote", pb.MemberPromoteRequest(ID=learner), PATIENCE), f"a promotion through {follower.kind}")
+
+
+def test_debug_pages_are_for_root_and_not_for_web_sites():
+    server = Server("ours", flags=["--enable-fault-injection", "--enable-trace-page", FAST_LOGINS]).start()
+    pause = b'{"fault":"pause"}'
+
+    def statuses(**headers):
+        requests = (("/debug/trace",), ("/debug/faults",), ("/debug/faults", "POST", pause), ("/debug/faults", "DELETE"))
+        return {fetch(server.port, *request, **headers).status for request in requests}
+
+    for host, status in (("example.com", 421), ("localhost.example.com:2379", 421), ("localhost:2379", 200), ("[::1]:2379", 200)):
+        assert statuses(Host=host) == {status}
+    assert statuses(Origin="http://example.com") == {403}
+    earlier = fetch(server.port, "/debug/trace")
+    secure(server)
+    earlier.read()  # The server ends a trace that began without a login.
+    root, alice = log_in(server, "root", "r"), log_in(server, "alice", "new")
+    assert statuses() == {401}
+    for token, status in (("forged.1", 401), ("forged.99999", 401), (alice, 403), (root, 200), ("Bearer " + root, 200)):
+        assert statuses(Authorization=token) == {status}
+
+
+def test_abandoned_logins_do_not_delay_the_next_one():
+    server = create("ours")
+
+    def cpu_seconds():
+        with open(f"/proc/{server.pid}/stat") as file:
+            return sum(map(int, file.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
+    def measure():
+        """The server's work until a login succeeds. Nearly all of it is spent on passwords, so it counts the comparisons."""
+        begin = cpu_seconds()
+        log_in(server, "root", "r")
+        return cpu_seconds() - begin
+    usual = measure()
+    request = pb.AuthenticateRequest(name="root", password="r").SerializeToString()
+    with grpc.insecure_channel(server.address) as channel:
+        authenticate = channel.unary_unary(METHODS["Authenticate"].path)
+        for one in [authenticate.future(request, timeout=0.2) for _ in range(60)]:
+            one.exception()
+    assert measure() <= 20 * usual
+
+
+@pytest.fixture(scope="module")
+def keys():
+    """A folder with NAME.key and NAME.pub for each of KEYS, and an empty file."""
+    for name, command in KEYS.items():
+        command = command.replace("KEY", f"{name}.key").replace("PUB", f"{name}.pub")
+        subprocess.run(command, shell=True, check=True, capture_output=True, cwd=work_directory())
+    Path(work_directory(), "empty").touch()
+    return work_directory()
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("method", SIGNATURES)
+def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_damaged_one(keys, method):
+    """The tokens have the longest lifetime."""
+    pair = f"{keys}/{SIGNATURES[method]}"
+    flag = f"--auth-token=jwt,sign-method={method},priv-key={pair}.key,pub-key={pair}.pub,ttl=2500000h"
+    servers = [create(kind, FAST_LOGINS, flag) for kind in ("real", "ours")]
+    tokens = [log_in(server, "alice", "new") for server in servers]
+    for server in servers:
+        for token in tokens:
+            succeed(server, *READ, token)
+        with grpc.insecure_channel(server.address) as channel:
+            for place in range(token.rindex(".") + 1, len(token) - 4, 5):
+                damaged = token[:place] + ("A" if token[place] != "A" else "B") + token[place + 1:]
+                assert send(channel, *READ, damaged) == INVALID, server.name
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("kind", ["real", "ours"])
+@pytest.mark.parametrize("method, private, public", [
+    ("ES256", "ES256.key", "RS.pub"), ("ES256", "ES256.key", "missing"), ("HS256", "ES256.key", "missing"), ("HS256", "empty", "empty")])
+def test_a_server_does_not_start_with_wrong_keys(keys, kind, method, private, public):
+    """It exits although the private key would be enough to sign and verify. With an empty secret, every client could sign tokens."""
+    server = Server(kind, flags=[f"--auth-token=jwt,sign-method={method},priv-key={keys}/{private},pub-key={keys}/{public}"])
+    assert server.spawn().process.wait(PATIENCE) > 0

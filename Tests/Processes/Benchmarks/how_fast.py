@@ -1,0 +1,128 @@
+"""how_fast.py: measures this server beside etcd, and writes Tutorials/reference/how-fast.md, its plots, and the table in README.md.
+
+    export ETCD_PROGRAMS=.build/release
+    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/how_fast.py kubernetes small    it needs a quiet machine and 6 GB of disk
+
+The results are recorded in how_fast.json, and a part that is not named keeps its old ones. ETCD_NEWEST chooses another etcd.
+
+    part         section     servers                              loads (crowd.go), for each point
+    kubernetes   nodes       three members with TLS               the phases of large_cluster.py
+    small        one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
+                 three       three members with TLS, the same     the same, sent to all members in turn
+                 store       one member, growing to 5 million     fill; kill -9 and start; gets by 16 clients; a list in pages
+
+Most loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
+"""
+import argparse
+import collections
+import datetime
+import json
+import os
+import re
+import resource
+import subprocess
+import time
+from pathlib import Path
+
+from how_fast_page import OURS, THEIRS, with_table, write_page
+from large_cluster import phases
+
+from harness.servers import CHECKOUT, PROGRAMS, scope
+from harness.workloads.bench import Side
+
+KINDS = {THEIRS: "newest", OURS: "ours"}
+FLAGS = ["--quota-backend-bytes=8000000000"]
+Sizes = collections.namedtuple("Sizes", "nodes clients keys milliseconds")
+PAGE = Sizes(nodes=(200, 1_000, 5_000), clients=(1, 10, 100, 1_000), keys=(10_000, 100_000, 1_000_000, 5_000_000), milliseconds=2_000)
+RECORD = Path(__file__).with_suffix(".json")
+
+
+def nodes(kind, sizes):
+    """Like all sections, it yields the name of a plot, and the two coordinates of a point."""
+    for count in sizes.nodes:
+        with scope():
+            for phase, figures in phases(kind, count):
+                yield from ((f"{phase}-{name}", count, figure) for name, figure in figures.items())
+
+
+def crowds(side, sizes):
+    side.crowd("fill", 0, sizes.keys[0], 100)
+    for clients in sizes.clients:
+        costs = {load: side.crowd(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
+        for load, cost in costs.items():
+            yield f"{load}-cpu", clients, cost.cpu_per_request
+            yield f"{load}-latency", clients, cost.percentile(99)
+        yield "memory", clients, max(cost.megabytes for cost in costs.values())
+
+
+def one(kind, sizes):
+    return crowds(Side(kind, flags=FLAGS).start(), sizes)
+
+
+def three(kind, sizes):
+    # On a busy machine, an election would make requests fail.
+    return crowds(Side(kind, members=3, flags=[*FLAGS, "--election-timeout=3000"], tls=True).start(), sizes)
+
+
+def store(kind, sizes):
+    side = Side(kind, flags=FLAGS).start()
+    for before, keys in zip((0, *sizes.keys), sizes.keys):
+        yield "fill-cpu", keys, 1e6 * side.crowd("fill", before, keys, 100).cpu / (keys - before)
+        side.server.kill()
+        yield "start", keys, side.timed_start()
+        gets = side.crowd("gets", 16, sizes.milliseconds, keys)
+        yield "gets-latency", keys, gets.percentile(99)
+        yield "memory", keys, gets.megabytes
+        yield "pages-cpu", keys, side.crowd("pages", 2 * sizes.milliseconds, keys).cpu_per_request / 1000
+
+
+PARTS = {"kubernetes": [nodes], "small": [one, three, store]}
+
+
+def foreign_seconds():
+    """The CPU time of the whole machine, less that of this script and its ended children."""
+    with open("/proc/stat") as file:
+        user, nice, system, _, _, interrupts, soft, stolen = map(int, file.readline().split()[1:9])
+    own = sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
+    return (user + nice + system + interrupts + soft + stolen) / os.sysconf("SC_CLK_TCK") - own
+
+
+def measure(part, sizes):
+    """Returns the conditions, and the result for each plot, server, and number of nodes, clients or keys."""
+    points, busiest, began = collections.defaultdict(lambda: collections.defaultdict(dict)), 0, time.monotonic()
+    for section in PARTS[part]:
+        for name, kind in KINDS.items():
+            since, foreign = time.monotonic(), foreign_seconds()
+            with scope():
+                for plot, x, y in section(kind, sizes):
+                    points[plot if section is nodes else f"{section.__name__}-{plot}"][name][x] = float(f"{y:.4g}")
+            seconds = time.monotonic() - since
+            busy = (foreign_seconds() - foreign) / seconds / os.cpu_count()
+            busiest = max(busiest, busy)
+            print(f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True)
+    processor = re.search(r"model name\s*: (.*)|$", Path("/proc/cpuinfo").read_text())[1] or "unknown processor"
+    conditions = {"date": str(datetime.date.today()), "minutes": round((time.monotonic() - began) / 60), "cores": os.cpu_count(),
+                  "processor": processor, "busy": round(busiest, 2), "seconds": sizes.milliseconds / 1000,
+                  "version": subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2]}
+    return {part: conditions} | points
+
+
+def recorded():
+    return json.loads(RECORD.read_text(), object_hook=lambda fields: {int(name) if name.isdigit() else name: fields[name] for name in fields})
+
+
+def publish(checkout, results):
+    write_page(Path(checkout, "Tutorials/reference"), results)
+    readme = Path(checkout, "README.md")
+    readme.write_text(with_table(readme.read_text("utf-8"), results), "utf-8")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("parts", nargs="*", help=" or ".join(PARTS))
+    parser.add_argument("--nodes", nargs="+", type=int, default=PAGE.nodes, help="at least two sizes of the cluster, in ascending order")
+    arguments = parser.parse_args()
+    for part in arguments.parts:
+        results = recorded() | measure(part, PAGE._replace(nodes=arguments.nodes))
+        RECORD.write_text("{\n" + ",\n".join(f'"{name}": {json.dumps(result)}' for name, result in results.items()) + "\n}\n")
+    publish(CHECKOUT, recorded())

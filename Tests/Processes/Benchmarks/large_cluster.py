@@ -1,0 +1,101 @@
+"""large_cluster.py: what it costs three members to serve a Kubernetes cluster with any number of nodes.
+
+    export ETCD_PROGRAMS=.build/release
+    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/large_cluster.py 1000                 this server
+    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/large_cluster.py 1000 /usr/bin/etcd   any other
+
+apiservers.go describes the load. Each phase has these figures. Sizes are in millions of bytes, and sums are over all members:
+
+    cpu, loop          seconds: the sum, and the main thread of the busiest member
+    memory             the peak of the sum of anonymous memory
+    latency            milliseconds for a write, 99th percentile
+    database           the size of the largest one, which counts for the quota
+    payload            the keys and values that the clients have sent
+    disk               what the device has received, from any program. It is missing if the files are on no block device
+    charged            what the kernel has charged to the members (`write_bytes`)
+    log, pages         what this server has passed to the kernel for its two kinds of files
+"""
+import argparse
+import json
+import mmap
+import os
+import re
+import subprocess
+import time
+from pathlib import Path
+
+from harness.members import STEADY
+from harness.servers import PROGRAMS, at_end
+from harness.storage import boltfile
+from harness.workloads.bench import Side
+from harness.workloads.expensive import main_thread_seconds
+
+FLAGS = ["--snapshot-count=10000", "--quota-backend-bytes=8000000000", *STEADY]
+
+
+def io_counter(task, name):
+    return int(re.search(rf"(?m)^{name}: (\d+)", Path(task, "io").read_text())[1])
+
+
+class LargeCluster:
+    def __init__(self, kind, nodes, speed=1):
+        self.side = Side(kind, members=3, flags=FLAGS, tls=True).start()
+        self.clients = subprocess.Popen(self.side.crowd_command("kubernetes", nodes, speed), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        at_end(self.clients.communicate)
+        at_end(self.clients.kill)
+
+    def written(self):
+        """The counters of bytes so far."""
+        processes = [Path(f"/proc/{member.pid}") for member in self.side.members]
+        counters = {"charged": sum(io_counter(process, "write_bytes") for process in processes)}
+        threads = [thread for member in self.side.members if member.kind == "ours" for thread in Path(f"/proc/{member.pid}/task").iterdir()]
+        for name, title in ("log", "etcd-wal\n"), ("pages", "etcd-pages\n"):
+            counters[name] = sum(io_counter(thread, "wchar") for thread in threads if (thread / "comm").read_text() == title)
+        device = os.stat(self.side.server.directory).st_dev
+        if (statistics := Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")).exists():
+            counters["disk"] = 512 * int(statistics.read_text().split()[6])
+        return counters
+
+    def run(self, *phase):
+        """Returns the figures of one phase."""
+        before, loops = self.written(), list(map(main_thread_seconds, self.side.members))
+        with self.side.measuring() as cost:
+            print(*phase, file=self.clients.stdin, flush=True)
+            line = self.clients.stdout.readline()
+        assert line, "the clients have failed"
+        loop = max(main_thread_seconds(member) - earlier for member, earlier in zip(self.side.members, loops))
+        # The last batch of pages belongs to this phase.
+        time.sleep(0.3)
+        figures = json.loads(line) | {name: (count - before[name]) / 1e6 for name, count in self.written().items()}
+        database = max(member.ask("Status", timeout=60).dbSize for member in self.side.members)
+        return figures | {"seconds": cost.seconds, "cpu": cost.cpu, "loop": loop, "memory": cost.megabytes * 2**20 / 1e6, "database": database / 1e6}
+
+    def account(self):
+        """What the database file of a follower consists of."""
+        member = self.side.cluster.followers()[0]
+        member.pause()
+        with open(Path(member.directory, "member/snap/db"), "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
+            parts = boltfile.account(data)
+        member.resume()
+        return {name: count / 1e6 for name, count in parts.items()}
+
+
+def phases(kind, nodes, seconds=20, speed=1):
+    """Yields the name and the figures of each phase. Two of them include the account of the file."""
+    cluster, flood = LargeCluster(kind, nodes, speed), min(20 * nodes, 20_000)
+    yield "create", cluster.run("create") | cluster.account()
+    yield "day", cluster.run("day", seconds)
+    yield "list", cluster.run("list", seconds // 2)
+    yield "leases", cluster.run("leases", flood)
+    yield "pods", cluster.run("pods", flood)
+    yield "compaction", cluster.run("compaction", seconds // 2, cluster.side.revision()) | cluster.account()
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("nodes", type=int)
+    parser.add_argument("etcd", nargs="?", help="the program, if it is not this server")
+    arguments = parser.parse_args()
+    PROGRAMS["other"] = arguments.etcd
+    for phase, figures in phases("other" if arguments.etcd else "ours", arguments.nodes):
+        print(f"{phase:11}", ", ".join(f"{name} {round(figure, 2):g}" for name, figure in figures.items() if figure), flush=True)

@@ -1,0 +1,40 @@
+"""test_how_fast.py: the page "How fast is it?" shows what was measured, and the script that measures it works."""
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+from how_fast import Sizes, measure, publish, recorded
+
+from harness.servers import CHECKOUT
+from harness.workloads.bench import MARKS
+
+pytestmark = MARKS
+
+
+def published(checkout):
+    page = Path(checkout, "Tutorials/reference/how-fast.md")
+    files = [Path(checkout, "README.md"), page, *page.with_suffix("").iterdir()]
+    return {file.name: file.read_text("utf-8") for file in files}
+
+
+def publish_copy(folder, results):
+    shutil.copy(Path(CHECKOUT, "README.md"), folder)
+    publish(folder, results)
+    return published(folder)
+
+
+def test_the_page_its_plots_and_the_readme_show_the_recorded_results(tmp_path):
+    assert publish_copy(tmp_path, recorded()) == published(CHECKOUT), "run how_fast.py without arguments"
+
+
+@pytest.mark.releases
+@pytest.mark.compilers
+def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
+    points = measure("small", Sizes(nodes=(), clients=(1, 10), keys=(1_000, 3_000), milliseconds=100))
+    conditions = points.pop("small") | {"busy": 0}
+    files = publish_copy(tmp_path, recorded() | points | {"small": conditions})
+    assert "| keys | 1,000 | 3,000 |" in files["how-fast.md"]
+    assert {f"{name}.svg" for name in points} < set(files)
+    links, folders = re.findall(r"\]\(([^#)]+)", files["how-fast.md"]), [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)]
+    assert not [link for link in links if not any((folder / link).exists() for folder in folders)]

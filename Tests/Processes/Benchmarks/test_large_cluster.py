@@ -1,0 +1,36 @@
+"""test_large_cluster.py: the load of Kubernetes is what it claims to be, and a member that serves it does not grow."""
+import pytest
+from large_cluster import LargeCluster, phases
+
+from harness.workloads.bench import MARKS
+
+pytestmark = [*MARKS, pytest.mark.compilers]
+
+
+def test_all_phases_make_their_requests_and_pods_leave_little_padding():
+    """The clients also check that each of them gets every event, with the previous value."""
+    results = dict(phases("ours", nodes=20, seconds=30, speed=30))
+    counts = {phase: (figures["writes"], figures["watched"] // 3, figures["gets"], figures["listed"]) for phase, figures in results.items()}
+    # A day of 30 s has 60 updates of leases, 2 of nodes, 36 writes of pods, and 30 events, which no client watches.
+    # The list may see new pods.
+    assert counts["list"][3] >= 600
+    assert counts == {"create": (640, 640, 0, 0), "day": (128, 98, 12, 0), "list": (64, 49, 6, counts["list"][3]),
+                      "leases": (400, 400, 0, 0), "pods": (400, 400, 0, 0), "compaction": (64, 49, 6, 0)}
+    for figures in results["create"], results["compaction"]:
+        # If each pod had pages of its own, it would be a third.
+        assert 0 < figures["padding"] < figures["pairs"] / 5
+
+
+@pytest.mark.night
+def test_file_and_memory_are_steady_after_an_hour():
+    """Like Kubernetes, it compacts every five minutes what is older than that. Events last for an hour, so the second hour counts."""
+    cluster = LargeCluster("ours", nodes=300, speed=30)
+    cluster.run("create")
+    revisions, periods = [cluster.side.revision()], [cluster.run("day", 300)]
+    while len(periods) < 26:
+        revisions.append(cluster.side.revision())
+        periods.append(cluster.run("compaction", 300, revisions[-2]))
+    for name, tolerance in ("database", 1.05), ("memory", 1.15):
+        print(name, [round(figures[name]) for figures in periods])
+        earlier, later = (max(figures[name] for figures in half) for half in (periods[14:20], periods[20:]))
+        assert later < tolerance * earlier, name

@@ -1,0 +1,59 @@
+"""test_tracing_cost.py: what trace events cost a server that executes many puts. The limits apply with ETCD_BENCH=1.
+
+    off        without --trace-dir: each trace point costs one branch
+    on         with --trace-dir: the main thread writes compact records to a ring, and another thread formats them
+    without    the program that ETCD_UNTRACED names, if any. To build it, let both versions of `Tracer.emit` begin with
+               `return .none`, and let `isOn` return false
+
+The load is 16 processes of h2load, each with one connection, 16 streams and its own key.
+"""
+import os
+import statistics
+
+import pytest
+
+from harness.servers import scope
+from harness.workloads.bench import MARKS, Side, folder_on_disk, instructions, judge, put, sized
+
+pytestmark = [*MARKS, pytest.mark.programs]
+
+VARIANTS = ["off", "on"] + (["without"] if os.environ.get("ETCD_UNTRACED") else [])
+PUTS = [put(number) for number in range(16)]
+
+
+def side_for(variant):
+    side = Side("ours", flags=[f"--trace-dir={folder_on_disk()}"] if variant == "on" else [])
+    if variant == "without":
+        side.server.program = os.environ["ETCD_UNTRACED"]
+    return side
+
+
+def judge_rounds(rounds):
+    """Each round has two costs for each variant: that of the main thread, and that of all threads."""
+    def percent_more(variant, than, place):
+        return statistics.median(100 * (costs[variant][place] / costs[than][place] - 1) for costs in rounds)
+
+    judge("on compared with off, main thread, % more", percent_more("on", "off", 0), most=10)
+    judge("on compared with off, all threads, % more", percent_more("on", "off", 1), most=60)
+    if "without" in VARIANTS:
+        judge("off compared with no trace points, % more", percent_more("off", "without", 1), most=1)
+
+
+def test_tracing_costs_the_main_thread_at_most_a_tenth_more_cpu_time():
+    """CPU time varies more than tracing costs: a process can be a fifth slower than another for its whole life, depending on where
+    its memory is. The variants therefore take turns in many short rounds, in changing order and with several processes each."""
+    rounds = []
+    for process in range(sized(15, 1)):
+        with scope():
+            sides = {variant: side_for(variant).start().fill(sized(100_000, 2_000)) for variant in VARIANTS}
+            for number in range(sized(8, 2)):
+                first = (process + number) % len(VARIANTS)
+                costs = {variant: sides[variant].h2load(PUTS, sized(32_000, 1_600)) for variant in VARIANTS[first:] + VARIANTS[:first]}
+                # The first round is a warm-up.
+                if number:
+                    rounds.append({variant: (cost.main_cpu, cost.cpu) for variant, cost in costs.items()})
+    judge_rounds(rounds)
+
+
+def test_tracing_costs_the_main_thread_at_most_a_tenth_more_instructions():
+    judge_rounds([{variant: instructions(lambda: side_for(variant), PUTS) for variant in VARIANTS}])

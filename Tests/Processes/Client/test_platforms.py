@@ -1,0 +1,56 @@
+"""test_platforms.py: what can be known about macOS and arm64 without having either.
+
+Tests/Modules/Architecture checks that the pure layers import no module of a platform. No Swift is compiled for another system here.
+"""
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness.servers import CHECKOUT, work_directory
+
+pytestmark = pytest.mark.compilers
+TOP = Path(CHECKOUT)
+CHECKSUM = TOP / "Sources/Base/CChecksum"
+PURE = ("Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "Recovery")
+
+
+def clang(target, *arguments):
+    swift = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
+    subprocess.run([Path(swift).parents[1] / "bin/clang", f"--target={target}", "-O2", "-Wall", "-Werror", *arguments],
+                   cwd=work_directory(), check=True)
+
+
+def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_nothing_else():
+    command = ["swift", "package", "--package-path", TOP, "--scratch-path", work_directory(), "dump-package"]
+    package = json.loads(subprocess.check_output(command, env={**os.environ, "ETCD_PURE_LAYERS": "1"}))
+    targets = {target["name"]: target for target in package["targets"]}
+    assert [product["name"] for product in package["products"]] == ["Raft"]
+    assert [platform["platformName"] for platform in package["platforms"]] == ["macos"]
+    pure = {folder.name for layer in PURE for folder in TOP.glob(f"Sources/{layer}/*/")}
+    assert {name for name, target in targets.items() if target["type"] != "test"} == pure | {"TraceModel", "Diagrams", "TestSupport"}
+    assert {"RaftTests", "BoltFileTests", "StateMachineTests", "MemberTests", "SimulationTests"} <= targets.keys()
+    for target in targets.values():
+        for file in (TOP / target["path"]).rglob("*.swift"):
+            imported = set(re.findall(r"(?m)^(?:\w+ )?import (\w+)", file.read_text()))
+            assert imported <= {*targets, "Foundation", "Synchronization", "Testing"}, file
+
+
+@pytest.mark.parametrize("target", ["arm64-apple-macos26", "x86_64-apple-macos26"])
+def test_the_c_file_of_the_pure_layers_compiles_for_macos(target):
+    files = [file for layer in PURE for file in TOP.glob(f"Sources/{layer}/**/*.c")]
+    clang(target, "-ffreestanding", "-nostdlibinc", "-I", CHECKSUM / "include", "-c", *files)
+
+
+def test_all_c_files_of_the_programs_compile_for_linux_on_arm64():
+    for file in [*TOP.glob("Sources/*/C*/*.c"), *TOP.glob("Visualizer/*/C*/*.c")]:
+        clang("aarch64-linux-gnu", "-nostdlibinc", "-isystem", "/usr/aarch64-linux-gnu/include", "-I", file.parent / "include", "-c", file)
+
+
+def test_the_checksums_instructions_for_arm64_are_right_in_an_emulator():
+    clang("aarch64-linux-gnu", "-march=armv8-a+crc", "-ffreestanding", "-nostdlibinc", "-nostdlib", "-static", "-fuse-ld=lld",
+          "-I", CHECKSUM / "include", CHECKSUM / "crc32c.c", TOP / "Tests/Processes/Client/checksum_on_arm64.c", "-o", "checksum")
+    subprocess.run(["qemu-aarch64", f"{work_directory()}/checksum"], check=True)

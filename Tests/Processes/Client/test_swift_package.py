@@ -1,0 +1,449 @@
+"""test_swift_package.py: other Swift packages can use the products Raft and EtcdClient.
+
+Every example of the documentation is taken from its page or comment, and runs twice against the same cluster.
+The examples and Tests/Processes/Client/trials are packages of their own. Each is built with a tag of this checkout as its dependency, and with
+the documented aliases. They share one build folder, so each module is compiled once.
+With ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's Go client.
+"""
+import functools
+import json
+import os
+import re
+import resource
+import shutil
+import signal
+import socket
+import subprocess
+import time
+import urllib.request
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import pb
+from harness.clients.go import go
+from harness.clients.web_server import serve_folder
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.servers import CHECKOUT, JUDGES_TIMES, SANITIZE, at_end, certificates, free_ports, work_directory
+from harness.servers import program as our_program
+
+# The first tests compile both products.
+pytestmark = [pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
+
+TOP = Path(CHECKOUT)
+EXAMPLES, TRIALS = TOP / "Tutorials/reference/package", TOP / "Tests/Processes/Client/trials"
+SCRATCH, MODE = TOP / ".build" / SANITIZE / "package", "release" if JUDGES_TIMES else "debug"
+with_both_servers = pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
+
+
+def run(*command, **variables):
+    result = subprocess.run(command, capture_output=True, text=True, env={**os.environ, **variables})
+    assert result.returncode == 0, (result.stdout + result.stderr)[-3000:]
+    return result.stdout.strip()
+
+
+@functools.cache
+def tagged():
+    """A dependency on a tag that has the sources of this checkout. The same files get the same tag, and need no new build."""
+    repository, when = SCRATCH.parent / "tags/etcd.git", "2026-01-01T00:00Z"
+    run("git", "init", "--bare", repository)
+    git = functools.partial(run, "git", f"--git-dir={repository}", f"--work-tree={TOP}", "-C", TOP, "-c", "user.name=test", "-c",
+                            "user.email=test@example.org", GIT_AUTHOR_DATE=when, GIT_COMMITTER_DATE=when)
+    git("add", "Package.swift", "Sources")
+    commit = git("commit-tree", "-m", "A release", git("write-tree"))
+    git("update-ref", f"refs/tags/{(version := f'0.1.{int(commit[:7], 16)}')}", commit)
+    return f'.package(url: "file://{repository}", exact: "{version}")'
+
+
+def as_a_user_has_it(package):
+    """A copy that depends on the tag, and has targets `Files` and `JSON` of its own. Other aliases would compile all modules again."""
+    copy = shutil.copytree(package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build"))
+    dependency = re.search(r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest := (copy / "Package.swift").read_text())
+    assert not dependency[1] or (package / dependency[1]).resolve() == TOP.resolve(), dependency[0]
+    manifest = manifest.replace(dependency[0], tagged())
+    for_client, for_raft = (block for block in documented("swift") if "moduleAliases" in block)
+    if '"EtcdClient"' in manifest:
+        manifest = manifest.replace('.product(name: "EtcdClient", package: "etcd")', for_client)
+    else:
+        manifest = manifest.replace('.product(name: "Raft", package: "etcd")', for_raft)
+    for name in "Files", "JSON":
+        (copy / name).mkdir()
+        (copy / name / "Own.swift").write_text("public struct Own {}\n")
+        manifest += f'\npackage.targets.append(.target(name: "{name}", path: "{name}"))\npackage.targets[0].dependencies.append("{name}")\n'
+    (copy / "Package.swift").write_text(manifest)
+    return copy
+
+
+@functools.cache
+def built(package):
+    sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
+    # Otherwise the package manager would reuse the plan of the package that it has built before.
+    run("nice", "-n2", "swift", "build", "-c", MODE, "--package-path", as_a_user_has_it(package), "--scratch-path", SCRATCH,
+        "--disable-build-manifest-caching", "--disable-dependency-cache", "--disable-index-store", *sanitizer)
+    return SCRATCH / MODE / package.name
+
+
+def modules(package):
+    """The modules that a program consists of, except its own."""
+    objects = (built(package).parent / f"{package.name}.product/Objects.LinkFileList").read_text()
+    return {*re.findall(r"(\w+)\.build/", objects)} - {package.name.replace("-", "_"), "Files", "JSON"}
+
+
+class Program:
+    """A process that runs during the test, and is killed at its end."""
+
+    def __init__(self, *command, folder=None):
+        self.log = Path(work_directory(), f"{time.monotonic_ns()}.txt")
+        with open(self.log, "w") as log:
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0, cwd=folder)
+        at_end(self.process.wait)
+        at_end(self.process.kill)
+
+    def prints(self, pattern):
+        wait_for(lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE)
+        assert (found := re.search(pattern, self.log.read_text())), self.log.read_text()[-3000:]
+        return found
+
+    def finish(self):
+        self.process.stdin.close()
+        assert self.process.wait(5 * PATIENCE) == 0, self.log.read_text()[-3000:]
+        return self.log.read_text().splitlines()[-1]
+
+
+def endpoints(cluster):
+    return [f"{cluster.scheme}://{member.address}" for member in cluster.members]
+
+
+def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
+    for _ in range(2):
+        lines = run(built(EXAMPLES / "counter")).splitlines()
+        assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
+    pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "EtcdJSON", "Protobuf", "RaftMessages"}
+    assert "Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used
+    assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed
+
+
+def test_the_examples_are_short():
+    for name, limit in ("counter", 150), ("election", 150), ("job-service", 200):
+        files = [EXAMPLES / name / "Package.swift", *EXAMPLES.glob(f"{name}/Sources/*")]
+        assert sum(file.read_text().count("\n") for file in files) <= limit, f"{name} is too long"
+
+
+def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualizer():
+    allowed = {folder.name for layer in ("Base", "Wire", "System", "Net", "Client") for folder in TOP.glob(f"Sources/{layer}/*")}
+    assert "EtcdClient" in (used := modules(EXAMPLES / "job-service")) and used <= allowed | {"EtcdFiles", "EtcdJSON"}, used
+
+
+@with_both_servers
+def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kind):
+    program, cluster = built(EXAMPLES / "job-service"), Cluster([kind] * 3).start()
+    workers = {name: Program(program, name, *endpoints(cluster)) for name in ("anna", "bert", "carl")}
+    jobs = []
+
+    def under(place):
+        return cluster.ask("Range", pb.RangeRequest(key=b"service/%s/" % place, range_end=b"service/%s0" % place)).kvs
+
+    def submit():
+        jobs.extend(new := range(len(jobs), len(jobs) + 20))
+        puts = [{"request_put": {"key": b"service/waiting/%d" % job, "value": b'{"number": %d}' % job}} for job in new]
+        # The condition makes a second attempt harmless.
+        mark = b"submitted/%d" % len(jobs)
+        cluster.ask("Txn", pb.TxnRequest(compare=[{"key": mark, "version": 0}], success=[*puts, {"request_put": {"key": mark}}]))
+
+    def survives(fault):
+        submit()
+        fault()
+        submit()
+        wait_for(lambda: len(under(b"done")) == len(jobs), f"{len(jobs)} results", 5 * PATIENCE)
+
+    wait_for(lambda: len(under(b"workers")) == 3, "all workers")
+    survives((victim := cluster.leader()).kill)
+    victim.spawn()
+    victim.wait_until_ready(PATIENCE)
+    survives((victim := cluster.leader()).pause)
+    victim.resume()
+    oldest = min(wait_for(lambda: under(b"leader"), "a leader of the service"), key=lambda entry: entry.create_revision)
+    survives(workers.pop(oldest.value.decode()).process.kill)
+
+    results = {int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"]) for entry in under(b"done")}
+    assert results == {job: (1, job * job) for job in jobs} and not under(b"waiting") and not under(b"assigned")
+    assert all(worker.process.poll() is None for worker in workers.values())
+
+
+def test_three_processes_on_raft_elect_leaders_over_udp_and_their_traces_are_drawn():
+    program, folder, ports = built(EXAMPLES / "election"), f"{work_directory()}/nodes", [*map(str, free_ports(3))]
+    nodes = {node: Program(program, node, folder, *ports) for node in "123"}
+    first = nodes["1"].prints(r"the leader is (\d)")[1]
+    nodes[first].prints(f"the leader is {first}")
+    nodes[first].process.kill()
+    nodes[first].process.wait()
+    nodes[min(nodes.keys() - {first})].prints(f"the leader is (?!{first})")
+    nodes[first] = Program(program, first, folder, *ports)
+    nodes[first].prints("the leader is")
+    for node in nodes.values():
+        node.process.kill()
+        node.process.wait()
+    events = [json.loads(line) for line in run(our_program("visualizer"), "export", "--from", folder, "--format", "ndjson").splitlines()]
+    names = {kind: {(one["conn"], one["ord"]) for one in events if one["event"] == f"raft-message-{kind}"} for kind in ("transmitted", "received")}
+    # A node that is killed loses the events of its last turn, in which it may have sent messages.
+    assert len(names["received"] & names["transmitted"]) > len(names["received"]) / 2
+    assert {one["epoch"] for one in events if one["member"] == first} == {1, 2}
+    print(picture := run(our_program("visualizer"), "election", "--from", folder))
+    assert all(word in picture for word in ("n1", "n2", "n3", "leader")), picture
+
+
+def test_raft_nodes_agree_through_crashes_snapshots_and_reads():
+    print(run("nice", "-n2", built(TRIALS), "nodes"))
+
+
+@with_both_servers
+def test_the_client_has_keys_transactions_watches_leases_locks_and_errors(kind):
+    program = built(TRIALS)
+    cluster = Cluster([kind]).start()
+    trial = Program(program, "calls", *endpoints(cluster))
+    lease = int(trial.prints(r"revoke (-?\d+)\n")[1])
+    cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
+    trial.finish()
+
+
+@with_both_servers
+def test_the_client_has_the_calls_for_members_maintenance_and_users(kind):
+    program, cluster = built(TRIALS), Cluster([kind], flags=["--strict-reconfig-check=false", "--bcrypt-cost=4"]).start()
+    cluster.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=7, alarm="NOSPACE"))
+    run(program, "operators", *endpoints(cluster))
+
+
+@with_both_servers
+def test_a_rejected_write_has_a_kind_and_has_not_happened(kind):
+    program, cluster = built(TRIALS), Cluster([kind], flags=["--strict-reconfig-check=false"]).start()
+    run(program, "rejections", *endpoints(cluster))
+
+
+def computing(until):
+    """A cluster, a program whose only thread for tasks computes until it is canceled, and the lease of that program."""
+    program, cluster = built(TRIALS), Cluster(["ours"]).start()
+    trial = Program("taskset", "-c", str(max(os.sched_getaffinity(0))), program, "computing", *endpoints(cluster), until)
+    return cluster, trial, int(trial.prints(r"computing with (-?\d+)\n")[1])
+
+
+def test_a_function_that_computes_keeps_its_lease_until_it_is_revoked():
+    cluster, trial, lease = computing(until="revoked")
+    begin = time.monotonic()
+
+    def is_renewed():
+        passed = time.monotonic() - begin
+        state = cluster.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease))
+        assert state.TTL >= 0, "the lease has expired"
+        return state.TTL > 0 and passed + state.TTL > state.grantedTTL + 1
+
+    wait_for(is_renewed, "a renewal")
+    cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
+    trial.finish()
+
+
+def test_a_function_that_computes_is_canceled_when_its_client_is_closed():
+    _, trial, _ = computing(until="closed")
+    trial.finish()
+
+
+@pytest.mark.parametrize("is_deletion_compacted", [False, True])
+def test_a_function_that_computes_loses_its_lock_by_a_deletion_and_not_by_a_compaction(is_deletion_compacted):
+    cluster, trial, _ = computing(until="deleted")
+    member, deletion = cluster.members[0], pb.DeleteRangeRequest(key=b"lock/", range_end=b"lock0")
+    # The restart breaks the watch, and the client cannot continue it before the compaction.
+    trial.process.send_signal(signal.SIGSTOP)
+    os.waitpid(trial.process.pid, os.WUNTRACED)
+    member.kill()
+    member.spawn()
+    member.wait_until_ready(PATIENCE)
+    if is_deletion_compacted:
+        cluster.ask("DeleteRange", deletion)
+    for _ in range(2):
+        revision = cluster.ask("Put", pb.PutRequest(key=b"other")).header.revision
+    cluster.ask("Compact", pb.CompactionRequest(revision=revision), already="etcdserver: mvcc: required revision has been compacted")
+    trial.process.send_signal(signal.SIGCONT)
+    if not is_deletion_compacted:
+        with pytest.raises(subprocess.TimeoutExpired):
+            trial.process.wait(1)
+        cluster.ask("DeleteRange", deletion)
+    trial.finish()
+
+
+def test_an_outage_loses_only_the_leases_that_are_shorter():
+    program, cluster = built(TRIALS), Cluster(["ours"]).start()
+    trial = Program(program, "outage", *endpoints(cluster))
+    trial.prints("granted")
+    cluster.members[0].kill()
+    trial.process.stdin.write(b"\n")
+    trial.prints("the short lease is lost")
+    cluster.members[0].spawn()
+    trial.finish()
+
+
+def test_the_client_follows_the_member_list_and_reads_serializably_without_a_leader():
+    program, cluster = built(TRIALS), Cluster(["ours"] * 3).start()
+    trial = Program(program, "shrinking", endpoints(cluster)[0])
+    first, second, last = cluster.members
+    trial.prints("following 3")
+    first.kill()
+    trial.process.stdin.write(b"\n")
+    trial.prints("read from another member")
+    wait_for(lambda: last.ask("Range", pb.RangeRequest(key=b"a", serializable=True)).count, "the key at the last member")
+    second.kill()
+    wait_for(lambda: (status := last.status()) and not status.leader, "the loss of the leader")
+    trial.finish()
+
+
+@pytest.mark.benchmark
+@pytest.mark.night
+@with_both_servers
+def test_no_lease_of_ten_seconds_is_lost_while_the_leader_is_frozen(kind):
+    program, cluster = built(TRIALS), Cluster([kind] * 3).start()
+    trial = Program(program, "leases", *endpoints(cluster))
+    trial.prints("holding")
+    (leader := cluster.leader()).pause()
+    time.sleep(12)
+    leader.resume()
+    trial.finish()
+
+
+def test_a_canceled_task_resets_its_stream_and_a_closed_client_says_which_write_may_have_happened():
+    program, (port, closed) = built(TRIALS), free_ports(2)
+    with socket.create_server(("127.0.0.1", port)) as server:
+        trial = Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed}")
+        server.settimeout(PATIENCE)
+        connection = server.accept()[0]
+        connection.settimeout(PATIENCE)
+        connection.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
+        incoming = connection.makefile("rb")
+        incoming.read(24)
+        headers, reset, ping = 1, 3, 6
+        for wanted in headers, headers, None, reset, None:
+            if wanted is None:
+                trial.process.stdin.write(b"\n")
+            while wanted is not None:
+                head = incoming.read(9)
+                body = incoming.read(int.from_bytes(head[:3], "big"))
+                if head[3] == ping:
+                    connection.sendall(head[:4] + b"\1" + head[5:] + body)
+                if head[3] == wanted:
+                    break
+        trial.finish()
+
+
+def secure_cluster(folder):
+    """One member with authentication, which requires the certificates in this folder."""
+    flags = [f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"]
+    credentials = grpc.ssl_channel_credentials(*(Path(folder, name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
+    cluster = Cluster(["ours"], flags=flags, credentials=credentials, peer_scheme="http").start()
+    member = cluster.leader()
+    for user in "root", "anna":
+        member.ask("UserAdd", pb.AuthUserAddRequest(name=user, password="secret"), PATIENCE)
+        member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role="root"), PATIENCE)
+    member.ask("AuthEnable", timeout=PATIENCE)
+    return cluster
+
+
+def test_a_hundred_tasks_share_a_login_over_tls_and_a_wrong_ca_is_reported():
+    program, folder = built(TRIALS), certificates()
+    trial = Program(program, "secure", *endpoints(secure_cluster(folder)), folder)
+    trial.finish()
+    trial.prints("etcd client: cannot connect to .*certificate")
+    trial.prints("observed: .*certificate")
+
+
+def documented(language):
+    """The blocks of code in the articles, in package.md, and in the comments of public declarations."""
+    pages = [file.read_text() for file in [*sorted(TOP.glob("Sources/*/*/*.docc/*.md")), TOP / "Tutorials/reference/package.md"]]
+    sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/**/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
+    comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
+    for text in pages + comments:
+        for fence, fenced, indented in re.findall(r"^```(\w*)\n((?s:.*?))^```$|(?<=\n\n)((?: {4}.*\n)+)", text, re.M):
+            if (fence or ("swift" if text in comments else "sh")) == language:
+                yield fenced or indented
+
+
+def package_of_examples():
+    """The package that the first article describes, with a second program for the examples that are not whole programs."""
+    manifest, program, *fragments = (block for block in documented("swift") if "moduleAliases" not in block)
+    manifest += """package.targets.append(.executableTarget(
+        name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""
+    # An example can declare its own `etcd`, which connects only when it is used.
+    cases = "".join(f'if CommandLine.arguments[3] == "{number}" {{\n{code}try await etcd.put("done", "")\nprint("done")\n}}\n'
+                    for number, code in enumerate(fragments))
+    head = 'import EtcdClient\nimport Raft\nlet etcd = try EtcdClient(endpoints: ["http://127.0.0.1:2379"])\n'
+    files = {"Package.swift": manifest, "Sources/hello/main.swift": program, "Sources/fragments/main.swift": head + cases,
+             "Sources/fragments/Surroundings.swift": (TOP / "Tests/Processes/Client/examples/Surroundings.swift").read_text()}
+    for name, text in files.items():
+        (file := Path(work_directory(), "hello", name)).parent.mkdir(parents=True, exist_ok=True)
+        text = text.replace('"http://127.0.0.1:2379"', "CommandLine.arguments[1]")
+        file.write_text(text.replace('"https://10.0.0.1:2379"', "CommandLine.arguments[2]"))
+    return Path(work_directory(), "hello"), len(fragments)
+
+
+def test_each_documented_example_runs_twice_against_the_same_cluster():
+    package, count = package_of_examples()
+    hello, folder = built(package), certificates()
+    plain, tls = Cluster(["ours"]).start(), secure_cluster(folder)
+    for ending in "pem", "key":
+        shutil.copy(f"{folder}/alice.{ending}", f"{folder}/client.{ending}")
+    for _ in range(2):
+        lines = []
+        for program, number in [(hello, 0)] + [(hello.parent / "fragments", number) for number in range(count)]:
+            example = Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=folder)
+            example.finish()
+            lines += example.log.read_text().splitlines()
+        wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]",
+                  "the job is to wash", "1 of 1", "10 became 7, 0 became 3", "reports: 1", "more mail: true deleted: 2",
+                  "compacted: listing again"}
+        assert wanted <= set(lines) and lines.count("done") == count, lines
+    for key, value in (b"color", b"green"), (b"owner", b"me"):
+        assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}"
+
+
+def test_each_documented_command_is_one_that_these_tests_run():
+    install, *others = (line.strip() for block in documented("sh") for line in block.splitlines())
+    run("dpkg", "--status", *install.removeprefix("apt-get install ").split())
+    assert others == ["swift run --package-path Tutorials/reference/package/counter", "Tutorials/reference/package/document .build/reference",
+                      "python3 -m http.server --directory .build/reference"], others
+
+
+def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
+    program = built(TRIALS)
+    cluster = Cluster(["ours"] * 3).start()
+    trial = Program(program, "crowd", *endpoints(cluster))
+    trial.prints("running")
+    for _ in range(3):
+        victim = cluster.leader()
+        victim.kill()
+        goal = cluster.ask("Status").header.revision + 1000
+        wait_for(lambda: trial.process.poll() is not None or cluster.ask("Status").header.revision > goal, "more writes", 5 * PATIENCE)
+        victim.spawn()
+        victim.wait_until_ready(PATIENCE)
+    print(trial.finish())
+
+
+def test_docc_has_no_warnings_and_the_public_api_is_the_recorded_one():
+    built(TRIALS)
+    usual = {"ETCD_IS_BUILT": "1"} if MODE == "debug" and not SANITIZE else {}
+    for _ in range(2):
+        run("nice", "-n2", EXAMPLES / "document", f"{work_directory()}/site", **usual)
+    site = serve_folder(f"{work_directory()}/site")
+    for module, article in ("EtcdClient", "firststeps"), ("EtcdClient", "services"), ("Raft", "replicating"):
+        for page in "", f"{article}/":
+            urllib.request.urlopen(f"{site}/{module}/documentation/{module.lower()}/{page}", timeout=PATIENCE).close()
+
+
+@pytest.mark.benchmark
+@pytest.mark.night
+def test_the_speed_of_the_client_can_be_compared_with_that_of_the_go_client():
+    go("build", "-o", f"{work_directory()}/go-speed", ".", folder=TOP / "Tests/Processes/Client/go-speed")
+    programs = {"Swift": [built(TRIALS), "speed"], "Go": [f"{work_directory()}/go-speed"]}
+    cluster = Cluster(["ours"], flags=STEADY).start()
+    for call, tasks, each in ("put", 1, 3000), ("put", 1000, 60), ("get", 1, 10_000), ("get", 1000, 60):
+        for name, program in programs.items():
+            before, begin = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.monotonic()
+            run(*program, *endpoints(cluster), call, str(tasks), str(each))
+            seconds, cpu = time.monotonic() - begin, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+            print(f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each")

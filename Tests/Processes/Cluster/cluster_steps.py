@@ -1,0 +1,58 @@
+"""cluster_steps.py: steps that several tests take with a cluster under load (load.py)."""
+from harness.faults.network import Network
+from harness.members import PATIENCE, Cluster, wait_for
+from harness.servers import IS_LONG
+from harness.workloads.load import SOME
+
+#: Every member leads while at least this many entries are applied.
+ENTRIES = 50
+SNAPSHOT_COUNT = 500
+#: The entries that a leader keeps before its last snapshot. 5,000 is the default, and etcd 3.4 has no flag for it.
+KEPT = 5000 if IS_LONG else 500
+
+
+def lead(cluster, load, member):
+    """Makes a member the leader until enough entries have been applied. Repeats this if it loses an election meanwhile."""
+    def applied():
+        status = member.status()
+        return status.raftAppliedIndex if status and status.leader == status.header.member_id else 0
+
+    def lead_long_enough():
+        cluster.move_leader(member)
+        first = applied()
+        load.wait_for_replies(SOME)
+        wait_for(lambda: not (now := applied()) or now >= first + ENTRIES, f"{ENTRIES} entries while {member.name} leads")
+        return first and applied()
+    wait_for(lead_long_enough, f"a term of {member.name}")
+
+
+def crash_and_recover(load, member):
+    member.kill()
+    load.wait_for_replies(SOME)
+    member.spawn().wait_until_ready()
+
+
+def cluster_with_short_logs(kinds):
+    """A running cluster in which a member can `fall_behind`."""
+    cluster = Cluster(kinds, flags=[f"--snapshot-count={SNAPSHOT_COUNT}"], network=Network())
+    for member in cluster.members:
+        if member.kind != "old":
+            member.flags.append(f"--experimental-snapshot-catchup-entries={KEPT}")
+    return cluster.start()
+
+
+def fall_behind(cluster, load, member):
+    """Lets a member miss so many entries that it needs a snapshot. The member is only paused, so that its watchers continue when
+    the snapshot replaces its data. Its connections are closed, because the leader can have thousands of entries in flight, which
+    it would still receive."""
+    def needed_snapshot():
+        before = cluster.network.snapshots[member.advertised_port]
+        member.pause()
+        cluster.network.close_links([member], [other for other in cluster.members if other is not member])
+        load.write_many(KEPT + SNAPSHOT_COUNT + 200)
+        cluster.network.heal()
+        member.resume()
+        member.wait_until_ready()
+        return cluster.network.snapshots[member.advertised_port] > before
+    # etcd deletes old entries in the background, so a busy leader can still have them.
+    wait_for(needed_snapshot, f"a snapshot for {member.name}", 2 * PATIENCE)

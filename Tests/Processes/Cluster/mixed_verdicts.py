@@ -1,0 +1,161 @@
+"""mixed_verdicts.py: a table of the requests that releases of etcd judge differently, and of the members that execute them.
+
+The cluster has two members of etcd 3.5.30 or later, and one of this server. The first etcd receives the requests. Each
+row says which members execute it:
+
+    all, none     they agree, as they do about every other request (test_mixed_agreement.py)
+    etcd          both members of etcd, and not this server
+    follower      only the other etcd. The one that received the request rejects it.
+
+The first part are the rules that etcd has changed up to 3.5.30 (StateMachine/Rules.swift). In the second part, etcd's
+members disagree with each other, or newer ones with older ones. Tutorials/reference/differences.md explains these rows, and
+test_mixed_agreement.py leaves them out.
+"""
+import re
+import subprocess
+from typing import NamedTuple
+
+import grpc
+
+from harness.api import METHODS, pb
+from harness.members import PATIENCE, STEADY, Cluster
+from harness.servers import PROGRAMS
+from harness.workloads.auth_workload import Secured, token
+
+NOSPACE, CORRUPT = 1, 2
+RAISE, CLEAR = 1, 2
+NEVER = (9,)
+
+
+class Row(NamedTuple):
+    what: str
+    user: str
+    request: object
+    #: The key that the request changes.
+    key: bytes
+    executed_by: str
+    #: From this release on, no member executes it.
+    until: tuple = NEVER
+    #: This server receives the request.
+    is_ours: bool = False
+
+
+def put(key, **fields):
+    return pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"new", **fields))
+
+
+def get(key, **fields):
+    return pb.RequestOp(request_range=pb.RangeRequest(key=key, **fields))
+
+
+def delete(key):
+    return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
+
+
+def txn(*operations):
+    return pb.TxnRequest(success=operations)
+
+
+def nested(*operations):
+    return txn(pb.RequestOp(request_txn=txn(*operations)))
+
+
+def alarm(action, kind):
+    return pb.AlarmRequest(action=action, memberID=5, alarm=kind)
+
+
+# Alice may read and write keys that begin with "a", and only write "c" (auth_workload.py). Lease 7 has the key "secret".
+RULES = [
+    Row("a put without permission, in a nested transaction", "alice", nested(put(b"x1")), b"x1", "none"),
+    Row("a deletion without permission, in a nested transaction", "alice", nested(delete(b"x2")), b"x2", "none"),
+    Row("a put in a transaction, whose `prev_kv` the user may not read", "alice", txn(put(b"c", prev_kv=True)), b"c", "none"),
+    Row("a put in a transaction, with a lease that has other keys", "alice", txn(put(b"a1", lease=7)), b"a1", "none"),
+    Row("a permission for an empty range", "root", pb.AuthRoleGrantPermissionRequest(
+        name="web", perm=pb.Permission(key=b"b", range_end=b"a")), b"x8", "none"),
+    Row("the next put of a user", "alice", pb.PutRequest(key=b"a2"), b"a2", "all"),
+    Row("the revocation of a lease by root, with an outdated token", "outdated", pb.LeaseRevokeRequest(ID=8), b"leased", "all"),
+]
+#: Requests without a row are sent by root, to prepare the next rows.
+DISAGREEMENTS = [
+    Row("a transaction that may write one key, but not read another", "alice", txn(put(b"a3"), get(b"x1")), b"a3", "follower", until=(3, 7)),
+    Row("the same, received by this server", "alice", txn(put(b"a4"), get(b"x1")), b"a4", "none", is_ours=True),
+    Row("a transaction that writes, and reads a future revision", "root", txn(put(b"x3"), get(b"x1", revision=1 << 40)), b"x3", "follower",
+        until=(3, 7)),
+    Row("the same, received by this server", "root", txn(put(b"x9"), get(b"x1", revision=1 << 40)), b"x9", "none", is_ours=True),
+    alarm(RAISE, NOSPACE),
+    Row("a put during the alarm NOSPACE", "root", pb.PutRequest(key=b"x4"), b"x4", "none"),
+    Row("a nested put during NOSPACE", "root", nested(put(b"x5")), b"x5", "etcd", until=(3, 5, 33)),
+    Row("a deletion without permission during NOSPACE", "alice", pb.DeleteRangeRequest(key=b"x6"), b"x6", "etcd", until=(3, 5, 36)),
+    alarm(RAISE, CORRUPT), alarm(CLEAR, CORRUPT),
+    Row("a put during NOSPACE, after CORRUPT was raised and cleared", "root", pb.PutRequest(key=b"x7"), b"x7", "etcd", until=(3, 6)),
+]
+
+
+#: The call for each type of request. Two calls have a RangeRequest, and the first one is Range.
+NAMES = {method.request: name for name, method in reversed(METHODS.items())}
+
+
+class Table:
+    """The cluster, and what its members do with a row."""
+
+    def __init__(self):
+        version = subprocess.run([PROGRAMS["newest"], "--version"], capture_output=True, text=True, check=True).stdout
+        self.version = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", version).groups()))
+        self.users, self.revision = Secured(0), 1
+        self.cluster = Cluster(["newest", "newest", "ours"], flags=STEADY + self.users.flags)
+        self.first, self.follower, self.ours = self.cluster.members
+        self.groups = {"all": self.cluster.members, "none": [], "etcd": [self.first, self.follower], "follower": [self.follower]}
+
+    def prepare(self):
+        """Creates the users, the leases and the keys, and makes the first etcd the leader."""
+        self.cluster.start()
+        for call in self.users.plan:
+            self.send(call.request)
+        self.revision = self.send(pb.AuthStatusRequest()).authRevision
+        for lease in (7, 8):
+            self.send(pb.LeaseGrantRequest(ID=lease, TTL=1_000_000))
+        keys = {row.key: 0 for row in RULES + DISAGREEMENTS if isinstance(row, Row)} | {b"secret": 7, b"leased": 8}
+        for key, lease in keys.items():
+            self.send(pb.PutRequest(key=key, value=b"old", lease=lease))
+        for member in self.cluster.members:
+            # A token of the future is valid for everything except reads.
+            member.metadata = token("root", 1 << 40)
+        self.cluster.move_leader(self.first)
+
+    def send(self, request, user="root", member=None):
+        """Returns the reply, or None if the request is rejected."""
+        member = member or self.first
+        member.metadata = token("alice" if user == "alice" else "root", self.revision - (user == "outdated"))
+        try:
+            return member.ask(NAMES[type(request)], request)
+        except grpc.RpcError as error:
+            if error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
+                raise AssertionError(f"{member.name} does not reply: {error.details()}")
+            return None
+
+    def changed(self, key):
+        """The members that have changed this key, or None if the users of a member differ, so that it rejects the read. A linearizable
+        read waits until the member has applied all entries."""
+        replies = {member: self.send(pb.RangeRequest(key=key), member=member) for member in self.cluster.members}
+        if None in replies.values():
+            return None
+        return [member for member, reply in replies.items() if not reply.kvs or reply.kvs[0].value != b"old"]
+
+    def mismatch(self, row):
+        """Sends the request of a row. Returns None if the expected members execute it, and otherwise a text."""
+        self.send(row.request, row.user, self.ours if row.is_ours else self.first)
+        wanted, found = "none" if self.version >= row.until else row.executed_by, self.changed(row.key)
+        how = "the members have different users" if found is None else f"it was executed by {[member.name for member in found]}"
+        return None if found == self.groups[wanted] else f"{row.what} should be executed by {wanted}, but {how}"
+
+    def check_restart(self):
+        """An etcd is killed before its database contains the last entries, and this server starts with its directory, so it judges
+        them again."""
+        rejected = [row for row in RULES if row.executed_by == "none"]
+        for row in rejected:
+            self.send(row.request, row.user)
+        self.follower.become("ours").wait_until_ready(PATIENCE)
+        found = [self.changed(row.key) for row in rejected]
+        self.follower.become("newest").wait_until_ready(PATIENCE)
+        wrong = [row.what for row, members in zip(rejected, found) if members is None or self.follower in members]
+        assert not wrong, f"this server has executed these requests in the log of etcd: {wrong}"

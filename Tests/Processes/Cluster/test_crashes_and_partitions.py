@@ -1,0 +1,264 @@
+"""test_crashes_and_partitions.py: clusters of processes whose members crash, hang, or cannot reach each other.
+
+A test with clients ends with the checks of consistency.py: no acknowledged write was lost, all members have the same data,
+each watcher received all events, and the clients cannot tell the cluster from a single server. Most faults among members of this
+server are left to the simulator (Tests/Processes/WholeServer), which tries thousands of them in the same time.
+"""
+import math
+import os
+import socket
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+import grpc
+import pytest
+
+from harness.api import METHODS, pb
+from harness.clients.flags import metric
+from harness.faults.network import Network
+from harness.members import PATIENCE, Cluster, retry, wait_for
+from harness.servers import JUDGES_TIMES, program, work_directory
+from harness.workloads.load import SOME, cluster_under_load
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
+
+OURS = ["ours"] * 3
+WATCHERS = "etcd_debugging_mvcc_watcher_total"
+#: Additional seconds for a busy machine.
+SLACK = PATIENCE / 30
+TIMED_OUT = "etcdserver: request timed out"
+
+
+def test_a_paused_leader_and_follower_continue_as_if_nothing_had_happened():
+    with cluster_under_load(OURS) as (cluster, load):
+        for member in (cluster.leader(), cluster.followers()[0]):
+            member.pause()
+            cluster.leader()
+            load.wait_for_replies(SOME)
+            member.resume()
+            load.wait_for_replies(SOME)
+        wait_for(lambda: counts_late_heartbeats(cluster.leader()), "a leader that counts its late heartbeats")
+        load.finish()
+
+
+def counts_late_heartbeats(leader):
+    """Pauses a leader for four heartbeats, which is too short for an election."""
+    leader.pause()
+    time.sleep(0.4)
+    leader.resume()
+    time.sleep(0.2)
+    return metric(leader, "etcd_server_heartbeat_send_failures_total") > 0
+
+
+@pytest.mark.essential
+@pytest.mark.both_builds
+def test_partitions_lose_no_write():
+    """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are slow."""
+    network, never = Network(), math.inf
+    faults = {
+        "is isolated": network.isolate,
+        "cannot send": lambda leader, others: network.delay(never, [leader], others),
+        "cannot receive": lambda leader, others: network.delay(never, others, [leader]),
+    }
+    with cluster_under_load(OURS, network=network) as (cluster, load):
+        for name, fault in faults.items():
+            old = cluster.leader()
+            others = [member for member in cluster.members if member is not old]
+            fault(old, others)
+            wait_for(lambda: cluster.leader(others) is not old, f"another leader, because the old one {name}")
+            load.wait_for_replies(SOME)
+            network.heal()
+            old.wait_until_ready()
+        follower, other = cluster.followers()
+        network.close_links([follower], [other, cluster.leader()])
+        load.wait_for_replies(SOME)
+        network.heal()
+        follower.wait_until_ready()
+        network.delay(0.03, cluster.members, cluster.members)
+        load.wait_for_replies(SOME)
+        network.heal()
+        load.finish()
+
+
+def test_members_on_different_continents_form_a_cluster():
+    """Their first reply needs several round trips with TLS, and takes more than a second."""
+    cluster = Cluster(OURS, flags=["--election-timeout=3000"], network=Network())
+    # Only requests for information are this slow. The proxies do not know which member sends them.
+    for member in cluster.members:
+        cluster.network.delays |= {(None, member.advertised_port): 0.6, (member.advertised_port, None): 0.6}
+    cluster.start()
+
+
+def test_a_member_without_a_majority_closes_the_connections_of_clients_that_gave_up():
+    """Without a free file descriptor, it could not reach the others any more."""
+    member, *others = Cluster(OURS).members
+    member.spawn()
+
+    def connect():
+        try:
+            socket.create_connection(("127.0.0.1", member.client_port), 5).close()
+            return True
+        except ConnectionRefusedError:
+            return False
+
+    def descriptors():
+        return len(os.listdir(f"/proc/{member.pid}/fd"))
+    wait_for(connect, "a member that listens")
+    time.sleep(1)
+    before = descriptors()
+    for _ in range(300):
+        connect()
+    time.sleep(0.2)
+    assert descriptors() - before <= 30
+    for other in others:
+        other.spawn()
+    member.wait_until_ready(PATIENCE)
+
+
+def test_a_member_without_a_leader_stops_without_waiting_for_a_write():
+    left, lost = Cluster(["ours"] * 2).start().members
+    lost.kill()
+    wait_for(lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader")
+    # An election could still succeed in this time.
+    time.sleep(4)
+    with ThreadPoolExecutor(1) as pool:
+        put = pool.submit(left.ask, "Put", pb.PutRequest(key=b"a"), timeout=30)
+        time.sleep(0.5)
+        begin = time.monotonic()
+        left.stop()
+        seconds = time.monotonic() - begin
+        assert isinstance(put.exception(), grpc.RpcError), "a write succeeded without a quorum"
+    assert seconds <= 1 + SLACK
+
+
+#: A library that sets the clock of a process back by an hour.
+LATE = r"""
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    int result = syscall(SYS_clock_gettime, clock, time);
+    if (clock == CLOCK_REALTIME) time->tv_sec -= 3600;
+    return result;
+}
+"""
+
+
+@pytest.mark.etcd
+@pytest.mark.compilers
+def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference(monkeypatch):
+    library = os.path.join(work_directory(), "late.so")
+    subprocess.run(["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=LATE, text=True, check=True)
+    # The members write their times in different formats.
+    cluster = Cluster(["ours", "ours", "real"])
+    late, *others = cluster.members
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {library}")
+        late.spawn()
+    for member in others:
+        member.spawn()
+    for member in cluster.members:
+        member.wait_until_ready()
+    cluster.ask("Put", pb.PutRequest(key=b"a"))
+    wait_for(lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2)
+
+
+class Expected(NamedTuple):
+    """What a member without a majority must reply, and after how many seconds."""
+    name: str
+    request: object
+    codes: tuple
+    text: str
+    earliest: float
+    latest: float
+
+    def delay(self, member):
+        """Calls the member. Returns None if the reply is as expected, and a text if it is only too late."""
+        begin = time.monotonic()
+        code, text = "OK", ""
+        try:
+            if self.name in ("Watch", "LeaseKeepAlive", "Observe", "Lock"):
+                read_while_there_is_a_leader(member, self.name, self.request)
+            else:
+                member.ask(self.name, self.request, timeout=30)
+        except grpc.RpcError as error:
+            code, text = error.code().name, error.details()
+        seconds = time.monotonic() - begin
+        wanted = f"{' or '.join(self.codes)} {self.text!r} after {self.earliest} to {self.latest} s"
+        found = f"{self.name} ended after {seconds:.1f} s with {code} {text!r} instead of {wanted}"
+        assert code in self.codes and text == self.text and seconds >= self.earliest - 0.1, found
+        return found if seconds > self.latest + SLACK else None
+
+
+def read_while_there_is_a_leader(member, name, request):
+    """Reads a stream with the metadata of clients that want an error when there is no leader."""
+    ended = threading.Event()
+
+    def requests():
+        yield request.SerializeToString()
+        ended.wait()
+    with member.channel() as channel:
+        try:
+            list(channel.stream_stream(METHODS[name].path)(requests(), timeout=30, metadata=[("hasleader", "true")]))
+        finally:
+            ended.set()
+
+
+def health_delay(member, limit):
+    """Runs `etcdctl endpoint health` with a time limit. Returns a text if it takes longer, and None otherwise."""
+    begin = time.monotonic()
+    done = subprocess.run([program("etcdctl"), f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
+                          capture_output=True, text=True)
+    seconds = time.monotonic() - begin
+    assert "is unhealthy" in done.stderr, done.stdout
+    return f"`etcdctl endpoint health` took {seconds:.1f} s instead of {limit} s" if seconds > limit + SLACK else None
+
+
+@pytest.mark.benchmark
+def test_a_member_without_a_quorum_replies_like_etcd_and_recovers_when_another_returns():
+    with cluster_under_load(OURS) as (cluster, load):
+        delays = lose_quorum(cluster, load)
+        load.finish()
+    if JUDGES_TIMES:
+        assert not delays
+
+
+def lose_quorum(cluster, load):
+    """Returns the replies that were late."""
+    key = pb.RangeRequest(key=b"marker")
+    add = pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"])
+    watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"nothing"))
+    expected = [
+        # etcd 3.6 changed the code of this error.
+        Expected("Put", pb.PutRequest(key=b"rejected"), ("UNKNOWN", "DEADLINE_EXCEEDED"), "context deadline exceeded", 7, 7),
+        # A read waits for the reads before it, which can take as long.
+        Expected("Range", key, ("UNAVAILABLE",), TIMED_OUT, 7, 14),
+        Expected("Range", pb.RangeRequest(key=b"marker", serializable=True), ("OK",), "", 0, 0),
+        Expected("MemberAdd", add, ("UNAVAILABLE",), "etcdserver: unhealthy cluster", 0, 0),
+        *(Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 0, 0) for name, request in (
+            ("Watch", watch), ("Observe", pb.LeaderRequest(name=b"nobody")), ("Lock", pb.LockRequest(name=b"nothing")))),
+    ]
+    load.wait_for_replies(SOME)
+    left, *lost = cluster.members
+    lease = retry(lambda: left.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=100)), "a lease").ID
+    # After one to two election timeouts, there is no leader. After three more, these streams are cancelled.
+    streams = [Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 3, 5) for name, request in (
+        ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease)), ("Observe", pb.LeaderRequest(name=b"nobody")), ("Watch", watch))]
+    with ThreadPoolExecutor(len(expected) + len(streams) + 1) as pool:
+        watchers = metric(left, WATCHERS)
+        calls = [pool.submit(stream.delay, left) for stream in streams]
+        wait_for(lambda: metric(left, WATCHERS) >= watchers + 2, "the watcher and the observer")
+        for member in lost:
+            member.kill()
+        wait_for(lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader")
+        calls += [pool.submit(one.delay, left) for one in expected] + [pool.submit(health_delay, left, 4)]
+        delays = [delay for call in calls if (delay := call.result())]
+    lost[0].spawn()
+    load.wait_for_replies(SOME)
+    lost[1].spawn()
+    for member in lost:
+        member.wait_until_ready()
+    return delays

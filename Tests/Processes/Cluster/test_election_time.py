@@ -1,0 +1,50 @@
+"""test_election_time.py: measures how long clients cannot write after the leader was killed, with default timings.
+
+    ETCD_BENCH=1 pytest Tests/Processes/Cluster/test_election_time.py -s      kills 20 leaders, and judges the median
+"""
+import contextlib
+import statistics
+import time
+
+import grpc
+import pytest
+
+from harness.api import METHODS, pb
+from harness.members import PATIENCE, Cluster
+from harness.servers import IS_LONG, JUDGES_TIMES
+
+pytestmark = [pytest.mark.benchmark, pytest.mark.etcd]
+
+KILLS = 20 if JUDGES_TIMES or IS_LONG else 2
+
+
+def test_writes_continue_after_a_killed_leader_as_soon_as_with_etcd():
+    ours, etcd = median_outage("ours"), median_outage("real")
+    if JUDGES_TIMES:
+        assert ours <= etcd
+
+
+def median_outage(kind):
+    """The seconds from a kill until the first successful put."""
+    cluster, times = Cluster([kind] * 3).start(), []
+    for _ in range(KILLS):
+        leader = cluster.leader()
+        begin = time.monotonic()
+        leader.kill()
+        times.append(first_put(cluster.running) - begin)
+        leader.spawn().wait_until_ready()
+    cluster.close()
+    print(f"{kind}: the first put succeeded after {min(times):.2f} to {max(times):.2f} s, median {statistics.median(times):.2f} s")
+    return statistics.median(times)
+
+
+def first_put(members):
+    """Returns when a put succeeded. Puts are sent to all members every 20 ms, because a lost one waits for its timeout."""
+    pending, deadline = [], time.monotonic() + PATIENCE
+    with contextlib.ExitStack() as channels:
+        puts = [channels.enter_context(member.channel()).unary_unary(METHODS["Put"].path) for member in members]
+        while not any(call.done() and call.code() is grpc.StatusCode.OK for call in pending):
+            assert time.monotonic() < deadline, "no put has succeeded"
+            pending += [put.future(pb.PutRequest(key=b"k").SerializeToString(), timeout=10) for put in puts]
+            time.sleep(0.02)
+        return time.monotonic()

@@ -1,0 +1,212 @@
+"""test_fault_injection.py: members break their own network and disk on request (/debug/faults), and the cluster continues.
+
+Clients and watchers use the cluster all the time. At the end, consistency.py checks that no acknowledged write was lost
+and that all members have the same data.
+"""
+import contextlib
+import math
+import re
+import time
+
+import pytest
+
+from harness.api import pb
+from harness.faults.injection import begin, heal, request
+from harness.faults.network import Network
+from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
+from harness.servers import JUDGES_TIMES
+from harness.workloads.load import SOME, Load
+
+pytestmark = pytest.mark.slow
+
+#: The default election timeout in seconds, and the time that a busy machine may need in addition.
+ELECTION, SLACK = 1, PATIENCE / 30
+STEADY_ELECTION = 5
+
+
+def under_load(*flags, network=None):
+    return Load(Cluster(["ours"] * 3, flags, network).start()).start()
+
+
+@pytest.fixture(scope="module")
+def load():
+    return under_load("--enable-fault-injection")
+
+
+@pytest.fixture
+def cluster(load):
+    """One cluster has the faults of many tests, one after the other."""
+    yield load.cluster
+    for member in load.cluster.running:
+        heal(member)
+
+
+def put_time(member, load):
+    """The shortest duration of three puts, in seconds."""
+    times = []
+    for _ in range(3):
+        start = time.monotonic()
+        member.ask("Put", pb.PutRequest(key=b"marker", value=load.marker()), timeout=10)
+        times.append(time.monotonic() - start)
+    return min(times)
+
+
+def replaced(cluster, load, fault, **fields):
+    """The leader has a fault, and another member leads. Returns the old leader and how long that took."""
+    old, start = cluster.leader(), time.monotonic()
+    others = [member for member in cluster.members if member is not old]
+    begin(old, fault, **fields)
+    wait_for(lambda: cluster.leader(others) in others, f"another leader after {fault}")
+    duration = time.monotonic() - start
+    load.wait_for_replies(SOME)
+    return old, duration
+
+
+def wait_until_log_names(member, others):
+    words = "there is no leader" + "".join(f"(?=.*{other.name} does not respond)" for other in others)
+    wait_for(lambda: re.search(words, member.tail(1000)), "a line in the log that names the other members")
+
+
+def test_an_invalid_request_is_refused_with_the_reason(cluster):
+    member = cluster.members[0]
+    for body, text in [
+        ({}, '"fault" must be one of cut, drop, delay, slow-disk, hang-disk, fail-disk, pause'),
+        ({"fault": "cut", "peer": "x"}, 'the fault cut has no field "peer": use peers, direction'),
+        ({"fault": "cut", "peers": ["x"]}, '"x" is not another member of this cluster: use '),
+        ({"fault": "cut", "peers": [member.name]}, f'"{member.name}" is not another member of this cluster: use '),
+        ({"fault": "delay"}, 'the fault delay needs "milliseconds", a number from 1 to 60000'),
+    ]:
+        status, reply = request(member, "POST", body=body)
+        assert status == 400 and reply.startswith(text), f"{body}: {status} {reply!r}"
+    assert request(member, "DELETE", "/7")[0] == 404, "a fault that does not exist was ended"
+
+
+def test_a_fault_is_listed_until_it_ends(cluster):
+    member, other, _ = cluster.members
+    identity = f"{other.ask('Status').header.member_id:x}"
+    number = begin(member, "drop", percent=1, peers=[identity], direction="to")
+    wanted = {"id": number, "fault": "drop", "peers": [other.name], "direction": "to",
+              "effect": f"1% of messages to {other.name} are lost"}
+    assert request(member, "GET") == [wanted]
+    assert request(member, "DELETE", f"/{number}") == [wanted] and request(member, "GET") == [], "the fault did not end"
+
+
+def test_a_leader_that_is_cut_off_steps_down(cluster, load):
+    old, _ = replaced(cluster, load, "cut")
+    wait_for(lambda: (status := old.status()) and status.leader == 0, "the end of the old leadership")
+    heal(old)
+    old.wait_until_ready()
+
+
+def test_a_leader_that_can_receive_but_not_send_is_replaced(cluster, load):
+    old, _ = replaced(cluster, load, "cut", direction="to")
+    heal(old)
+    old.wait_until_ready()
+
+
+def test_a_put_takes_longer_while_the_messages_of_the_leader_are_delayed(cluster, load):
+    leader = cluster.leader()
+    begin(leader, "delay", milliseconds=100, direction="to")
+    slow = put_time(leader, load)
+    assert slow >= 0.1, f"a put took only {slow:.3f} s"
+    heal(leader)
+    wait_for(lambda: put_time(leader, load) < 0.1, "a put that takes less than 0.1 s without the delay")
+
+
+def test_every_member_serves_linearizable_reads_when_a_round_trip_takes_600_ms(cluster):
+    begin(cluster.leader(), "delay", milliseconds=300)
+    for member in cluster.members:
+        retry(lambda: member.ask("Range", pb.RangeRequest(key=b"marker"), timeout=10), f"a read at {member.name}", PATIENCE / 3)
+
+
+def test_after_a_pause_of_the_leader_the_logs_say_why_requests_were_slow(cluster, load):
+    def is_explained():
+        old, _ = replaced(cluster, load, "pause")
+        heal(old)
+        old.wait_until_ready()
+        return any(re.search("request stats.*became the leader meanwhile", member.tail(1000)) for member in cluster.members)
+    # Perhaps all clients used the old leader, so that no request has waited at the others.
+    wait_for(is_explained, "a line in a log that names the new leader")
+
+
+def test_a_member_logs_which_others_are_paused(cluster, load):
+    member, *others = cluster.members
+    for other in others:
+        other.pause()
+    try:
+        wait_until_log_names(member, others)
+    finally:
+        for other in others:
+            other.resume()
+    load.wait_for_replies(SOME)
+
+
+@pytest.mark.benchmark
+def test_a_leader_whose_disk_hangs_is_replaced(cluster, load):
+    old, duration = replaced(cluster, load, "hang-disk")
+    heal(old)
+    old.wait_until_ready()
+    assert duration < 2 * ELECTION + SLACK or not JUDGES_TIMES, f"the leadership moved after {duration:.1f} s"
+
+
+def test_a_leader_whose_sync_fails_exits_and_continues_after_a_restart(cluster, load):
+    old, _ = replaced(cluster, load, "fail-disk")
+    assert old.process.wait(PATIENCE) == 1, "the exit status is not 1"
+    assert "fail-disk" in old.tail(100), f"the log does not name the reason:\n{old.tail()}"
+    old.spawn().wait_until_ready()
+
+
+def test_the_faults_above_have_lost_no_write(load):
+    """This stops the clients, so it is the last test with their cluster."""
+    load.run_until_checked()
+
+
+# ---- Clusters of their own --------------------------------------------------------------------------------
+
+def test_a_member_logs_from_which_others_the_network_separates_it():
+    network = Network()
+    load = under_load(network=network)
+    member = load.cluster.followers()[0]
+    others = [other for other in load.cluster.members if other is not member]
+    network.isolate(member, others)
+    # The proxies do not know which member measures the round-trip time, so they delay all these requests.
+    network.delays |= {(None, other.advertised_port): math.inf for other in others}
+    wait_until_log_names(member, others)
+    network.heal()
+    load.wait_for_replies(SOME)
+
+
+@contextlib.contextmanager
+def without_election():
+    """A cluster that must keep its leader. It has a long election timeout, so that a busy machine causes no election."""
+    load = under_load("--enable-fault-injection", *STEADY)
+    leader = load.cluster.leader()
+    term = leader.ask("Status").raftTerm
+    yield leader, load.cluster.followers(), load
+    assert leader.ask("Status").raftTerm == term, "there was an election"
+    load.finish()
+
+
+def test_the_others_do_not_notice_a_follower_whose_disk_hangs():
+    with without_election() as (_, followers, load):
+        begin(followers[0], "hang-disk")
+        start = time.monotonic()
+        while time.monotonic() < start + 1.5 * STEADY_ELECTION:
+            load.wait_for_replies(SOME // 3)
+        heal(followers[0])
+        followers[0].wait_until_ready()
+
+
+def test_the_leader_stays_when_all_syncs_take_longer_than_an_election_timeout():
+    with without_election() as (leader, followers, load):
+        members = followers + [leader]
+        # The leader last: if only its disk was slow, it would rightly hand over the leadership.
+        for member in members:
+            begin(member, "slow-disk", milliseconds=1200 * STEADY_ELECTION)
+        time.sleep(2.5 * STEADY_ELECTION)
+        for member in reversed(members):
+            heal(member)
+        # The clients may have left the leader.
+        wait_for(lambda: any(re.search("request stats.*syncing the write-ahead log took [1-9]", member.tail(1000)) for member in members),
+                 "a line in a log that names the slow disk")
+        load.wait_for_replies(SOME)

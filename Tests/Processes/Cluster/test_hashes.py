@@ -1,0 +1,80 @@
+"""test_hashes.py: equal members report equal hashes, so that comparing them raises no false alarm.
+
+etcd's hash has special cases where a store has hardly any keys (MVCC/KeyspaceHash.swift). The random calls of
+test_differential.py seldom reach them, so these tests use one or two keys.
+"""
+import random
+
+import pytest
+
+from harness.api import pb
+from harness.members import PATIENCE, Cluster
+from harness.workloads.expensive import call, fill, repeating
+
+COMPACT = "Compact", None
+
+
+def put(key):
+    return "Put", pb.PutRequest(key=key, value=b"1")
+
+
+def delete(key):
+    return "DeleteRange", pb.DeleteRangeRequest(key=key)
+
+
+def delete_and_put(key):
+    """Only a deletion without an end may be in one transaction with a put of its key."""
+    return "Txn", pb.TxnRequest(success=[pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key, range_end=b"\0")),
+                                         pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"3"))])
+
+
+def hashes_of(kind, steps):
+    """The hash of the newest revision after each step."""
+    server, = Cluster([kind]).start().members
+    found, revision, compacted = [], 1, 0
+    for name, request in steps:
+        if name != "Compact":
+            revision = server.ask(name, request, PATIENCE).header.revision
+        elif revision > compacted:
+            server.ask(name, pb.CompactionRequest(revision=revision, physical=True), PATIENCE)
+            compacted = revision
+        reply = server.ask("HashKV", pb.HashKVRequest(revision=revision), PATIENCE)
+        found.append((revision, reply.compact_revision, reply.hash))
+    return found
+
+
+def compare(steps):
+    for number, (ours, theirs) in enumerate(zip(hashes_of("ours", steps), hashes_of("newest", steps))):
+        assert ours == theirs, f"after {[name for name, _ in steps[:number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}"
+
+
+@pytest.mark.releases
+def test_the_hash_is_etcds_when_the_only_key_is_deleted_and_put_in_one_revision():
+    compare([put(b"b"), put(b"b"), COMPACT, delete_and_put(b"b")])
+
+
+@pytest.mark.releases
+def test_the_hash_is_etcds_when_a_compaction_keeps_only_a_deletion():
+    compare([put(b"b"), COMPACT, delete(b"b"), COMPACT])
+
+
+@pytest.mark.releases
+def test_the_hashes_are_etcds_during_random_writes_and_compactions_of_two_keys():
+    choices, steps = random.Random(1), []
+    while len(steps) < 300:
+        write = choices.choice([put, delete, delete, delete_and_put])
+        steps.append(write(choices.choice([b"a", b"b"])))
+        # If etcd compacts at a revision that deletes and puts a key, its index keeps the put, but its list of revisions to keep does not.
+        if write is delete_and_put:
+            steps.append(put(b"a"))
+        if choices.random() < 0.4:
+            steps.append(COMPACT)
+    compare(steps)
+
+
+def test_the_newest_hash_is_that_of_the_revision_in_its_header_while_a_client_writes(server):
+    fill(server, b"key/", 100_000)
+    with repeating(lambda: call(server, *put(b"busy"))):
+        replies = [call(server, "HashKV") for _ in range(10)]
+    expected = [call(server, "HashKV", pb.HashKVRequest(revision=reply.header.revision)).hash for reply in replies]
+    assert [reply.hash for reply in replies] == expected

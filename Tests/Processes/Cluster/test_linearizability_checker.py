@@ -1,0 +1,73 @@
+"""test_linearizability_checker.py: linearizable.py, which judges the clients of all clusters, judges known histories correctly."""
+import re
+
+import pytest
+
+from harness.checkers.linearizable import NEVER, Operation, contradiction
+
+#: Each line of a drawing is a client, and the columns are times. A question mark instead of the end: there was no reply.
+DRAWINGS = """
+good: one client
+    |-put 1-| |-get 1-| |-delete-| |-get nothing-|
+good: two writes at the same time can happen in either order
+    |---put 1---|
+      |--put 2----|  |-get 1-|
+good: a read during a write returns the old or the new value
+    |-put 1-| |-------put 2-------|
+                 |-get 1-| |-get 2-|
+good: a write without a reply can happen later
+    |-put 1-| |-put 2-?
+                 |-get 1-| |-get 1-| |-get 2-|
+good: or never
+    |-put 1-| |-put 2-?
+                 |-get 1-| |-get 1-| |-get 1-|
+good: a write without a reply explains why a value is not replaced
+    |-put 1-| |-put 2-?
+                 |-replace 1 3 no-| |-put 4-| |-get 4-|
+good: a value is replaced by one of two clients
+    |-put 1-|  |-replace 1 2 yes-|
+                  |-replace 1 3 no-| |-get 2-|
+bad: a stale read
+    |-put 1-| |-put 2-|
+                         |-get 1-|
+bad: a lost write
+    |-put 1-| |-get nothing-|
+bad: a write that happens twice
+    |-put 1-| |-put 2-| |-get 2-| |-get 1-|
+bad: a write without a reply that happens twice
+    |-put 1-?
+        |-get 1-| |-put 2-| |-get 1-|
+bad: a value that nobody wrote
+    |-put 1-| |-get 3-|
+bad: the second reader sees an older value than the first
+    |-put 1-| |-----------put 2-----------|
+                 |-get 2-|
+                            |-get 1-|
+bad: both clients replace the same value
+    |-put 1-|  |-replace 1 2 yes-|
+                  |-replace 1 3 yes-|
+bad: a value is replaced after it was deleted
+    |-put 1-|  |-delete-|  |-replace 1 2 yes-|
+"""
+
+
+def read_drawing(lines):
+    history = []
+    for line in lines:
+        for found in re.finditer(r"\|-+([a-z0-9 ]+)-+([|?])", line):
+            kind, *words = found[1].split()
+            words = [{"yes": True, "no": False, "nothing": None}.get(word, word) for word in words]
+            fields = {"put": ("value",), "get": ("reply",), "delete": (), "replace": ("old", "value", "reply")}[kind]
+            history.append(Operation(found.start(), found.end() if found[2] == "|" else NEVER, kind, **dict(zip(fields, words))))
+    return history
+
+
+#: With these, no drawing is judged differently, and the search must not take longer.
+LOST_WRITES = [Operation(0, NEVER, "put", f"lost {number}") for number in range(40)]
+
+
+@pytest.mark.parametrize("lost", [[], LOST_WRITES], ids=["alone", "among_lost_writes"])
+def test_it_accepts_the_good_histories_and_rejects_the_bad_ones(lost):
+    drawings = [drawing.splitlines() for drawing in re.split(r"\n(?=good|bad)", DRAWINGS)[1:]]
+    misjudged = [title for title, *lines in drawings if (contradiction(read_drawing(lines) + lost) is None) != title.startswith("good")]
+    assert drawings and not misjudged

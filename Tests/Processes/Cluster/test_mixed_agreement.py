@@ -1,0 +1,304 @@
+"""test_mixed_agreement.py: clusters of etcd 3.5.30 and this server, whose members must have the same data after each random request.
+
+    ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7 pytest Tests/Processes/Cluster/test_mixed_agreement.py      20 seeds, beginning with the seventh
+
+People replace the members of a running cluster one by one. If a member executes an entry of the log that the others
+reject, it gets other data without any error, which is why both programs must follow the same rules
+(StateMachine/Rules.swift).
+
+The requests come from users with few permissions: nested transactions, `prev_kv`, leases, compactions, changes of users
+and roles, and alarms. In between, members are killed, and the other program continues with their directory. After each
+step, all members must have the same keys, hash, leases, alarms, users and permissions. A seed always sends the same
+requests to the same members. It leaves out the requests about which etcd's members disagree (mixed_verdicts.py).
+"""
+import collections
+import random
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+from mixed_verdicts import CLEAR, CORRUPT, DISAGREEMENTS, RAISE, RULES, Row, Table, alarm
+
+from harness.api import pb
+from harness.members import PATIENCE, STEADY, Cluster
+from harness.servers import IS_LONG, wanted_seeds
+from harness.workloads.auth_workload import Secured, token
+from harness.workloads.workload import LEASES, Call, operations
+
+pytestmark = pytest.mark.releases
+
+#: The random steps of a seed.
+STEPS = 150
+#: Two values of this size fill every database. Otherwise they are much smaller.
+HALF = 1_450_000
+FLAGS = [*STEADY, "--unsafe-no-fsync", f"--quota-backend-bytes={2 * HALF}"]
+
+
+class Replace:
+    """A member is killed, and the other program continues with its directory."""
+
+
+class Lead:
+    """Another member becomes the leader."""
+
+
+class FreeSpace:
+    """All members defragment their databases, and their alarms are cleared."""
+
+
+class Requests(Secured):
+    """The random steps."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.unused = []
+        self.plan += [Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=1_000_000)) for lease in LEASES]
+        self.kinds = [(16, self.put), (8, self.delete), (50, self.txn), (3, self.compact), (8, self.lease), (10, self.users),
+                      (1, self.corrupt), (0.7, self.full), (3, Replace), (2, Lead)]
+
+    def authorize(self, revision):
+        super().authorize(revision)
+        # With an outdated token, root may still revoke leases.
+        self.callers += [token("alice", revision)] * 8 + [token("root", revision - 1)]
+
+    def key(self):
+        """Alice may read and write most keys, only read "b", and only write "c", so many requests have a single forbidden part."""
+        if self.chance(12):
+            return self.pick(b"b", b"c", b"c", b"k")
+        return self.unused.pop() if self.unused else b"a/%02d" % self.random.randrange(30)
+
+    def end(self, key):
+        return b"b" if key < b"b" and self.chance(30) else b""
+
+    def value(self):
+        return self.pick(b"1", b"2", b"3")
+
+    def put_request(self):
+        lease = self.pick(*LEASES) if self.chance(20) else 0
+        return pb.PutRequest(key=self.key(), value=self.value(), prev_kv=self.chance(30), lease=lease)
+
+    def put(self):
+        return Call("Put", self.put_request(), self.metadata())
+
+    def delete_request(self):
+        key = self.key()
+        return pb.DeleteRangeRequest(key=key, range_end=self.end(key), prev_kv=self.chance(30))
+
+    def delete(self):
+        return Call("DeleteRange", self.delete_request(), self.metadata())
+
+    def branch(self, depth):
+        """Operations of a transaction. If a transaction of etcd writes, its followers skip the reads that are not nested (mixed_verdicts.py), so
+        these are left out."""
+        operations = []
+        for _ in range(self.pick(0, 1, 1, 2, 3)):
+            kind = self.random.random()
+            if kind < 0.3 and depth < 2:
+                operations.append(pb.RequestOp(request_txn=self.txn_request(depth + 1)))
+            elif kind < 0.4 and depth:
+                operations.append(pb.RequestOp(request_range=pb.RangeRequest(key=self.key())))
+            elif kind < 0.55:
+                operations.append(pb.RequestOp(request_delete_range=self.delete_request()))
+            else:
+                operations.append(pb.RequestOp(request_put=self.put_request()))
+        return operations
+
+    def txn_request(self, depth=0):
+        compare = [self.compare(False)] if self.chance(30) else []
+        return pb.TxnRequest(compare=compare, success=self.branch(depth), failure=self.branch(depth))
+
+    def txn(self):
+        # A transaction must not write a key twice.
+        self.unused = self.random.sample([b"a/%02d" % number for number in range(30)], 20)
+        request, self.unused = self.txn_request(), []
+        return Call("Txn", request, self.metadata())
+
+    def compact(self):
+        revision = self.random.randint(max(1, self.compacted), self.revision + 1)
+        return Call("Compact", pb.CompactionRequest(revision=revision, physical=self.chance(50)))
+
+    def lease(self):
+        lease = self.pick(*LEASES)
+        return self.pick(*[Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=1_000_000), self.metadata())] * 2,
+                         Call("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), self.metadata()))
+
+    def users(self):
+        """Changes users and roles. Some permissions are for an empty range."""
+        *steps, _ = super().users()
+        name = steps[0].name
+        is_read = name in ("UserGet", "UserList", "RoleGet", "RoleList", "AuthStatus", "Authenticate")
+        if is_read or ("Delete" in name or "Revoke" in name) and self.chance(70):
+            return self.users()
+        if name == "RoleGrantPermission" and self.chance(30):
+            steps[0].request.perm.key, steps[0].request.perm.range_end = b"b", b"a"
+        return steps
+
+    def by_root(self):
+        """A write during an alarm. Then etcd checks no permissions, and before 3.5.33 it executes nested puts."""
+        while True:
+            call = self.pick(self.put, self.delete, self.txn, self.lease, self.compact)()
+            if call.name != "Txn" or not any(one.HasField("request_txn") for one in operations(call.request)):
+                return Call(call.name, call.request)
+
+    def corrupt(self):
+        return [Call("Alarm", alarm(RAISE, CORRUPT)), *[self.by_root] * self.random.randrange(2, 8), Call("Alarm", alarm(CLEAR, CORRUPT))]
+
+    def full(self):
+        """The second put raises the alarm NOSPACE."""
+        puts = [Call("Put", pb.PutRequest(key=key, value=bytes(HALF))) for key in (b"large/1", b"large/2")]
+        return [*puts, *[self.by_root] * self.random.randrange(2, 8),
+                Call("DeleteRange", pb.DeleteRangeRequest(key=b"large/", range_end=b"large0")),
+                lambda: Call("Compact", pb.CompactionRequest(revision=self.revision, physical=True)), FreeSpace()]
+
+
+#: What to compare: a call, and the part of its reply that all members must have. The first one is an entry of the log. When a member
+#: replies, it has applied all earlier ones.
+AUTH = {"auth": ("AuthStatus", pb.AuthStatusRequest(), lambda reply: (reply.enabled, reply.authRevision))}
+NAMES = {
+    "users": ("UserList", pb.AuthUserListRequest(), lambda reply: list(reply.users)),
+    "roles": ("RoleList", pb.AuthRoleListRequest(), lambda reply: list(reply.roles)),
+}
+DATA = {
+    "keys": ("Range", pb.RangeRequest(key=b"\0", range_end=b"\0", serializable=True),
+             lambda reply: [(one.key, one.value[:9], one.mod_revision, one.lease) for one in reply.kvs]),
+    "hash": ("HashKV", pb.HashKVRequest(), lambda reply: (reply.header.revision, reply.compact_revision, reply.hash)),
+    "leases": ("LeaseLeases", pb.LeaseLeasesRequest(), lambda reply: sorted(lease.ID for lease in reply.leases)),
+    "alarms": ("Alarm", pb.AlarmRequest(), lambda reply: sorted((one.memberID, one.alarm) for one in reply.alarms)),
+}
+
+
+class Different(Exception):
+    """The members differ. The text says in what."""
+
+
+class Mixture:
+    """A cluster with both programs, and the steps of a seed."""
+
+    def __init__(self, seed, counts):
+        self.seed, self.random, self.work, self.counts = seed, random.Random(seed), Requests(seed), counts
+        self.steps, self.alarms, self.auth = [], [], None
+        self.cluster = Cluster(["newest", "ours", self.random.choice(["newest", "ours"])], flags=FLAGS + self.work.flags)
+        self.threads = ThreadPoolExecutor(len(self.cluster.members))
+
+    def run(self):
+        try:
+            self.cluster.start()
+            while len(self.steps) < STEPS or self.work.plan:
+                step = self.work.next()
+                self.take(step() if isinstance(step, type) else step)
+                self.compare()
+        except AssertionError as error:
+            error.add_note("\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]]))
+            raise
+        finally:
+            self.cluster.close()
+            self.threads.shutdown()
+
+    def take(self, step):
+        member, other = self.random.sample(self.cluster.members, 2)
+        if isinstance(step, Call):
+            try:
+                self.ask(member, step.name, step.request, step.metadata)
+                self.counts[f"{step.name} accepted"] += 1
+                result = "accepted"
+            except grpc.RpcError as error:
+                self.counts[f"{step.name} rejected"] += 1
+                result = error.details()
+            request = " ".join(str(step.request).split()) if step.request.ByteSize() < HALF else "a large value"
+            text = f"{step.name} {{ {request} }}: {result}"
+        elif isinstance(step, FreeSpace):
+            self.counts["full databases"] += 1
+            text = f"free space, and clear {self.alarms}"
+            for one in self.cluster.members:
+                self.ask(one, "Defragment", pb.DefragmentRequest())
+            for owner, kind in self.alarms:
+                self.ask(member, "Alarm", pb.AlarmRequest(action=CLEAR, memberID=owner, alarm=kind))
+        else:
+            if isinstance(step, Lead) or self.cluster.leader() is member:
+                self.cluster.move_leader(other)
+            text = f"{other.name} leads"
+            if isinstance(step, Replace):
+                text = f"killed, and replaced by {self.replace(member)}"
+                if len({one.kind for one in self.cluster.members}) == 1:
+                    text += f", and {other.name} by {self.replace(other)}"
+        self.steps.append(f"{member.name} ({member.kind}): {text}")
+
+    def ask(self, member, name, request, metadata=None):
+        member.metadata = metadata or self.work.call_metadata
+        try:
+            return member.ask(name, request, timeout=PATIENCE)
+        finally:
+            member.metadata = self.work.call_metadata
+
+    def replace(self, member):
+        self.counts["replaced members"] += 1
+        self.auth = None
+        member.become("newest" if member.kind == "ours" else "ours").wait_until_ready(PATIENCE)
+        return member.kind
+
+    # ---- What the members have
+
+    def compare(self):
+        """Waits until all members are equal: one can raise an alarm, or compact, a moment after the others."""
+        deadline = time.monotonic() + PATIENCE / 6
+        while True:
+            try:
+                return self.compare_all()
+            except (Different, grpc.RpcError) as error:
+                if time.monotonic() > deadline:
+                    raise AssertionError(error)
+            time.sleep(0.05)
+
+    def compare_all(self):
+        auth = self.agreed(AUTH)["auth"]
+        if auth != self.auth:
+            # Each change of users and roles increases the auth revision.
+            self.work.authorize(auth[1])
+            names = self.agreed(NAMES)
+            self.agreed({f"user {name!r}": ("UserGet", pb.AuthUserGetRequest(name=name), lambda reply: list(reply.roles))
+                         for name in names["users"]})
+            self.agreed({f"role {name!r}": ("RoleGet", pb.AuthRoleGetRequest(role=name), lambda reply: list(reply.perm))
+                         for name in names["roles"]})
+            self.auth = auth
+        data = self.agreed(DATA)
+        self.alarms = data["alarms"]
+        self.work.revision, self.work.compacted, _ = data["hash"]
+        # The leader answers which keys a lease has. These must be the keys that name it.
+        for lease in data["leases"]:
+            keys = sorted(self.ask(self.cluster.members[0], "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)).keys)
+            if keys != (wanted := [key for key, _, _, owner in data["keys"] if owner == lease]):
+                raise Different(f"   lease {lease} has the keys {keys} instead of {wanted}")
+
+    def agreed(self, views):
+        """Makes these calls to all members. Returns their data if all of them agree."""
+        def ask(member):
+            return {what: view(self.ask(member, name, request)) for what, (name, request, view) in views.items()}
+        members = self.cluster.members
+        states = list(self.threads.map(ask, members))
+        if lines := [f"   {what} of {member.name} ({member.kind}): {str(state[what])[:1500]}" for what in views
+                     if any(state[what] != states[0][what] for state in states) for member, state in zip(members, states)]:
+            raise Different("\n".join(lines))
+        return states[0]
+
+
+def test_disputed_requests_are_executed_by_the_members_that_the_table_names():
+    table = Table()
+    table.prepare()
+    assert not [text for row in RULES if (text := table.mismatch(row))]
+    table.check_restart()
+    wrong = []
+    for row in DISAGREEMENTS:
+        if not isinstance(row, Row):
+            table.send(row)
+        elif text := table.mismatch(row):
+            wrong.append(text)
+    assert not wrong
+
+
+def test_all_members_agree_after_each_random_step():
+    seeds, first = wanted_seeds(2 if IS_LONG else 1, 1000)
+    counts = collections.Counter()
+    for seed in range(first, first + seeds):
+        Mixture(seed, counts).run()
+    print(", ".join(f"{count} {what}" for what, count in sorted(counts.items())))

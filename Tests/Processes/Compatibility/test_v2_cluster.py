@@ -1,0 +1,129 @@
+"""test_v2_cluster.py: the old API, version 2, with several members, and together with etcd."""
+import collections
+import http.client
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness.clients.v2 import ask, send, v3
+from harness.members import PATIENCE, Cluster, wait_for
+
+CLIENTS = 18
+#: What a client sees if its member is killed.
+LOST = (OSError, http.client.HTTPException, json.JSONDecodeError)
+
+
+class Client:
+    """Increments a counter and appends to a queue. After an error of the cluster, it cannot know whether the write was made."""
+
+    def __init__(self, number, cluster):
+        self.number, self.cluster = number, cluster
+        #: The values that it has swapped in, and the name of each job that it has appended.
+        self.counted, self.appended = [], {}
+        self.unknown = collections.Counter()
+
+    def ask(self, *request):
+        members = self.cluster.running
+        try:
+            answer = ask(members[self.number % len(members)], *request)
+        except LOST:
+            answer = {"errorCode": 300}
+            # The member counts as running until the system has ended its process.
+            time.sleep(0.2)
+        if answer.get("errorCode") == 300:
+            self.unknown[request[0]] += 1
+        return answer
+
+    def work(self, rounds):
+        for _ in range(rounds):
+            if old := self.ask("GET", "counter").get("node"):
+                new = int(old["value"]) + 1
+                condition = f"prevIndex={old['modifiedIndex']}" if self.number % 2 else f"prevValue={old['value']}"
+                answer = self.ask("PUT", f"counter?{condition}", f"value={new}")
+                assert answer.get("errorCode") in (None, 101, 300), answer
+                self.counted += [new] * ("node" in answer)
+            job = f"{self.number}-{len(self.appended) + self.unknown['POST']}"
+            answer = self.ask("POST", "queue", f"value={job}")
+            assert answer.get("errorCode") in (None, 300), answer
+            if "node" in answer:
+                self.appended[job] = answer["node"]["key"]
+
+
+def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
+    cluster = Cluster(["ours"] * 3, ["--enable-v2"]).start()
+    wait_for(lambda: "node" in ask(cluster.leader(), "PUT", "counter", "value=0"), "the counter")
+    clients = [Client(number, cluster) for number in range(CLIENTS)]
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        work = pool.map(lambda client: client.work(40), clients)
+        wait_for(lambda: sum(len(client.appended) for client in clients) > 10 * CLIENTS, "the first jobs")
+        leader = cluster.leader()
+        # Each listing must be the beginning of the final one.
+        early = ask(cluster.followers()[0], "GET", "queue")["node"]["nodes"]
+        leader.kill()
+        list(work)
+    leader.start()
+    nodes = wait_for(lambda: ask(leader, "GET", "queue?quorum=true").get("node"), "the queue")["nodes"]
+    counter = int(wait_for(lambda: ask(leader, "GET", "counter?quorum=true").get("node"), "the counter")["value"])
+    counted, unknown = [value for client in clients for value in client.counted], sum((client.unknown for client in clients), collections.Counter())
+    assert len(set(counted)) == len(counted), "two clients have swapped in the same value"
+    assert len(counted) <= counter <= len(counted) + unknown["PUT"] and counter >= 10, (counter, len(counted), unknown)
+    names = {node["value"]: node["key"] for node in nodes}
+    assert len(names) == len(nodes), "a job is in the queue twice"
+    for client in clients:
+        assert {job: names.get(job) for job in client.appended} == client.appended, "acknowledged jobs"
+    assert nodes == sorted(nodes, key=lambda node: node["createdIndex"]), "the order of names and of creation"
+    assert nodes[:len(early)] == early, "a job has appeared before one that was listed"
+    assert len(nodes) >= 30 * CLIENTS, f"only {len(nodes)} jobs"
+
+
+def test_a_member_without_a_majority_cannot_know_that_a_key_is_missing():
+    cluster = Cluster(["ours"] * 3, ["--enable-v2"]).start()
+    lonely, other = cluster.followers()
+    absent = [other, cluster.leader()]
+    for member in absent:
+        member.pause()
+    with ThreadPoolExecutor(1) as pool:
+        answer = pool.submit(ask, lonely, "PUT", "missing?prevExist=true")
+        time.sleep(0.5)
+        assert not answer.done() or answer.result()["errorCode"] == 300, answer.result()
+        for member in absent:
+            member.resume()
+    wait_for(lambda: ask(lonely, "PUT", "missing?prevExist=true")["errorCode"] == 100, "the rejection")
+
+
+def test_members_report_statistics_and_are_added_changed_and_removed():
+    cluster = Cluster(["ours"] * 3, ["--enable-v2"]).start()
+
+    def counts_appends():
+        ask(cluster.followers()[0], "PUT", "present")
+        followers = ask(cluster.leader(), "GET", "/v2/stats/leader").get("followers", {})
+        return [one["counts"]["success"] > 0 for one in followers.values()] == [True, True]
+    wait_for(counts_appends, "the leader's statistics")
+    follower = cluster.followers()[0]
+    assert send(follower, "GET", "/v2/stats/leader").status == 403
+    wait_for(lambda: ask(follower, "PUT", "present") and ask(follower, "GET", "/v2/stats/self")["recvAppendRequestCnt"], "a counted Append message")
+    assert send(follower, "GET", "/v2/machines").read().decode() == ", ".join(sorted(f"http://{one.address}" for one in cluster.members))
+
+    def change(method, path, port, status):
+        """The cluster rejects changes until its members have been connected for five seconds."""
+        body = json.dumps({"peerURLs": [f"http://127.0.0.1:{port}"]})
+        wait_for(lambda: send(follower, method, "/v2/members" + path, body).status == status, f"{status} for {method} {path}")
+        return {one["id"]: one["peerURLs"] for one in ask(follower, "GET", "/v2/members")["members"] if not one["name"]}
+    (added, _), = change("POST", "", 1, 201).items()
+    assert change("PUT", "/" + added, 2, 204) == {added: ["http://127.0.0.1:2"]}
+    assert change("DELETE", "/" + added, 0, 204) == {}
+    change("DELETE", "/" + added, 0, 410)
+
+
+@pytest.mark.etcd
+def test_a_v2_write_at_a_member_of_etcd_stops_this_server_which_names_the_flag():
+    """A member of etcd serves what this server wrote only as v3 keys."""
+    cluster = Cluster(["real", "ours", "real"], ["--enable-v2"]).start()
+    etcd, own, _ = cluster.members
+    wait_for(lambda: "node" in ask(own, "PUT", "color", "value=blue"), "a write")
+    wait_for(lambda: v3(etcd, "kv/range", key=b"/_v2/keys//color").get("count") == "1", "the key at etcd")
+    wait_for(lambda: "node" in ask(etcd, "PUT", "shape", "value=round"), "a write at etcd")
+    assert own.process.wait(PATIENCE) == 1
+    assert "PUT /1/shape" in own.tail() and "--enable-v2" in own.tail(), own.tail()

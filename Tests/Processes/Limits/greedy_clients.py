@@ -1,0 +1,125 @@
+"""greedy_clients.py: a server with a small budget for its clients, and clients that request much and read little.
+
+The budget is 32 MB. With ETCD_TEST_FULL_SIZE=1 it is the default of 1 GiB, and a list has 200 MB.
+Sources/Net/HTTP/Limits/ClientMemory.swift has the rules.
+"""
+import re
+import socket
+import urllib.request
+
+from harness.api import pb
+from harness.clients.http2 import frame
+from harness.members import PATIENCE, STEADY, wait_for
+from harness.servers import Proxy, Server
+from harness.workloads.expensive import FULL_SIZE, call, framed, put_all
+
+MB = 1 << 20
+BUDGET = 1024 * MB if FULL_SIZE else 32 * MB
+#: The list has this many keys of this size.
+KEYS, VALUE = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
+LARGE, SHORT = 1_400_000, 7_000
+LIST = pb.RangeRequest(key=b"k", range_end=b"l")
+GET, GET_SHORT = pb.RangeRequest(key=b"large"), pb.RangeRequest(key=b"short")
+
+
+def start(*flags):
+    server = Server("ours", flags=[*STEADY, "--enable-v2", f"--max-client-memory-bytes={BUDGET}", *flags]).start()
+    put_all(server, lambda number: (b"k%07d" % number, (b"%07d." % number) * (VALUE // 8)), KEYS, min(128, 1_000_000 // VALUE), at_once=1)
+    call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
+    call(server, "Put", pb.PutRequest(key=b"short", value=bytes(SHORT)))
+    return server
+
+
+def page(server, path):
+    with urllib.request.urlopen(f"http://{server.address}{path}", timeout=PATIENCE) as response:
+        return response.read().decode()
+
+
+def metric(server, name):
+    """The sum of the samples whose names, after `client_memory_`, begin like this."""
+    text = page(server, "/proxy/metrics" if isinstance(server, Proxy) else "/metrics")
+    return sum(int(value) for value in re.findall(rf"(?m)^etcd_\w+_client_memory_{re.escape(name)}\S* (\d+)$", text))
+
+
+def measures(server, kind):
+    return metric(server, f'measures_total{{measure="{kind}"')
+
+
+def data(stream, body, flags=0):
+    return b"".join(frame(0, flags if start + 16384 >= len(body) else 0, stream, body[start:start + 16384])
+                    for start in range(0, len(body), 16384))
+
+
+class Connection:
+    """HTTP/2 by hand, which counts the bytes of the responses without keeping them."""
+
+    def __init__(self, server, window=MB):
+        self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
+        self.input, self.sizes, self.open, self.next = bytearray(), {}, 0, 1
+        #: The streams whose responses have begun.
+        self.begun = set()
+
+    def request(self, path, message=None, times=1, body=None):
+        """`body` replaces the message, and leaves the request incomplete."""
+        fields = {b":method": b"POST" if message else b"GET", b":scheme": b"http", b":path": path.encode(), b":authority": b"x"}
+        if message:
+            fields[b"content-type"] = b"application/grpc"
+        head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
+        flags, body = 0 if body else 1, body or message and framed(message)
+        streams = range(self.next, self.next + 2 * times, 2)
+        self.socket.sendall(b"".join(frame(1, 4, stream, head) + data(stream, body, flags) if body else frame(1, 5, stream, head)
+                                     for stream in streams))
+        self.sizes.update(dict.fromkeys(streams, 0))
+        self.open, self.next = self.open + times, streams.stop
+        return self
+
+    def allow(self):
+        """From now on, only TCP holds the server back."""
+        self.socket.sendall(frame(4, 0, 0, b"\0\4\x7f\xff\xff\xff") + frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))
+
+    def read_heads(self):
+        while len(self.begun) < len(self.sizes):
+            self.read()
+
+    def read(self):
+        received = self.socket.recv(MB)
+        if not received:
+            raise ConnectionError(f"the connection was closed with {self.open} open streams")
+        self.input += received
+        place = taken = 0
+        while len(self.input) - place >= 9 + (length := int.from_bytes(self.input[place:place + 3], "big")):
+            kind, flags, stream = self.input[place + 3], self.input[place + 4], int.from_bytes(self.input[place + 5:place + 9], "big")
+            if kind == 0:
+                self.sizes[stream] += length
+                taken += length
+            if kind == 1:
+                self.begun.add(stream)
+            self.open -= kind in (0, 1) and flags & 1
+            place += 9 + length
+        del self.input[:place]
+        if taken:
+            self.socket.sendall(frame(8, 0, 0, taken.to_bytes(4, "big")))
+
+
+def has_its_keys(server):
+    count = call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count
+    assert count == KEYS, f"the server has {count} of {KEYS} keys"
+    for number in (0, KEYS // 2, KEYS - 2):
+        pair, = call(server, "Range", pb.RangeRequest(key=b"k%07d" % number)).kvs
+        assert pair.value == (b"%07d." % number) * (VALUE // 8), f"the value of {pair.key} has changed"
+
+
+def is_released(server):
+    # The request for the metrics holds a little itself.
+    wait_for(lambda: metric(server, "bytes") < 20_000, "the release of all memory")
+
+
+def checked_server():
+    """The body of a fixture. After the test, the server must have released all memory of its clients, and must still have its keys."""
+    server = start()
+    # A process keeps some of the memory that it has freed.
+    server.kill()
+    yield server.start()
+    is_released(server)
+    has_its_keys(server)

@@ -1,0 +1,60 @@
+"""test_cold_database.py: a leader stays the leader while it reads its database from a slow disk.
+
+The leader's file leaves the page cache, and a control group limits how often it may read. That needs root and version 1 of the
+controller blkio, so this runs only at night. SlowDiskTests shows the same with a simulated clock.
+"""
+import ctypes
+import os
+import random
+from pathlib import Path
+
+import pytest
+
+from harness.api import pb
+from harness.members import Cluster
+from harness.servers import at_end
+from harness.workloads.expensive import call, everything, put_all
+
+GROUPS = Path("/sys/fs/cgroup/blkio")
+KEYS = 10_000
+
+pytestmark = [pytest.mark.night, pytest.mark.skipif(not os.access(GROUPS, os.W_OK), reason="no control group can limit the disk")]
+
+
+def make_cold(member, reads_per_second):
+    """Takes the member's database out of memory. Pages that are mapped leave only on request of `process_madvise`."""
+    file = Path(member.directory, "member/snap/db")
+    mapping = next(line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db"))
+    pages = (ctypes.c_size_t * 2)(int(mapping.split("-")[0], 16), file.stat().st_size)
+    process, process_madvise, page_out = os.pidfd_open(member.pid), 440, 21
+    with open(file) as opened:
+        os.fsync(opened.fileno())
+        assert ctypes.CDLL(None).syscall(process_madvise, process, pages, 1, page_out, 0) > 0
+        os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    os.close(process)
+    group, device = GROUPS / f"etcd-{member.pid}", file.stat().st_dev
+    group.mkdir()
+    at_end(group.rmdir)
+    at_end(lambda: (GROUPS / "cgroup.procs").write_text(str(member.pid)))
+    (group / "blkio.throttle.read_iops_device").write_text(f"{os.major(device)}:{os.minor(device)} {reads_per_second}")
+    (group / "cgroup.procs").write_text(str(member.pid))
+    return group
+
+
+@pytest.mark.parametrize("reads_per_second", [3_000, 150])
+def test_a_list_from_a_cold_file_causes_no_election(reads_per_second, tmp_path):
+    cluster = Cluster(["ours"] * 3)
+    for member in cluster.members:
+        # The usual directories of tests are in memory.
+        member.directory = str(tmp_path / member.name)
+    cluster.start()
+    numbers = random.Random(1).sample(range(KEYS), KEYS)
+    put_all(cluster.leader(), lambda place: (b"pods/%05d" % numbers[place], bytes(6_000)), KEYS, at_once=2)
+    leader = cluster.leader()
+    call(leader, "Hash")  # It waits until the file has all pages.
+    term, group = leader.status().raftTerm, make_cold(leader, reads_per_second)
+    assert len(call(leader, "Range", pb.RangeRequest(**everything(b"pods/", limit=KEYS))).kvs) == KEYS
+    reads = int((group / "blkio.throttle.io_serviced").read_text().split(" Read ")[1].split()[0])
+    print(f"{reads} reads", *(line for line in Path(leader.log).read_text().splitlines() if "raft-waited" in line), sep="\n")
+    assert reads > 10, "the file was still in memory"
+    assert [member.status().raftTerm for member in cluster.members] == [term] * 3

@@ -1,0 +1,145 @@
+"""test_long_jobs.py: what other clients can rely on while members are in jobs.
+
+Three members run with auth and with tracing. The user alice has a lease, which she renews through each of them. With the thread
+sanitizer, these tests show that a job shares nothing with the event loop: not the leases, the users or the trace.
+"""
+import queue
+import re
+import time
+import urllib.error
+import urllib.request
+
+import pytest
+
+from harness.api import METHODS, pb
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.servers import at_end, work_directory
+from harness.workloads.expensive import everything, fill, repeating
+
+KEPT, ABANDONED, LARGE = 1, 2, 3
+KEYS = 20_000
+GET = [pb.RequestOp(request_range=pb.RangeRequest(key=b"data/secret", serializable=True))]
+
+
+class User:
+    """A user who has logged in, with a connection to each member."""
+
+    def __init__(self, cluster, name):
+        self.channels = {member: member.direct_channel() for member in cluster.members}
+        for channel in self.channels.values():
+            at_end(channel.close)
+        self.metadata = None
+        self.metadata = [("token", self.call(cluster.members[0], "Authenticate", name=name, password=name).token)]
+
+    def begin(self, member, call, /, **fields):
+        method = METHODS[call]
+        stub = self.channels[member].unary_unary(method.path, method.request.SerializeToString, method.response.FromString)
+        return stub.future(method.request(**fields), timeout=10 * PATIENCE, metadata=self.metadata)
+
+    def call(self, member, call, /, **fields):
+        return self.begin(member, call, **fields).result()
+
+    def renew(self, member, lease):
+        method, requests = METHODS["LeaseKeepAlive"], queue.Queue()
+        requests.put(method.request(ID=lease).SerializeToString())
+        try:
+            responses = self.channels[member].stream_stream(method.path)(iter(requests.get, None), timeout=PATIENCE, metadata=self.metadata)
+            assert method.response.FromString(next(responses)).TTL > 0, f"lease {lease} has ended"
+        finally:
+            requests.put(None)
+
+
+def add_user(ask, name, prefix):
+    ask("UserAdd", name=name, password=name)
+    ask("RoleAdd", name=name)
+    ask("RoleGrantPermission", name=name, perm=dict(permType=2, **everything(prefix)))
+    ask("UserGrantRole", user=name, role=name)
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    flags = ["--max-txn-ops=20000", "--bcrypt-cost=4", f"--trace-dir={work_directory()}/traces"]
+    cluster = Cluster(["ours"] * 3, flags=STEADY + flags).start()
+    leader = cluster.leader()
+
+    def ask(call, /, **fields):
+        leader.ask(call, METHODS[call].request(**fields), timeout=PATIENCE)
+
+    fill(leader, b"data/", KEYS)
+    for name, prefix in ("root", b"data/"), ("bob", b"data/"), ("alice", b"alice/"):
+        add_user(ask, name, prefix)
+    ask("LeaseGrant", ID=KEPT, TTL=100_000)
+    ask("Put", key=b"alice/kept", lease=KEPT)
+    ask("AuthEnable")
+    login = User(cluster, "root").metadata
+    for member in cluster.members:
+        member.metadata = login
+    return cluster
+
+
+@pytest.fixture
+def root(cluster):
+    return User(cluster, "root")
+
+
+@pytest.fixture
+def alice(cluster):
+    return User(cluster, "alice")
+
+
+def comparisons(count):
+    """Each of them visits all keys, and is true."""
+    return [pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))] * count
+
+
+def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(cluster, root, alice):
+    """Each revocation is a job on every member."""
+    leader = cluster.leader()
+    puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"large/%d" % number, lease=LARGE)) for number in range(2000)]
+    with repeating(lambda: [alice.renew(member, KEPT) for member in cluster.members]):
+        for _ in range(10):
+            root.call(leader, "LeaseGrant", ID=LARGE, TTL=100_000)
+            root.call(leader, "Txn", success=puts)
+            root.call(leader, "LeaseRevoke", ID=LARGE)
+
+
+def test_waiting_transactions_of_a_deleted_user_read_nothing_new(cluster, root):
+    leader, bob = cluster.leader(), User(cluster, "bob")
+    reads = [bob.begin(leader, "Txn", compare=comparisons(4), success=GET) for _ in range(100)]
+    reads[0].result()
+    root.call(leader, "UserDelete", name="bob")
+    root.call(leader, "Put", key=b"data/secret", value=b"secret")
+    answered = [read.result() for read in reads if not read.exception()]
+    leaks = sum(bool(response.responses[0].response_range.kvs) for response in answered)
+    assert leaks == 0, f"{leaks} transactions of the deleted user have read the secret"
+
+
+def metric(member, name):
+    with urllib.request.urlopen(f"http://{member.address}/metrics", timeout=PATIENCE) as reply:
+        return float(re.search(rf"(?m)^{name} (\S+)$", reply.read().decode())[1])
+
+
+def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, root, alice):
+    """The job takes minutes on each member, so a renewal that waits for it fails on any machine. It outlasts this test, which must be the last.
+    With auth, a renewal does wait for the job (LeasesInJobsTests)."""
+    leader = cluster.leader()
+    root.call(leader, "AuthDisable")
+    alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
+    write = root.begin(leader, "Txn", compare=comparisons(20_000), success=[pb.RequestOp(request_put=pb.PutRequest(key=b"data/end"))])
+    wait_for(lambda: all(metric(member, "etcd_server_job_seconds") > 2 for member in cluster.members), "a job on each member")
+    read = root.begin(leader, "Range", key=b"data/secret", serializable=True)
+    with pytest.raises(urllib.error.HTTPError) as unready:
+        urllib.request.urlopen(f"http://{leader.address}/readyz?verbose", timeout=PATIENCE)
+    assert b"busy with an expensive write" in unready.value.read()
+
+    def is_revoked():
+        """No member applies the revocation, but it is the only entry after that of the job."""
+        for member in cluster.members:
+            alice.renew(member, KEPT)
+        time.sleep(0.2)
+        return metric(leader, "etcd_server_proposals_committed_total") == metric(leader, "etcd_server_proposals_applied_total") + 2
+
+    wait_for(is_revoked, "the revocation of the abandoned lease")
+    for request in write, read:
+        assert request.exception().details() == "etcdserver: request timed out"
+    assert metric(leader, "etcd_server_job_seconds") > 7, "the job has ended, so the test shows nothing"

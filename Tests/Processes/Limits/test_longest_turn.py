@@ -1,0 +1,431 @@
+"""test_longest_turn.py: a search for what keeps Raft waiting for the longest time.
+
+By default it plays ten rounds with 20,000 keys, the same ones on every machine. To play new rounds for ten minutes:
+
+    ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 pytest Tests/Processes/Limits/test_longest_turn.py -s
+
+The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long: what
+cannot be split has to move to another thread (Member/Writes/Job.swift). This search sends expensive things over sockets,
+several at a time, and with random sizes:
+
+    [all keys as JSON] + [5,000 watchers] + [a deletion] ...   --->   longest turn: 12 ms
+
+ExpensiveRequestTests searches in the same way, but only in the member, where it can count the work. Here, the server
+reports each turn of more than 20 ms in its log, with its processor time, because on a busy machine a turn can wait for
+a processor.
+"""
+import base64
+import contextlib
+import gzip
+import http.client
+import json
+import os
+import random
+import resource
+import signal
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+
+import grpc
+import pytest
+
+from harness.api import METHODS, pb
+from harness.clients.http2 import frame
+from harness.servers import JUDGES_TIMES, Server, at_end
+from harness.workloads.expensive import add_bystanders, call, check_bystanders, encoded, fill, milliseconds, nested, post
+
+SECONDS, KEYS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0)), int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
+#: The processor time of a turn, in milliseconds.
+LIMIT = 50
+FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
+REPORTED = "--experimental-warning-apply-duration=20ms"
+#: Like other times, it is judged only on request. Otherwise long turns are printed, and the server only has to survive.
+IS_JUDGED = JUDGES_TIMES or SECONDS > 0
+ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
+
+
+def json_range(server, size, choices):
+    post(server, "/v3/kv/range", {**ALL, "limit": choices.randrange(1, size), "sort_target": choices.choice(["KEY", "VALUE", "MOD"])}, timeout=20)
+
+
+def json_nesting(server, size, choices):
+    post(server, "/v3/kv/txn", nested(choices.randrange(1_500_000)), timeout=20)
+
+
+def json_keepalives(server, size, choices):
+    post(server, "/v3/lease/keepalive", '{"ID":"1"}' * choices.randrange(size), timeout=20)
+
+
+def json_watch(server, size, choices):
+    """A watch from the beginning, whose client reads a part of the response."""
+    connection = http.client.HTTPConnection("127.0.0.1", server.client_port, timeout=1)
+    connection.request("POST", "/v3/watch", json.dumps({"create_request": {**ALL, "start_revision": "2", "prev_kv": True}}))
+    connection.getresponse().read(choices.randrange(1 << 24))
+    connection.close()
+
+
+def long_text(server, size, choices):
+    """A very long path, empty headers, or bytes that are no HTTP."""
+    with socket.create_connection(("127.0.0.1", server.client_port)) as client:
+        kind = choices.randrange(3)
+        text = [b"GET /" + b"a" * size * 10, b"GET /health HTTP/1.1\r\n" + b"a: \r\n" * size, b"\0" * size * 10][kind]
+        try:
+            client.sendall(text)
+        except OSError:
+            pass  # The server has closed the connection.
+
+
+def connections(server, size, choices):
+    most = min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
+    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(choices.randrange(1, most))]
+    for client in clients:
+        client.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
+    time.sleep(choices.choice([0, 2]))
+    # All end at once for the server, as if a machine with many clients had stopped.
+    server.process.send_signal(signal.SIGSTOP)
+    for client in clients:
+        client.close()
+    server.process.send_signal(signal.SIGCONT)
+
+
+def pages(server, size, choices):
+    """Many requests in one write."""
+    page = choices.choice(["/metrics", "/health", "/version", "/livez?verbose", "/members"])
+    port, most = (server.peer_port, 10_000) if page == "/members" else (server.client_port, 500)
+    with socket.create_connection(("127.0.0.1", port), timeout=60) as client:
+        client.sendall(f"GET {page} HTTP/1.1\r\nHost: x\r\n\r\n".encode() * choices.randrange(1, most))
+        client.settimeout(0.5)
+        try:
+            while client.recv(1 << 20):
+                pass
+        except OSError:
+            pass
+
+
+DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+#: Setting 4 and a WINDOW_UPDATE let the server send without a limit.
+WINDOWS = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
+
+
+def streamed_pages(server, size, choices):
+    """The same with HTTP/2. In HPACK, 0x82 and 0x86 mean GET and http, 4 is the path, and 1 the host."""
+    page = choices.choice([b"/metrics", b"/health", b"/version", b"/nothing"])
+    head = bytes([0x82, 0x86, 4, len(page)]) + page + b"\x01\x01x"
+    frames = [frame(HEADERS, 5, 2 * number + 1, head) for number in range(choices.randrange(1, 5_000))]
+    with socket.create_connection(("127.0.0.1", server.client_port)) as client:
+        client.sendall(PREFACE + b"".join(frames))
+        time.sleep(choices.random())
+
+
+def field(name, value):
+    """A header that HPACK adds to its table. 0xbe then names the newest one, 0xbf the one before, and so on."""
+    length = bytes([len(value)]) if len(value) < 127 else bytes([127, (len(value) - 127) & 127 | 128, (len(value) - 127) >> 7])
+    return b"\x40" + bytes([len(name)]) + name + length + value
+
+
+def calls_of(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
+    """Frames for so many calls, with as few bytes as possible. 0x83 means POST."""
+    headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
+    first, again = b"".join(field(*header) for header in headers), bytes(range(0xbd + len(headers), 0xbd, -1))
+    return [frame(HEADERS, 4, stream, b"\x83\x86" + (first if stream == 1 else again)) + frame(DATA, is_last, stream, body)
+            for stream in range(1, 2 * max(1, count), 2)]
+
+
+def framed(message, is_compressed=False):
+    return bytes([is_compressed]) + len(message).to_bytes(4, "big") + message
+
+
+@contextlib.contextmanager
+def flood(server, frames, sockets, choices, preface=PREFACE):
+    """Sends the frames on each connection, without reading. The first goes ahead, so that the server has accepted all."""
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20)) for _ in range(sockets)]
+        for text, pause in ((preface + frames[0], 0.05), (b"".join(frames[1:]), choices.random())):
+            for client in clients:
+                client.sendall(text)
+            time.sleep(pause)
+        yield clients[-1]
+
+
+def tiny_calls(server, size, choices, name=None, request=None, *headers):
+    """Calls of any method, whose first field is missing, `k` or 2."""
+    name, sockets = name or choices.choice(sorted(METHODS)), choices.choice([1, 8, 64])
+    body = request or framed(choices.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
+    count = min(15_000, size // 16 // sockets, 4 * size // len(body) // sockets)
+    with flood(server, calls_of(METHODS[name].path, body, count, *headers), sockets, choices):
+        pass
+
+
+def tiny_gets(server, size, choices):
+    get = pb.RangeRequest(key=b"k", range_end=choices.choice([b"", b"k00000100"]), limit=1, serializable=choices.random() < 0.5,
+                          sort_target=choices.randrange(5))
+    tiny_calls(server, size, choices, "Range", framed(get.SerializeToString()))
+
+
+def compressed_calls(server, size, choices):
+    """Large requests, or large responses."""
+    request = choices.choice([pb.RangeRequest(key=bytes(length)) for length in (1, 20_000, 1_500_000)]
+                             + [pb.RangeRequest(key=b"k", range_end=b"k00000500")]).SerializeToString()
+    tiny_calls(server, size, choices, "Range", framed(gzip.compress(request), is_compressed=True), (b"grpc-encoding", b"gzip"))
+
+
+def repeated_headers(server, size, choices):
+    """Each byte repeats a header of up to 3 KB."""
+    first = calls_of(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * choices.choice([0, 3_000])))
+    head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * choices.choice([1, 4, 100, 10_000])
+    with flood(server, first + [frame(HEADERS, 5, stream, head) for stream in range(3, min(30_000, 2 * size // len(head)), 2)], 8, choices):
+        pass
+
+
+def tiny_messages(server, size, choices):
+    """Streams with thousands of messages: renewals, new watchers, cancellations or requests for progress."""
+    name, requests = choices.choice([
+        ("LeaseKeepAlive", [b""]), ("LeaseKeepAlive", [b"\x08\x01"]), ("Watch", [b"\x0a\0"]), ("Watch", [b"\x12\0"]),
+        ("Watch", [b"\x0a\0", b"\x1a\0"])])
+    body = b"".join(map(framed, requests)) * (min(16_000, size // 50) // 14)
+    with flood(server, calls_of(METHODS[name].path, body, choices.choice([2, 8]), is_last=False), choices.choice([1, 8]), choices):
+        pass
+
+
+def many_watchers(server, size, choices):
+    """One stream with up to half as many watchers as there are keys, requests for its progress, and an event."""
+    def create(**fields):
+        return framed(pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields)).SerializeToString())
+    options = choices.choice([{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}])
+    first, body = create(key=b"idle", start_revision=choices.choice([0, 1 << 40])), create(key=b"idle0000000", **options)
+    spacing = choices.choice([0, 1])
+    with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, choices) as client:
+        for start in range(0, choices.randrange(size // 2), 500):
+            bodies = (body.replace(b"0000000", b"%07d" % (number * spacing)) for number in range(start, start + 500))
+            client.sendall(frame(DATA, 0, 1, b"".join(bodies)))
+            client.recv(1 << 20)
+        client.sendall(frame(DATA, 0, 1, framed(b"\x1a\0") * 1_000))
+        call(server, "Put", pb.PutRequest(key=b"idle%07d" % choices.choice([0, size])))
+        time.sleep(choices.choice([0, 2]))
+
+
+def lease_lists(server, size, choices):
+    """Many requests for all leases, or for the keys of a lease that has almost too many to list them at once."""
+    lease = call(server, "LeaseGrant", pb.LeaseGrantRequest(TTL=10)).ID
+    fill(server, b"leased", min(4_000, size // 50), lease=lease)
+    name, request = choices.choice([("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)), ("LeaseLeases", pb.LeaseLeasesRequest())])
+    tiny_calls(server, size, choices, name, framed(request.SerializeToString()))
+
+
+def numbered_calls(server, name, first, count, /, **fields):
+    """Sends a call for each number, which replaces NUMBER_ in the fields, and waits until the server is silent."""
+    body = framed(METHODS[name].request(**fields).SerializeToString())
+    with socket.create_connection(("127.0.0.1", server.client_port), timeout=20) as client:
+        calls = calls_of(METHODS[name].path, body, count)
+        client.sendall(PREFACE + WINDOWS + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + place)) for place, one in enumerate(calls)))
+        client.settimeout(0.2)
+        with contextlib.suppress(TimeoutError):
+            while client.recv(1 << 20):
+                pass
+
+
+def users(server, size, choices):
+    """Many users of one role, a change or the deletion of that role, and lists. Each round adds to the users."""
+    first, count = choices.randrange(size), size // 250
+    numbered_calls(server, "RoleAdd", 0, 1, name="all")
+    for start in range(first, first + 2 * count, count):
+        numbered_calls(server, "UserAdd", start, count, name="NUMBER_", options={"no_password": True})
+        numbered_calls(server, "UserGrantRole", start, count, user="NUMBER_", role="all")
+    numbered_calls(server, "RoleGrantPermission", first, 3, name="all", perm={"key": b"NUMBER_"})
+    numbered_calls(server, "UserList", 0, choices.choice([1, 20]))
+    if choices.random() < 0.1:
+        numbered_calls(server, "RoleDelete", 0, 1, role="all")
+
+
+def roles(server, size, choices):
+    """Many roles, a user of hundreds of them, and a role with long permissions. Each round adds to them."""
+    first = choices.randrange(size)
+    numbered_calls(server, "RoleAdd", first, size // 250, name="NUMBER_")
+    numbered_calls(server, "RoleAdd", 0, 1, name="large")
+    numbered_calls(server, "UserAdd", 0, 1, name="one", options={"no_password": True})
+    numbered_calls(server, "UserGrantRole", 0, 1, user="one", role="large")
+    numbered_calls(server, "UserGrantRole", first, size // 10_000, user="one", role="NUMBER_")
+    key = b"NUMBER_" + bytes(choices.choice([0, 0, 10_000]))
+    numbered_calls(server, "RoleGrantPermission", first, size // 10_000, name="large", perm={"key": key})
+    numbered_calls(server, "RoleList", 0, choices.choice([1, 20]))
+
+
+def websockets(server, size, choices):
+    """Many sockets with many short messages. Their mask is zero."""
+    head = b"GET /v3/watch HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+    head += b"Sec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(bytes(16))
+    text = b'{"create_request":{}}'
+    with flood(server, [head, (bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text) * 200], size // 2_000, choices, preface=b""):
+        pass
+
+
+def tiny_posts(server, size, choices):
+    path, body = choices.choice([("kv/range", b'{"key":"aw=="}'), ("kv/put", b'{"key":"aw=="}'), ("maintenance/status", b"{}"), ("watch", b"{}")])
+    frames = calls_of("/v3/" + path, body, min(15_000, size // 50), content_type=b"application/json")
+    with flood(server, frames, choices.choice([1, 4]), choices):
+        pass
+
+
+def open_streams(server, size, choices):
+    """Calls that stay open, on few connections or on many. All end at once, because the client disconnects."""
+    path, request = choices.choice([
+        (METHODS["Watch"].path, pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"idle"))),
+        (METHODS["LeaseKeepAlive"].path, pb.LeaseKeepAliveRequest(ID=1)),
+        (METHODS["Observe"].path, pb.LeaderRequest(name=b"office")),
+        ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest())])
+    sockets, deadline = choices.choice([1, 10, 1_000]), choices.choice([[], [], [(b"grpc-timeout", b"1S")]])
+    calls = calls_of(path, framed(request.SerializeToString()), min(20_000, choices.randrange(size // 10) // sockets), *deadline,
+                     is_last="Observe" in path or "Health" in path)
+    with flood(server, calls, sockets, choices) as client:
+        # Each watcher or observer gets a message.
+        call(server, "Put", pb.PutRequest(key=b"idle"))
+        call(server, "Put", pb.PutRequest(key=b"office/1"))
+        # A new size of the flow-control window (setting 4) applies to every open stream.
+        client.sendall(frame(SETTINGS, 0, 0, b"\0\4" + (1 << 20).to_bytes(4, "big")) * choices.choice([0, 30]))
+        time.sleep(choices.random())
+
+
+def at_once(server, name, requests):
+    """Sends all requests on one connection, and cancels those that take long."""
+    with grpc.insecure_channel(server.address) as channel:
+        send = channel.unary_unary(METHODS[name].path)
+        running = [send.future(request.SerializeToString(), timeout=10) for request in requests]
+        for one in running:
+            one.exception()
+
+
+def gets(server, size, choices):
+    count, limit = choices.choice([(2_000, 1), (200, 1_000), (10, 0)])
+    at_once(server, "Range", [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=choices.randrange(5), sort_order=2)] * count)
+
+
+def puts(server, size, choices):
+    value = bytes(choices.choice([0, 1_000, 100_000]))
+    at_once(server, "Put", [pb.PutRequest(key=b"k%08d" % choices.randrange(size), value=value, lease=1, prev_kv=True)
+                            for _ in range(2_000 if len(value) < 100_000 else 100)])
+
+
+def leases(server, size, choices):
+    at_once(server, "LeaseGrant", [pb.LeaseGrantRequest(TTL=choices.randrange(1, 5)) for _ in range(3_000)])
+    call(server, "LeaseLeases", pb.LeaseLeasesRequest())
+
+
+def lease_keys(server, size, choices):
+    call(server, "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=1, keys=True))
+
+
+def locks(server, size, choices):
+    """Clients that wait for one lock, until they give up."""
+    with grpc.insecure_channel(server.address) as channel:
+        lock = channel.unary_unary(METHODS["Lock"].path)
+        running = [lock.future(pb.LockRequest(name=b"lock").SerializeToString(), timeout=20) for _ in range(choices.randrange(1, 3_000))]
+        time.sleep(choices.random())
+        for one in running:
+            one.cancel()
+
+
+def watchers(server, size, choices):
+    """Many watchers on one stream, and a change that concerns all of them."""
+    with grpc.insecure_channel(server.address) as channel:
+        create = pb.WatchRequest(create_request=pb.WatchCreateRequest(
+            key=b"k", range_end=b"l", start_revision=choices.choice([0, 0, 2]), prev_kv=True))
+        count = 5_000 if create.create_request.start_revision == 0 else 3
+        stream = channel.stream_stream(METHODS["Watch"].path)(iter([create.SerializeToString()] * count), timeout=10)
+        try:
+            next(stream)
+            call(server, "Put", pb.PutRequest(key=b"k%08d" % choices.randrange(size)))
+            for _ in range(choices.randrange(20)):
+                next(stream)
+        except (grpc.RpcError, StopIteration):
+            pass
+        stream.cancel()
+
+
+def deletion(server, size, choices):
+    call(server, "DeleteRange", pb.DeleteRangeRequest(key=b"k%08d" % choices.randrange(size), range_end=b"l", prev_kv=choices.random() < 0.5))
+
+
+def compaction(server, size, choices):
+    revision = call(server, "Range", pb.RangeRequest(key=b"k")).header.revision
+    call(server, "Compact", pb.CompactionRequest(revision=revision - choices.randrange(100), physical=True))
+
+
+def defragmentation(server, size, choices):
+    call(server, "Defragment", pb.DefragmentRequest())
+
+
+def snapshot(server, size, choices):
+    with grpc.insecure_channel(server.address) as channel:
+        for _ in channel.unary_stream(METHODS["Snapshot"].path)(b"", timeout=60):
+            pass
+
+
+ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, tiny_calls,
+           tiny_gets, compressed_calls, repeated_headers, tiny_messages, many_watchers, lease_lists, users, roles, websockets,
+           tiny_posts, open_streams, gets, puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
+
+
+def perform(action, server, size, seed):
+    try:
+        action(server, size, random.Random(seed))
+    except (grpc.RpcError, OSError, http.client.HTTPException):
+        pass  # A request can be expensive although it is rejected or takes too long.
+
+
+def play_round(server, pool, choices):
+    """Performs up to three actions at once, and replaces the keys if most are deleted. Returns the names of the actions."""
+    chosen = [(choices.choice(ACTIONS), choices.randrange(1 << 30)) for _ in range(choices.randrange(1, 4))]
+    ended, _ = wait([pool.submit(perform, action, server, KEYS, seed) for action, seed in chosen], timeout=30)
+    names = " + ".join(action.__name__ for action, _ in chosen)
+    assert server.process.poll() is None, f"the server has ended during {names}:\n{server.tail(60)}"
+    for action in ended:
+        action.result()
+    if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count < KEYS / 2:
+        perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, KEYS, 0)
+    return names
+
+
+def long_turns(log):
+    """The processor time and the work of the turns that were reported since the last call."""
+    while line := log.readline():
+        if not line.endswith("\n"):
+            time.sleep(0.5)  # The server is writing this line.
+            line += log.readline()
+        if '"raft-waited":true' in line:
+            yield milliseconds(json.loads(line)["processor-time"]), json.loads(line)["commands"]
+
+
+def test_a_client_that_closes_its_sending_side_receives_all_responses(server):
+    """The pages need several turns, and the server learns in the first one that the client will send no more."""
+    with socket.create_connection(("127.0.0.1", server.client_port), timeout=120) as client:
+        client.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n" * 30)
+        client.shutdown(socket.SHUT_WR)
+        assert client.makefile("rb").read().count(b"HTTP/1.1 200 OK") == 30
+
+
+@pytest.mark.benchmark
+@pytest.mark.timeout(SECONDS + 1200)
+def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
+    seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if SECONDS else 1))
+    print(f"ETCD_TEST_FIRST_SEED={seed}")
+    choices, found, pool = random.Random(seed), [], ThreadPoolExecutor(100)
+    # This runs after the server is killed, which ends the actions that still wait for it.
+    at_end(pool.shutdown)
+    server = Server("ours", flags=[*FLAGS, REPORTED]).start()
+    call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))
+    fill(server, b"k", KEYS, lease=1)
+    add_bystanders(server)
+    with open(server.log, errors="replace") as log:
+        rounds, end = 0, time.monotonic() + SECONDS
+        while rounds < 10 or time.monotonic() < end:
+            names = play_round(server, pool, choices)
+            rounds += 1
+            found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
+    check_bystanders(server)
+    server.stop()
+    for time_used, names, commands in sorted(found, reverse=True)[:10]:
+        print(f"{time_used:.0f} ms: {names}: {', '.join(commands)}")
+    if IS_JUDGED:
+        assert not [turn for turn in found if turn[0] > LIMIT]

@@ -1,0 +1,24 @@
+"""test_restart_memory.py: a limit of memory that fits a running member also lets it start again."""
+import re
+from pathlib import Path
+
+from harness.servers import SANITIZE, Server
+from harness.storage.snapshots import ask
+
+
+def peak_megabytes(server):
+    return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
+
+
+def test_a_start_after_large_writes_needs_at_most_twice_the_memory_of_running():
+    server = Server("ours").start()
+    for number in range(1, 501):
+        revision = ask(server, "Put", key=b"key", value=bytes(500_000)).header.revision
+        if number % 10 == 0:
+            ask(server, "Compact", revision=revision, physical=True)
+    running = peak_megabytes(server)
+    server.kill()
+    assert ask(server.start(), "Range", key=b"key").kvs[0].mod_revision == revision
+    starting = peak_megabytes(server)
+    print(f"{running} MB while running, {starting} MB to start")
+    assert starting <= 2 * running or SANITIZE

@@ -1,0 +1,163 @@
+"""test_slow_clients.py: clients that read slowly or not at all do not keep the others waiting for memory."""
+import contextlib
+import socket
+import threading
+
+import grpc
+import pytest
+from greedy_clients import BUDGET, GET, GET_SHORT, KEYS, LARGE, LIST, MB, Connection, checked_server, is_released, measures, metric, start
+
+from harness.api import METHODS, pb
+from harness.clients.http2 import frame
+from harness.members import PATIENCE, STEADY, wait_for
+from harness.servers import GRPC_OPTIONS, Proxy, Server
+from harness.workloads.expensive import call, framed, repeating
+
+#: A WINDOW_UPDATE for the first stream.
+ONE_MORE_BYTE = frame(8, 0, 1, (1).to_bytes(4, "big"))
+
+
+@pytest.fixture
+def server():
+    yield from checked_server()
+
+
+def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
+    server = start("--election-timeout=500")
+    options = GRPC_OPTIONS + [("grpc.http2.bdp_probe", 0)]
+    relay = socket.create_server(("127.0.0.1", 0))
+    with relay, grpc.insecure_channel("%s:%d" % relay.getsockname(), options) as channel:
+        response = channel.unary_unary(METHODS["Range"].path).future(LIST.SerializeToString(), timeout=10 * PATIENCE)
+        client, upstream = relay.accept()[0], socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+
+        def copy(source, target, count):
+            with contextlib.suppress(OSError):
+                while count > 0 and (part := source.recv(1 << 16)):
+                    target.sendall(part)
+                    count -= len(part)
+        threading.Thread(target=copy, args=(client, upstream, 1 << 40), daemon=True).start()
+        copy(upstream, client, 100_000)
+        revision = call(server, "Put", pb.PutRequest(key=b"k%07d" % (KEYS - 1))).header.revision
+        call(server, "Compact", pb.CompactionRequest(revision=revision, physical=True))
+        copy(upstream, client, 1 << 40)
+        client.shutdown(socket.SHUT_RDWR)
+        assert response.code() == grpc.StatusCode.UNAVAILABLE, f"the call has ended with {response.code()}"
+
+
+@contextlib.contextmanager
+def trickling(connections, step=ONE_MORE_BYTE):
+    """Lets each connection read one byte of its first stream twice a second, so that none of them is ever silent."""
+    def trickle():
+        for connection in connections:
+            with contextlib.suppress(OSError):
+                connection.socket.sendall(step)
+
+    with repeating(trickle, pause=0.5):
+        yield
+    for connection in connections:
+        connection.socket.close()
+
+
+@contextlib.contextmanager
+def watching(server, key, token=None):
+    """Returns a function that waits for the value of the next event."""
+    with server.channel() as channel, contextlib.ExitStack() as stack:
+        request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)).SerializeToString()
+        responses = channel.stream_stream(METHODS["Watch"].path)(iter([request]), timeout=2 * PATIENCE, metadata=token and [("token", token)])
+        stack.callback(responses.cancel)
+        assert not pb.WatchResponse.FromString(next(responses)).canceled, "the watcher was not created"
+        yield lambda: pb.WatchResponse.FromString(next(responses)).events[0].kv.value
+
+
+def gets_large_value(server):
+    assert len(call(server, "Range", GET, timeout=PATIENCE).kvs[0].value) == LARGE, "the large value is wrong"
+
+
+def log_in(server):
+    return call(server, "Authenticate", pb.AuthenticateRequest(name="root", password="secret"), timeout=PATIENCE).token
+
+
+def with_users():
+    """A server with auth enabled."""
+    server = Server("ours", flags=[*STEADY, f"--max-client-memory-bytes={BUDGET}"]).start()
+    call(server, "UserAdd", pb.AuthUserAddRequest(name="root", password="secret"))
+    call(server, "UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
+    call(server, "AuthEnable", pb.AuthEnableRequest())
+    return server
+
+
+def test_a_large_get_is_served_while_hundreds_of_clients_read_a_byte_at_a_time(server):
+    """Most of them wait for memory themselves, and the other client must not wait for all of those."""
+    count = 10 * BUDGET // LARGE
+    connections = [Connection(server, window=0).request(METHODS["Range"].path, GET) for _ in range(min(count, 900))]
+    with trickling(connections):
+        wait_for(lambda: measures(server, "waited") >= len(connections) - BUDGET // LARGE, "that the budget is full")
+        gets_large_value(server)
+
+
+@pytest.mark.parametrize("held", ["unread responses", "half a request"])
+def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting(server, held):
+    if held == "unread responses":
+        request, step = dict(path=METHODS["Range"].path, message=GET_SHORT, times=10), ONE_MORE_BYTE
+    else:
+        half = framed(pb.PutRequest(key=b"half", value=bytes(LARGE)))[:60_000]
+        request, step = dict(path=METHODS["Put"].path, message=GET, body=half), frame(0, 0, 1, b"\0")
+    connections = []
+    with trickling(connections, step):
+        while metric(server, "bytes") < BUDGET * 3 // 4 and not measures(server, "closed") and len(connections) < 900:
+            connections += [Connection(server, window=0).request(**request) for _ in range(20)]
+        gets_large_value(server)
+
+
+@pytest.mark.parametrize("clients, streams", [(1, 200), (8, 10)])
+def test_a_watcher_gets_its_events_while_others_read_a_byte_at_a_time(server, clients, streams):
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
+    connections = [Connection(server, window=0).request(METHODS["Watch"].path, request, times=streams) for _ in range(clients)]
+    for connection in connections:
+        connection.read_heads()
+    with trickling(connections), watching(server, b"large") as next_value:
+        for number in range(2):
+            call(server, "Put", pb.PutRequest(key=b"large", value=bytes([number]) * LARGE))
+            assert next_value() == bytes([number]) * LARGE, "an event is wrong"
+        assert clients > 1 or not measures(server, "closed"), "one connection was enough to make others wait"
+
+
+def test_unread_rejections_of_strangers_do_not_stop_the_watcher_of_root():
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
+    server = with_users()
+    token = log_in(server)
+    with watching(server, b"k", token) as next_value:
+        connections = [Connection(server, window=0).request(METHODS["Watch"].path, request, times=12, body=framed(request) * 1_000)
+                       for _ in range(BUDGET // 4 // MB)]
+        with trickling(connections):
+            wait_for(lambda: metric(server, 'bytes{use="events"') > BUDGET // 4, "the rejections")
+            for value in b"1", b"2":
+                call(server, "Put", pb.PutRequest(key=b"k", value=value), token=token)
+                assert next_value() == value, "an event is wrong"
+
+
+def test_a_login_does_not_wait_for_1500_wrong_passwords_even_behind_the_proxy():
+    wrong = pb.AuthenticateRequest(name="root", password="wrong")
+    server = with_users()
+    proxy = Proxy([server]).start()
+    for target in proxy, server:
+        connection = Connection(target).request(METHODS["Authenticate"].path, wrong, times=1_500)
+        with connection.socket:
+            while not connection.begun:
+                connection.read()
+            log_in(target)
+            assert metric(target, 'bytes{use="requests"') > 500 << 10, "the login has waited for most of the others"
+        is_released(target)
+
+
+def test_slow_backups_through_the_proxy_do_not_delay_its_large_responses(server):
+    # The first proxy has memory for all of them, and the second one for five.
+    for budget in 1024 * MB, 28 * MB:
+        proxy = Proxy([server], [f"--max-client-memory-bytes={budget}"]).start()
+        connections = [Connection(proxy, window=0).request(METHODS["Snapshot"].path, pb.SnapshotRequest()) for _ in range(10)]
+        with trickling(connections):
+            wait_for(lambda: metric(proxy, "bytes") >= 20 * MB, "the backups")
+            connections[0].read_heads()
+            gets_large_value(proxy)
+        is_released(proxy)
+        proxy.kill()

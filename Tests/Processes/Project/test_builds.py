@@ -1,0 +1,115 @@
+"""test_builds.py: both builds give correct programs, and the quick one is never measured or shipped.
+
+The first tests compile three tiny modules with the real Package.swift, in which only the table of targets is replaced.
+"""
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.servers import CHECKOUT, FIND_PROGRAMS, IS_QUICK_BUILD, Server, work_directory
+
+pytestmark = pytest.mark.compilers
+
+#: The manifest makes products of two modules, so the tiny ones have their names.
+TARGETS = """[.target(name: "Raft"), .target(name: "EtcdClient", dependencies: ["Raft"]),
+              .executableTarget(name: "tiny", dependencies: ["EtcdClient"])]"""
+
+COPY_OF_A_CONSUMED_FIELD = """
+final class Flag { var isFreed = false }
+final class Contents {
+    let flag: Flag
+    init(_ flag: Flag) { self.flag = flag }
+    deinit { flag.isFreed = true }
+}
+struct Log: ~Copyable { var entries = [1] }
+struct Opened: ~Copyable {
+    var log = Log()
+    var passedByAddress: (any Sendable)?
+    let contents: Contents
+    @inline(never) init(_ flag: Flag) { contents = Contents(flag) }
+    @inline(never) consuming func takeLog() -> Log { log }
+}
+@inline(never) func state(of contents: Contents, _ flag: Flag) -> String { flag.isFreed || contents.flag !== flag ? "freed" : "alive" }
+@inline(never) func trial() -> String {
+    let flag = Flag()
+    let opened = Opened(flag)
+    let copy = opened.contents
+    _ = opened.takeLog()
+    return state(of: copy, flag)
+}
+print(trial())
+"""
+
+
+def run(*command, **variables):
+    return subprocess.run(command, cwd=work_directory(), env=os.environ | variables, capture_output=True, text=True)
+
+
+def write(path, text):
+    file = Path(work_directory(), path)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(text)
+    return file
+
+
+def output_of_tiny_program(configuration):
+    write("Package.swift", Path(CHECKOUT, "Package.swift").read_text().replace("layers.flatMap { $0 }", TARGETS))
+    done = run("swift", "run", "-c", configuration, "tiny")
+    assert done.returncode == 0, done.stderr
+    return done.stdout.strip()
+
+
+@pytest.fixture
+def lower_modules():
+    write("Sources/Raft/Inner.swift", "package struct Inner { private var first = 1; package init() {} }")
+    write("Sources/EtcdClient/Outer.swift",
+          "import Raft\npackage struct Outer { private var inner = Inner(); package var last = 7; package init() {} }")
+
+
+@pytest.mark.parametrize("configuration", ["debug", "release"])
+def test_a_new_private_field_reaches_the_modules_that_depend_on_it_indirectly(lower_modules, configuration):
+    write("Sources/tiny/main.swift", "import EtcdClient\nprint(Outer().last, MemoryLayout<Outer>.size)")
+    assert output_of_tiny_program(configuration) == "7 16"
+    write("Sources/Raft/Inner.swift", "package struct Inner { private var first = 1, second = 2; package init() {} }")
+    assert output_of_tiny_program(configuration) == "7 24"
+
+
+def test_the_optimizer_does_not_free_a_copy_together_with_its_original(lower_modules):
+    write("Sources/tiny/main.swift", COPY_OF_A_CONSUMED_FIELD)
+    assert output_of_tiny_program("release") == "alive"
+
+
+def test_scripts_prefer_the_quick_build_unless_they_need_the_optimized_one():
+    script = shutil.copy(FIND_PROGRAMS, write("Tutorials/scripts/programs.sh", ""))
+
+    def found(*options, chosen=""):
+        return run(script, *options, ETCD_PROGRAMS=chosen).stdout.strip().removeprefix(f"{work_directory()}/")
+
+    assert (found(), found("--optimized")) == (".build/debug", "")
+    for folder in ".build/archived/bin", ".build/release", ".build/debug":
+        write(f"{folder}/etcd", "#!/bin/sh\n").chmod(0o755)
+        assert found() == folder
+    assert found("--optimized") == ".build/release"
+    assert found(chosen="elsewhere") == "elsewhere"
+
+
+@pytest.mark.essential
+@pytest.mark.both_builds
+def test_only_a_server_without_the_optimizer_says_so_when_it_starts():
+    server = Server("ours").start()
+    assert ("built without the optimizer" in Path(server.log).read_text()) == IS_QUICK_BUILD
+
+
+@pytest.mark.essential
+@pytest.mark.skipif(not IS_QUICK_BUILD, reason="it needs the quick build")
+@pytest.mark.parametrize("command", [
+    pytest.param(["bash", f"{CHECKOUT}/Tutorials/project/archive.sh"], id="archive"),
+    pytest.param([sys.executable, f"{CHECKOUT}/Tests/Processes/Benchmarks/large_cluster.py", "10"], id="script"),
+    pytest.param(["env", "ETCD_BENCH=1", "pytest", "--collect-only", f"{CHECKOUT}/Tests/Processes/Benchmarks"], id="pytest")])
+def test_what_ships_or_measures_refuses_the_quick_build(command):
+    refused = run(*command)
+    assert refused.returncode != 0 and "built without the optimizer" in refused.stderr, refused

@@ -1,0 +1,92 @@
+"""test_conftest.py: gives a second pytest tests that misbehave. If conftest.py overlooked one of them, it would hide real failures."""
+import os
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from harness.members import PATIENCE
+from harness.servers import CHECKOUT, work_directory
+
+
+def second_pytest(source):
+    """Runs these tests in the work directory, with our conftest.py and its settings."""
+    folder = Path(work_directory())
+    for path in ("Processes/conftest.py", "pyproject.toml", "Processes/harness"):
+        (folder / Path(path).name).symlink_to(Path(CHECKOUT, "Tests", path))
+    (folder / "test_example.py").write_text(textwrap.dedent(source))
+    return subprocess.run([sys.executable, "-m", "pytest", "-q", "test_example.py"], cwd=folder, capture_output=True, text=True, timeout=5 * PATIENCE)
+
+
+def test_a_leftover_process_is_an_error_and_is_killed():
+    done = second_pytest("""
+        import os
+
+        def test_leaves_a_process_without_a_parent():
+            os.system("setsid sleep 600 >/dev/null 2>&1 & echo $! >pid")
+    """)
+    assert done.returncode == 1 and "1 passed, 1 error" in done.stdout and "sleep 600" in done.stdout, done.stdout
+    # A process that has ended has no command line, even before its parent has waited for it.
+    number = Path(work_directory(), "pid").read_text().strip()
+    assert not subprocess.run(["cat", f"/proc/{number}/cmdline"], capture_output=True).stdout
+
+
+def test_a_process_is_found_while_it_replaces_its_program():
+    done = second_pytest("""
+        import subprocess
+
+        from conftest import leftovers
+
+        def test_looks_often():
+            again = 'exec sh -c "$0" "$0"'
+            with subprocess.Popen(["sh", "-c", again, again]) as process:
+                found = sum(process.pid in leftovers() for _ in range(100))
+                process.kill()
+            assert found == 100
+    """)
+    assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
+
+
+def test_own_network_is_another_network_and_reports_a_failure_inside_it():
+    outside = os.readlink("/proc/self/ns/net")
+    done = second_pytest(f"""
+        import os
+        import socket
+
+        import pytest
+
+        pytestmark = pytest.mark.own_network
+
+        def test_has_another_network_with_a_loopback_interface():
+            assert os.readlink("/proc/self/ns/net") != "{outside}"
+            with socket.create_server(("127.0.0.1", 80)):
+                socket.create_connection(("127.0.0.1", 80)).close()
+
+        def test_fails():
+            raise ValueError(6 * 7)
+    """)
+    assert done.returncode == 1 and "1 failed, 1 passed" in done.stdout and "ValueError: 42" in done.stdout, done.stdout
+
+
+def test_a_server_is_killed_after_its_test_and_its_directory_is_removed(monkeypatch):
+    monkeypatch.delenv("ETCD_TEST_KEEP", raising=False)
+    done = second_pytest("""
+        import os
+
+        seen = []
+
+        def test_starts_a_server(server):
+            seen.extend([server.process, server.directory])
+
+        def test_runs_afterwards():
+            process, directory = seen
+            assert process.poll() == -9 and not os.path.exists(directory)
+    """)
+    assert done.returncode == 0 and "2 passed" in done.stdout, done.stdout
+
+
+@pytest.mark.parametrize("version", ["3.7", pytest.param("3.7", marks=pytest.mark.etcd_tools), pytest.param("3.5", marks=pytest.mark.etcd)])
+def test_only_an_older_etcd_lowers_the_version_of_our_servers(cluster, version):
+    assert cluster.leader().ask("Status").version.startswith(os.environ.get("ETCD_TEST_VERSION", version))

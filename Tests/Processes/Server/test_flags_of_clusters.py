@@ -1,0 +1,260 @@
+"""test_flags_of_clusters.py: the flags for elections, TLS between members and discovery have their effects.
+
+Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test. Most of these tests
+wait for a timeout, so their servers run at the same time.
+"""
+import base64
+import contextlib
+import os
+import re
+import socket
+import ssl
+import time
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+
+import grpc
+import pytest
+
+from harness.api import pb
+from harness.clients.flags import is_accepted, read_frames, request
+from harness.members import Cluster, wait_for
+from harness.servers import Server, certificates, free_ports
+
+pytestmark = pytest.mark.slow
+
+
+def at_once(function, *arguments):
+    """Calls the function with each list of arguments, and returns the results."""
+    with ThreadPoolExecutor(len(arguments)) as pool:
+        return list(pool.map(lambda words: function(*words), arguments))
+
+
+# ---- Elections --------------------------------------------------------------------------------------------
+
+def term_without_majority(*flags):
+    """The term that a member reaches in eight seconds, while the other member of its cluster is missing."""
+    port, = free_ports(1)
+    cluster = f"--initial-cluster=default=http://127.0.0.1:2380,b=http://127.0.0.1:{port}"
+    server = Server("ours", name="lonely", flags=["--heartbeat-interval=50", cluster, *flags]).spawn()
+    time.sleep(8)
+    server.kill()
+    return max([0, *(int(term) for term in re.findall(r'"term":(\d+)', server.tail(1000)))])
+
+
+def test_without_pre_vote_each_election_timeout_raises_the_term():
+    """--election-timeout --pre-vote"""
+    often, seldom, asking = at_once(
+        term_without_majority,
+        ["--pre-vote=false", "--election-timeout=500"], ["--pre-vote=false", "--election-timeout=20000"], ["--election-timeout=500"])
+    assert often > 3 >= max(seldom, asking)
+
+
+#: The election timeout of `observe_cluster`, less the time from the last heartbeat of a leader until it is killed.
+WHOLE_TIMEOUT = 7.7
+
+
+def observe_cluster(*flags):
+    """Starts three members, adds a learner, kills the leader, and pauses the last follower."""
+    cluster, seen = Cluster(["ours"] * 3, flags=["--election-timeout=8000", *flags]), SimpleNamespace(adds_member=False)
+    begin = time.monotonic()
+    for member in cluster.members:
+        member.spawn()
+    leader = cluster.leader()
+    seen.first_election = time.monotonic() - begin
+    # The strict check rejects changes until all members have been connected for five seconds.
+    restarted = cluster.followers()[0]
+    restarted.kill()
+    restarted.spawn().wait_until_ready()
+    with contextlib.suppress(grpc.RpcError):
+        leader.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:9"], isLearner=True))
+        seen.adds_member = True
+    begin = time.monotonic()
+    leader.kill()
+    leader = cluster.leader()
+    seen.second_election = time.monotonic() - begin
+    # The member that now leads sends more than the system keeps for a member that reads nothing.
+    next(member for member in cluster.running if member is not leader).pause()
+    with ThreadPoolExecutor(12) as pool:
+        for number in range(12):
+            pool.submit(leader.ask, "Put", pb.PutRequest(key=b"%d" % number, value=bytes(1_400_000)), timeout=1)
+    time.sleep(13)
+    seen.log = leader.tail(1000)
+    cluster.close()
+    return seen
+
+
+@pytest.fixture(scope="module")
+def clusters():
+    """What happens in a cluster with other flags, and in a usual one."""
+    return at_once(observe_cluster, ["--initial-election-tick-advance=false", "--strict-reconfig-check=false",
+                                     "--experimental-early-election=false", "--raft-read-timeout=9s", "--raft-write-timeout=6s"], [])
+
+
+def test_the_first_election_can_wait_for_a_whole_timeout(clusters):
+    """--initial-election-tick-advance"""
+    other, usual = clusters
+    assert other.first_election > WHOLE_TIMEOUT >= usual.first_election
+
+
+def test_the_election_after_a_crash_can_wait_for_a_whole_timeout(clusters):
+    """--experimental-early-election"""
+    other, usual = clusters
+    assert other.second_election > WHOLE_TIMEOUT >= usual.second_election
+
+
+def test_without_the_strict_check_a_member_can_be_added_just_after_a_restart(clusters):
+    """--strict-reconfig-check"""
+    other, usual = clusters
+    assert other.adds_member and not usual.adds_member
+
+
+def test_connections_to_a_paused_member_time_out(clusters):
+    """--raft-read-timeout --raft-write-timeout"""
+    other, _ = clusters
+    assert "sent nothing for 9000 ms" in other.log
+    assert "waiting bytes in 6000 ms" in other.log
+
+
+# ---- TLS --------------------------------------------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def folder():
+    return certificates()
+
+
+def identity(folder, name):
+    return f"{folder}/{name}.pem", f"{folder}/{name}.key"
+
+
+def listening(folder, *flags):
+    """Starts a member with TLS on both ports, and plays the other member. Returns it, and the name in the certificate with which it calls."""
+    server = Server("ours")
+    other, = free_ports(1)
+    server.flags = [
+        f"--listen-client-urls=https://127.0.0.1:{server.client_port}", "--auto-tls",
+        f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}", "--initial-advertise-peer-urls=https://127.0.0.1:2380",
+        f"--initial-cluster=default=https://127.0.0.1:2380,b=https://127.0.0.1:{other}", f"--peer-trusted-ca-file={folder}/ca.pem",
+        f"--peer-cert-file={folder}/server.pem", f"--peer-key-file={folder}/server.key", "--peer-skip-client-san-verification", *flags]
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*identity(folder, "server"))
+    context.load_verify_locations(f"{folder}/ca.pem")
+    context.verify_mode = ssl.CERT_REQUIRED
+    with socket.create_server(("127.0.0.1", other)) as listener:
+        listener.settimeout(30)
+        server.spawn()
+        try:
+            with context.wrap_socket(listener.accept()[0], server_side=True) as session:
+                name = dict(pair[0] for pair in session.getpeercert()["subject"])["commonName"]
+        except OSError as error:
+            name = str(error)
+    wait_for(lambda: is_accepted(server.peer_port, *identity(folder, "alice")), "the peer port")
+    return server, name
+
+
+def test_a_member_can_call_others_with_a_second_certificate(folder):
+    """--peer-client-cert-file --peer-client-key-file"""
+    _, name = listening(folder, f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key")
+    assert name == "db"
+
+
+def test_a_member_creates_its_own_certificate_for_clients(folder):
+    """--auto-tls"""
+    server, _ = listening(folder)
+    assert os.path.exists(f"{server.directory}/fixtures/client/cert.pem")
+
+
+def test_a_peer_needs_a_certificate(folder):
+    """--peer-client-cert-auth"""
+    server, _ = listening(folder, "--peer-client-cert-auth")
+    assert not is_accepted(server.peer_port)
+    assert is_accepted(server.peer_port, *identity(folder, "elsewhere"))
+
+
+@pytest.mark.parametrize("flag, refused", [
+    ("--peer-cert-allowed-cn=alice", "elsewhere"), ("--peer-cert-allowed-hostname=alice.example", "elsewhere"),
+    ("--peer-crl-file={folder}/revoked.der", "revoked")])
+def test_a_peer_with_another_name_or_a_revoked_certificate_is_refused(folder, flag, refused):
+    """--peer-cert-allowed-cn --peer-cert-allowed-hostname --peer-crl-file"""
+    server, _ = listening(folder, flag.format(folder=folder))
+    assert not is_accepted(server.peer_port, *identity(folder, refused))
+
+
+@pytest.mark.parametrize("flag, accepted", [("--tls-min-version=TLS1.3", [False, True]), ("--tls-max-version=TLS1.2", [True, False])])
+def test_other_versions_of_tls_are_refused(folder, flag, accepted):
+    """--tls-min-version --tls-max-version"""
+    server, _ = listening(folder, flag)
+    versions = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+    assert [is_accepted(server.peer_port, *identity(folder, "alice"), version=version) for version in versions] == accepted
+
+
+# ---- Discovery --------------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("trust", ["--discovery-cacert={folder}/ca.pem", "--discovery-insecure-skip-tls-verify"])
+def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certificate_and_a_password(folder, trust):
+    """--discovery-token --discovery-endpoints --discovery-insecure-transport --discovery-user --discovery-password --discovery-cert
+    --discovery-key --discovery-cacert --discovery-insecure-skip-tls-verify"""
+    service = Server("ours", name="service")
+    service.flags = [
+        f"--listen-client-urls=https://127.0.0.1:{service.client_port}", f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key",
+        f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"]
+    service.spawn()
+    context = ssl._create_unverified_context()
+    context.load_cert_chain(*identity(folder, "alice"))
+    wait_for(lambda: is_accepted(service.port, *identity(folder, "alice")), "the discovery service")
+    size = {"key": base64.b64encode(b"/_etcd/registry/t/_config/size").decode(), "value": "MQ=="}
+    for path, body in (("kv/put", size), ("auth/user/add", {"name": "root", "password": "p"}),
+                       ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {})):
+        request(service.port, "/v3/" + path, body, context=context)
+    Server("ours", name="found", flags=[
+        "--initial-cluster=", "--discovery-token=t", f"--discovery-endpoints={service.address}", "--discovery-insecure-transport=false",
+        "--discovery-user=root", "--discovery-password=p", f"--discovery-cert={folder}/alice.pem", f"--discovery-key={folder}/alice.key",
+        trust.format(folder=folder)]).start()
+
+
+def observe_discovery(scheme, seconds, *flags):
+    """Plays a discovery service that never replies. Returns the frames of a member, and how long it has kept the connection."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(30)
+        server = Server("ours", name="patient", flags=[
+            "--initial-cluster=", "--discovery-token=t", f"--discovery-endpoints={scheme}://127.0.0.1:{listener.getsockname()[1]}", *flags])
+        server.spawn()
+        connection, _ = listener.accept()
+        begin = time.monotonic()
+        with connection:
+            if scheme == "http":
+                connection.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
+                connection.recv(24, socket.MSG_WAITALL)
+            found = read_frames(connection, seconds)
+        server.kill()
+        return found, time.monotonic() - begin
+
+
+@pytest.fixture(scope="module")
+def silent_service():
+    cases = {
+        "usual": ("https", 6),
+        "dialing": ("https", 6, "--discovery-dial-timeout=20s"),
+        "asking": ("http", 6, "--discovery-request-timeout=1s"),
+        "pinging": ("http", 25, "--discovery-request-timeout=1h", "--discovery-keepalive-time=13s", "--discovery-keepalive-timeout=1s"),
+    }
+    return dict(zip(cases, at_once(observe_discovery, *cases.values())))
+
+
+def test_a_member_can_wait_longer_for_the_handshake_of_the_service(silent_service):
+    """--discovery-dial-timeout"""
+    assert silent_service["dialing"][1] > 5.5 >= silent_service["usual"][1]
+
+
+def test_a_member_cancels_a_request_to_a_silent_service(silent_service):
+    """--discovery-request-timeout"""
+    frames, _ = silent_service["asking"]
+    assert None in frames or any(kind == 3 for kind, _, _ in frames)
+
+
+def test_a_member_pings_a_silent_service_and_then_leaves_it(silent_service):
+    """--discovery-keepalive-time --discovery-keepalive-timeout"""
+    frames, seconds = silent_service["pinging"]
+    assert (6, 0) in [each[:2] for each in frames if each] and None in frames
+    # By default, the first ping is due after 10 seconds, and its response after 6 more.
+    assert 13 < seconds < 18.5

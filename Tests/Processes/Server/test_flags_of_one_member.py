@@ -1,0 +1,176 @@
+"""test_flags_of_one_member.py: the flags for files, ports, logs and the database have their effects.
+
+Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test.
+"""
+import json
+import os
+import re
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from harness.clients.flags import metric, put, request
+from harness.members import wait_for
+from harness.servers import Server, free_ports, work_directory
+
+
+def start(*flags):
+    return Server("ours", flags=flags).start()
+
+
+def test_the_version_is_printed(run):
+    """--version"""
+    assert run("etcd", "--version").stdout.startswith("etcd Version: ")
+
+
+def test_settings_are_read_from_a_file(run):
+    """--config-file"""
+    Path(work_directory(), "etcd.conf").write_text("election-timeout: 1\n")
+    assert "--election-timeout[1ms]" in run("etcd", "--config-file", "etcd.conf").stdout
+
+
+def test_the_token_changes_the_id_of_the_cluster(server):
+    """--initial-cluster-token"""
+    usual, other = (json.loads(request(one.port, "/v3/maintenance/status", {})[1]) for one in (server, start("--initial-cluster-token=other")))
+    assert usual["header"]["cluster_id"] != other["header"]["cluster_id"]
+
+
+def forgets_token(server):
+    """Whether a token is invalid after two seconds without requests."""
+    for path, body in (("user/add", {"name": "root", "password": "p"}), ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+        request(server.port, "/v3/auth/" + path, body)
+    token = json.loads(request(server.port, "/v3/auth/authenticate", {"name": "root", "password": "p"})[1])["token"]
+    time.sleep(2.5)
+    return "invalid auth token" in request(server.port, "/v3/kv/range", {"key": "aw=="}, Authorization=token)[1]
+
+
+def test_an_unused_token_expires(server):
+    """--auth-token-ttl"""
+    with ThreadPoolExecutor() as pool:
+        assert list(pool.map(forgets_token, [start("--auth-token-ttl=1", "--bcrypt-cost=4"), server])) == [True, False]
+
+
+# ---- Ports ------------------------------------------------------------------------------------------------
+
+def test_metrics_can_have_a_port_of_their_own():
+    """--listen-metrics-urls"""
+    port, = free_ports(1)
+    start(f"--listen-metrics-urls=http://127.0.0.1:{port}")
+    assert [request(port, page)[0] for page in ("/readyz", "/version")] == [200, 404]
+
+
+def test_pages_can_have_a_port_of_their_own_without_the_gateway():
+    """--listen-client-http-urls --enable-grpc-gateway"""
+    pages, = free_ports(1)
+    server = start("--enable-grpc-gateway=false", f"--listen-client-http-urls=http://127.0.0.1:{pages}")
+    assert [request(port, "/health")[0] for port in (pages, server.port)] == [200, 404]
+    assert request(pages, "/v3/kv/range", {"key": "aw=="})[0] == 404
+
+
+def test_a_port_can_be_shared_and_used_again_at_once():
+    """--socket-reuse-port --socket-reuse-address"""
+    server = start("--socket-reuse-port", "--socket-reuse-address")
+    assert request(server.port, "/health")[0] == 200
+    same = Server("ours", name="same-port", flags=["--socket-reuse-port"])
+    same.client_port = same.port = server.port
+    same.spawn()
+    wait_for(lambda: "ready to serve client requests" in same.tail(1000), "a second server on the port")
+    same.kill()
+    server.kill()
+    # The connections to the first server are now in the state TIME_WAIT.
+    assert server.start().process.poll() is None
+
+
+# ---- Logs -------------------------------------------------------------------------------------------------
+
+def test_an_unknown_logger_is_refused(run):
+    """--logger"""
+    assert "unknown logger option" in run("etcd", "--logger=capnslog").stdout
+
+
+def test_the_log_can_go_to_a_file():
+    """--log-outputs"""
+    path = Path(work_directory(), "etcd.log")
+    start(f"--log-outputs=stderr,{path}")
+    wait_for(lambda: path.stat().st_size > 1000, "lines in the file")
+
+
+def test_the_level_error_hides_other_lines():
+    """--log-level"""
+    assert "info" not in start("--log-level=error").tail()
+
+
+def test_former_names_of_flags_have_the_same_effect():
+    server = start("--experimental-warning-unary-request-duration=0s", "--experimental-warning-apply-duration=0s")
+    wait_for(lambda: all(words in server.tail(10_000) for words in ("request stats", "apply request took too long")), "both warnings")
+
+
+def logged_requests(kind):
+    """Makes some calls, and returns what a server at the level `debug` logs about them."""
+    compare = {"key": "aw==", "target": "VALUE", "result": "NOT_EQUAL", "value": "c2VjcmV0"}
+    calls = [("kv/put", {"key": "ayL/", "value": "c2VjcmV0"}),
+             ("kv/range", {"key": "YQ==", "range_end": "eg==", "limit": 3, "sort_order": "DESCEND"}),
+             ("kv/txn", {"compare": [compare], "failure": [{"request_put": {"key": "aw==", "value": "c2VjcmV0"}}]}),
+             ("kv/deleterange", {"key": "aw==", "prev_kv": True}), ("auth/user/add", {"name": "anna", "password": "secret"})]
+    server = Server(kind, name="debug-" + kind, flags=["--log-level=debug"]).start()
+    for path, body in calls:
+        request(server.port, "/v3/" + path, body)
+    server.stop()
+    lines = [json.loads(line) for line in server.tail(10_000).splitlines() if '"request stats"' in line and '"debug"' in line]
+    return [comparable(line) for line in lines[-len(calls):]]
+
+
+def comparable(line):
+    # etcd logs no sizes for the last call, and counts only one branch of a transaction.
+    sizes = (line["request size"], line["response size"]) if re.search("Put|Range", line["response type"]) else ()
+    # In a transaction, etcd also writes an empty branch, and fewer spaces.
+    return line["response type"], line["request content"].replace("success:<> ", "").replace("> > ", ">>"), *sizes
+
+
+@pytest.mark.etcd
+def test_the_level_debug_logs_each_request_as_etcd_does():
+    wanted = logged_requests("real")
+    assert len(wanted) == 5
+    assert logged_requests("ours") == wanted
+
+
+# ---- Storage ----------------------------------------------------------------------------------------------
+
+def test_the_write_ahead_log_can_have_a_directory_of_its_own():
+    """--wal-dir"""
+    folder = f"{work_directory()}/wal"
+    server = start(f"--wal-dir={folder}")
+    assert os.listdir(folder) and not os.path.exists(f"{server.directory}/member/wal")
+
+
+def test_the_database_is_committed_when_a_batch_is_full():
+    """--backend-batch-interval --backend-batch-limit"""
+    server = start("--backend-batch-interval=1h", "--backend-batch-limit=5")
+    commits = "etcd_disk_backend_commit_duration_seconds_count"
+    before = wait_for(lambda: metric(server, commits), "the commit at the start")
+    put(server)
+    time.sleep(1)
+    assert metric(server, commits) == before
+    for _ in range(6):
+        put(server)
+    wait_for(lambda: metric(server, commits) > before, "a commit after five changes")
+
+
+def test_a_start_returns_free_pages_to_the_file_system():
+    """--bootstrap-defrag-threshold-megabytes"""
+    server = start("--backend-batch-interval=1h", "--backend-batch-limit=5")
+    # Free more than two megabytes.
+    for number in range(40):
+        put(server, "x" * 100_000, f"large{number}")
+    request(server.port, "/v3/kv/deleterange", {"key": "bGFyZ2U=", "range_end": "bQ=="})
+    revision = json.loads(put(server)[1])["header"]["revision"]
+    request(server.port, "/v3/kv/compaction", {"revision": revision, "physical": True})
+    server.stop()
+    plain = Server("ours", shutil.copytree(server.directory, f"{work_directory()}/copy")).start()
+    server.flags = ["--bootstrap-defrag-threshold-megabytes=1"]
+    server.start()
+    wait_for(lambda: "finished defragmenting" in server.tail(1000), "the defragmentation")
+    assert "finished defragmenting" not in plain.tail(1000)

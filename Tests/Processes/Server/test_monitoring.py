@@ -1,0 +1,164 @@
+"""test_monitoring.py: Prometheus reads the metrics of a cluster, and evaluates our alerts and our dashboard."""
+import contextlib
+import json
+import os
+import subprocess
+import time
+import urllib.parse
+import urllib.request
+
+import pytest
+
+from harness.api import METHODS, pb
+from harness.checkers.comparison import Side
+from harness.checkers.differences import ABSENT_METRICS
+from harness.members import Cluster, wait_for
+from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, Server, at_end, free_ports, scope, work_directory
+
+FOLDER = os.path.join(CHECKOUT, "Tutorials", "operations")
+
+
+def page(port):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=60) as reply:
+        return reply.read().decode()
+
+
+def complaints(text):
+    """What promtool finds, for example a counter without the ending `_total`."""
+    done = subprocess.run(["promtool", "check", "metrics"], input=text, capture_output=True, text=True)
+    return set((done.stdout + done.stderr).splitlines())
+
+
+@pytest.mark.etcd
+@pytest.mark.programs
+def test_promtool_finds_nothing_that_it_does_not_find_in_the_metrics_of_etcd(cluster):
+    theirs = complaints(page(Server("real").start().port))
+    ours = complaints(page(cluster.members[0].port))
+    assert theirs, "promtool finds nothing in the metrics of etcd either, so this test may not work"
+    assert ours <= theirs
+
+
+def values(text):
+    """The value of each line, by name and labels."""
+    lines = [line.rpartition(" ") for line in text.splitlines() if not line.startswith("#")]
+    return {name: float(value) for name, _, value in lines}
+
+
+#: These are equal after the same requests.
+COUNTED = [
+    "etcd_disk_backend_snapshot_duration_seconds_count", "etcd_mvcc_hash_duration_seconds_count", "etcd_mvcc_hash_rev_duration_seconds_count",
+    "etcd_server_apply_duration_seconds_count", "etcd_server_healthcheck", "etcd_debugging_mvcc_pending_events_total",
+    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count", "etcd_server_learner_promote_successes",
+]
+REQUESTS = [
+    *(("Put", pb.PutRequest(key=b"a", value=b"%d" % number)) for number in range(5)), ("LeaseGrant", pb.LeaseGrantRequest(TTL=100, ID=7)),
+    ("Txn", pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"b"))])), ("Put", pb.PutRequest(key=b"a", lease=99)),
+    ("Compact", pb.CompactionRequest(revision=99)), ("DeleteRange", pb.DeleteRangeRequest(key=b"a")),
+    ("Compact", pb.CompactionRequest(revision=4, physical=True)), ("Compact", pb.CompactionRequest(revision=3)),
+    ("HashKV", pb.HashKVRequest()), ("Hash", pb.HashRequest()),
+]
+
+
+def page_after_requests(kind):
+    server = Server(kind).start()
+    assert values(page(server.port))["etcd_debugging_mvcc_db_compaction_last"] == 0
+    with contextlib.closing(Side(server)) as side:
+        for name, request in REQUESTS:
+            side.ask(name, request)
+        assert len(list(side.channel.unary_stream(METHODS["Snapshot"].path)(b""))) > 1
+    for path in ("livez", "readyz", "readyz"):
+        urllib.request.urlopen(f"http://127.0.0.1:{server.port}/{path}", timeout=60).close()
+    return page(server.port)
+
+
+@pytest.fixture(scope="module")
+def pages():
+    with scope(version="3.5"):
+        return page_after_requests("ours"), page_after_requests("real")
+
+
+@pytest.mark.etcd
+def test_we_lack_only_the_metrics_of_etcd_that_are_listed_as_differences(pages):
+    ours, theirs = ({line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")} for text in pages)
+    missing = {name for name in theirs - ours if not name.startswith(tuple(ABSENT_METRICS))}
+    assert not missing, f"etcd also has {sorted(missing)}"
+    unused = [start for start in ABSENT_METRICS if not any(name.startswith(start) for name in theirs - ours)]
+    assert not unused, f"differences.py lists metrics that are not missing: {unused}"
+
+
+@pytest.mark.etcd
+def test_the_same_requests_are_counted_as_in_etcd(pages):
+    ours, theirs = map(values, pages)
+    for start in COUNTED:
+        # The check `non_learner` is new in 3.5.19.
+        one, other = ({name: value for name, value in side.items() if name.startswith(start) and "non_learner" not in name}
+                      for side in (ours, theirs))
+        assert one and one == other, f"{start}: ours {one}, etcd {other}"
+    assert abs(ours["etcd_debugging_mvcc_db_compaction_last"] - time.time()) < 60
+    for name in ("etcd_disk_wal_write_duration_seconds_sum", "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum",
+                 'etcd_server_apply_duration_seconds_sum{op="Put",success="true",version="v3"}'):
+        assert 0 < ours[name] < 1000, f"{name} is {ours[name]}"
+
+
+def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted():
+    cluster = Cluster(["ours"], flags=["--snapshot-count=20", "--experimental-snapshot-catchup-entries=5"]).start()
+    leader = cluster.members[0]
+    for number in range(100):
+        leader.ask("Put", pb.PutRequest(key=b"%d" % number, value=bytes(100_000)), timeout=60)
+    learner = cluster.add("ours", learner=True)
+    cluster.promote(learner)
+    sent, received = values(page(leader.port)), values(page(learner.port))
+    assert sent["etcd_server_learner_promote_successes"] == 1
+    for side, name in ((sent, "etcd_disk_backend_snapshot_duration_seconds"), (received, "etcd_snap_db_save_total_duration_seconds"),
+                       (sent, "etcd_snap_fsync_duration_seconds")):
+        count, total = side[f"{name}_count"], side[f"{name}_sum"]
+        assert count >= 1 and 0 < total < 60, f"{name}: {count} times, {total} s"
+
+
+@pytest.mark.programs
+def test_the_alerts_fire_in_the_situations_of_alerts_test_yml():
+    for command in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts-test.yml"]):
+        done = subprocess.run(["promtool", *command], cwd=FOLDER, capture_output=True, text=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.programs
+def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_cluster(cluster):
+    port, = free_ports(1)
+    settings = os.path.join(work_directory(), "prometheus.yml")
+    targets = [f"127.0.0.1:{member.port}" for member in cluster.members]
+    with open(settings, "w") as file:
+        json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [f"{FOLDER}/alerts.yml"],
+                   "scrape_configs": [{"job_name": "etcd", "static_configs": [{"targets": targets}]}]}, file)
+    with open(os.path.join(work_directory(), "prometheus.log"), "w") as log:
+        prometheus = subprocess.Popen(
+            KILLED_WITH_SCRIPT + ["prometheus", f"--config.file={settings}", f"--web.listen-address=127.0.0.1:{port}",
+                                  f"--storage.tsdb.path={work_directory()}/prometheus"], stdout=log, stderr=log)
+    at_end(prometheus.wait)
+    at_end(prometheus.kill)
+
+    def ask(path, **words):
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(words)}", timeout=60) as reply:
+                return json.load(reply)["data"]
+        except OSError:
+            return None
+
+    def query(expression):
+        return (ask("query", query=expression) or {}).get("result", [])
+
+    wait_for(lambda: len(query("up == 1")) == 3, "three members in Prometheus")
+    with open(f"{FOLDER}/dashboard.json") as file:
+        panels = json.load(file)["panels"]
+    wanted = {target["expr"] for panel in panels for target in panel["targets"]}
+    assert wanted
+    for expression in wanted:
+        expression = expression.replace("$cluster", "etcd").replace("$__rate_interval", "30s")
+        wait_for(lambda: query(expression), f"data for {expression}")
+
+    def evaluated():
+        groups = (ask("rules") or {}).get("groups", [])
+        return all(rule["health"] != "unknown" for group in groups for rule in group["rules"]) and groups
+    groups = wait_for(evaluated, "the first evaluation of every rule")
+    problems = [rule for group in groups for rule in group["rules"] if rule["health"] != "ok" or rule["state"] == "firing"]
+    assert not problems

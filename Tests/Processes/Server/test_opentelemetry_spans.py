@@ -1,0 +1,352 @@
+"""test_opentelemetry_spans.py: an OpenTelemetry collector sees where the time of a request went, and clients can follow a member's trace.
+
+The collector is a gRPC server in this file. It decodes the spans with the official definition of the format. One
+follower has a slow disk, so we know how long its span must be at least. The same rules must reject spans in which one
+mistake is planted (PLANTS).
+"""
+import dataclasses
+import json
+import re
+import subprocess
+import threading
+import time
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import METHODS, pb
+from harness.faults.injection import begin, heal
+from harness.members import STEADY, Cluster, wait_for
+from harness.servers import Server, at_end, free_ports
+
+pytestmark = pytest.mark.programs
+
+TRACE, CLIENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+#: How much longer each sync of the slow disk takes, in seconds.
+SLOW = 1.0
+PUT = "etcdserverpb.KV/Put"
+
+
+@dataclasses.dataclass
+class Span:
+    trace: str
+    id: str
+    parent: str
+    name: str
+    kind: int
+    start: float
+    end: float
+    error: str
+    attributes: dict
+    process: dict
+
+    @property
+    def member(self):
+        return self.attributes.get("etcd.member")
+
+    @property
+    def duration(self):
+        return self.end - self.start
+
+
+def values(attributes):
+    return {one.key: getattr(one.value, one.value.WhichOneof("value")) for one in attributes}
+
+
+class Collector:
+    """Receives spans. It replies only while `replies` is set."""
+
+    def __init__(self):
+        from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as otlp
+
+        self.spans, self.replies = [], threading.Event()
+        self.replies.set()
+        self.server = grpc.server(ThreadPoolExecutor(4))
+        method = grpc.unary_unary_rpc_method_handler(self.export, otlp.ExportTraceServiceRequest.FromString)
+        self.server.add_generic_rpc_handlers([
+            grpc.method_handlers_generic_handler("opentelemetry.proto.collector.trace.v1.TraceService", {"Export": method})])
+        self.port = self.server.add_insecure_port("127.0.0.1:0")
+        self.server.start()
+        at_end(self.server.stop, 0)
+        at_end(self.replies.set)
+
+    def export(self, request, _):
+        self.replies.wait()
+        for process in request.resource_spans:
+            for scope in process.scope_spans:
+                for span in scope.spans:
+                    failed = span.status.code == span.status.STATUS_CODE_ERROR
+                    self.spans.append(Span(
+                        span.trace_id.hex(), span.span_id.hex(), span.parent_span_id.hex(), span.name, span.kind,
+                        span.start_time_unix_nano / 1e9, span.end_time_unix_nano / 1e9, span.status.message if failed else "",
+                        values(span.attributes), values(process.resource.attributes)))
+        return b""  # an empty ExportTraceServiceResponse
+
+    def take(self, name, count=1):
+        """Waits for this number of spans with this name, and returns all spans. The collector forgets them."""
+        wait_for(lambda: sum(span.name == name for span in self.spans) >= count, f"{count} spans {name}")
+        spans, self.spans = self.spans, []
+        assert all(len(span.trace) == 32 and len(span.id) == 16 for span in spans), "an ID has the wrong length"
+        return spans
+
+
+def flags(collector, *more):
+    return ["--experimental-enable-distributed-tracing", f"--experimental-distributed-tracing-address=127.0.0.1:{collector.port}", *more]
+
+
+def ask(server, name, request, *headers):
+    """Makes a call with these header fields. Returns the times before and after it."""
+    with server.channel() as channel:
+        grpc.channel_ready_future(channel).result(timeout=10)
+        start = time.time()
+        try:
+            channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=10, metadata=[("traceparent", each) for each in headers])
+        except grpc.RpcError:
+            pass
+        return start, time.time()
+
+
+def sampled(trace=TRACE):
+    return f"00-{trace}-{CLIENT}-01"
+
+
+# ---- Three members ----------------------------------------------------------------------------------------
+
+@pytest.fixture(scope="module")
+def traced():
+    """A cluster, and the collector of its spans."""
+    collector = Collector()
+    return Cluster(["ours"] * 3, flags=["--enable-fault-injection", *STEADY, *flags(collector)]).start(), collector
+
+
+def judge(spans, leader, followers, slow, start, end):
+    """The rules for the spans of a put that `leader` has received between two times. The disk of `slow` is slow."""
+    names = {span.id: span.name for span in spans} | {CLIENT: "the client"}
+    tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
+    wanted = sorted([(PUT, leader, "the client"), ("raft.commit", leader, PUT), ("apply", leader, PUT), ("wal.sync", leader, "raft.commit")]
+                    + [("raft.replicate", follower, "raft.commit") for follower in followers])
+    assert tree == wanted, f"the spans are {tree} instead of {wanted}"
+    assert {span.trace for span in spans} == {TRACE}, "not all spans have the ID of the client's trace"
+    assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
+    one = {span.name: span for span in spans if span.member != slow}
+    put, commit, apply, late = one[PUT], one["raft.commit"], one["apply"], next(span for span in spans if span.member == slow)
+    for span in spans:
+        assert put.start <= span.start <= span.end and not span.error, f"wrong times or an error: {span}"
+    assert start <= put.start and put.end <= end, f"the server reports {put.start} to {put.end}, the client {start} to {end}"
+    assert commit.end == apply.start and apply.end <= put.end, "a put is committed, then applied, then answered"
+    assert one["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it"
+    assert late.duration >= SLOW > put.duration, f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s"
+
+
+def change(name, **fields):
+    """A planted mistake: spans with this name have other fields."""
+    return lambda spans: [dataclasses.replace(span, **{key: value(span, spans) for key, value in fields.items()})
+                          if span.name == name else span for span in spans]
+
+
+PLANTS = {
+    "a wrong parent": change("wal.sync", parent=lambda span, spans: next(other.id for other in spans if other.name == PUT)),
+    "a wrong member": change("apply", attributes=lambda span, spans: {"etcd.member": "m9"}),
+    "another trace": change("apply", trace=lambda span, spans: "1" * 32),
+    "a missing follower": lambda spans: [span for span in spans if span is not next(each for each in spans if each.name == "raft.replicate")],
+    "a follower that is too fast": change("raft.replicate", end=lambda span, spans: span.start + 0.001),
+    "a put that begins too early": change(PUT, start=lambda span, spans: span.start - 1),
+    "an end before the beginning": change("wal.sync", end=lambda span, spans: span.start - 0.001),
+}
+
+
+@pytest.fixture(scope="module")
+def traced_put(traced):
+    """The arguments of `judge` for a put at the leader."""
+    cluster, collector = traced
+    leader, (fast, slow) = cluster.leader(), cluster.followers()
+    begin(slow, "slow-disk", milliseconds=int(1000 * SLOW))
+    times = ask(leader, "Put", pb.PutRequest(key=b"color", value=b"blue"), sampled())
+    spans = collector.take(PUT)
+    heal(slow)
+    return spans, leader.name, [fast.name, slow.name], slow.name, *times
+
+
+def test_the_spans_of_a_put_show_each_member_and_the_slow_disk(traced_put):
+    judge(*traced_put)
+
+
+@pytest.mark.parametrize("mistake", PLANTS)
+def test_the_rules_reject_a_planted_mistake(traced_put, mistake):
+    spans, *facts = traced_put
+    planted = PLANTS[mistake](spans)
+    with pytest.raises(AssertionError):
+        judge(planted, *facts)
+
+
+def test_no_file_contains_the_id_of_the_trace(traced, traced_put):
+    cluster, _ = traced
+    for path in (path for member in cluster.members for path in Path(member.directory).rglob("*") if path.is_file()):
+        with open(path, "rb") as file:
+            text = file.read(1 << 20)
+        assert b"color" in text or not path.name.endswith("0.wal"), f"{path} does not contain the put"
+        assert bytes.fromhex(TRACE) not in text and TRACE.encode() not in text, path
+
+
+def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(traced):
+    cluster, collector = traced
+    follower = cluster.followers()[0]
+    ask(follower, "Put", pb.PutRequest(key=b"color", value=b"red"), sampled())
+    spans = collector.take(PUT)
+    one = {span.name: span for span in spans}
+    assert set(one) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(one)}"
+    assert {span.member for span in spans} == {follower.name}, "another member reports"
+    assert one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, "wrong order"
+
+
+def test_a_read_has_a_span_for_its_read_index(traced):
+    cluster, collector = traced
+    ask(cluster.leader(), "Range", pb.RangeRequest(key=b"color"), sampled())
+    read = {span.name: span for span in collector.take("etcdserverpb.KV/Range")}
+    assert read["raft.read_index"].parent == read["etcdserverpb.KV/Range"].id, f"the spans are {set(read)}"
+
+
+def test_an_invalid_request_is_not_an_error_of_the_server(traced):
+    cluster, collector = traced
+    ask(cluster.leader(), "Put", pb.PutRequest(), sampled())
+    failed, = collector.take(PUT)
+    assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3)
+
+
+def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
+    cluster, collector = traced
+    leader, last = cluster.leader(), "f" * 32
+    for field in ["", "00", f"00-{TRACE}-{CLIENT}-00", f"00-{'0' * 32}-{CLIENT}-01", f"00-{TRACE}-{'0' * 16}-01", f"ff-{TRACE}-{CLIENT}-01",
+                  f"00-{TRACE.upper()}-{CLIENT}-01", f"00-{TRACE}-{CLIENT}-01-1", f"00-{TRACE}-{CLIENT}-0", f"01-{TRACE}-{CLIENT}-011", "0" * 9000]:
+        ask(leader, "Put", pb.PutRequest(key=b"a"), field)
+    ask(leader, "Put", pb.PutRequest(key=b"a"))
+    ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{last}-{CLIENT}-03-later")
+    assert {span.trace for span in collector.take(PUT)} == {last}, "a request was traced without a valid field"
+
+
+# ---- One server -------------------------------------------------------------------------------------------
+
+@pytest.fixture
+def collector():
+    return Collector()
+
+
+@pytest.mark.etcd
+def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
+    """etcd has more attributes."""
+    found = []
+    for kind in ("real", "ours"):
+        server = Server(kind, flags=flags(collector, "--experimental-distributed-tracing-service-name=db",
+                                          "--experimental-distributed-tracing-instance-id=db-1")).start()
+        # An accepted put, one without a key, and one during an alarm. Only the last one is an error of the server.
+        for name, request in (("Put", pb.PutRequest(key=b"a")), ("Put", pb.PutRequest()),
+                              ("Alarm", pb.AlarmRequest(action=1, memberID=1, alarm=2)), ("Put", pb.PutRequest(key=b"a"))):
+            ask(server, name, request, sampled())
+        spans = collector.take(PUT, 3)
+        server.stop()
+        found.append([(span.name, span.kind, span.trace, span.parent, span.error, span.process,
+                       {key: value for key, value in span.attributes.items() if key.startswith("rpc.")})
+                      for span in spans if span.name == PUT])
+    assert [span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], f"the errors of etcd are {found[0]}"
+    assert found[0] == found[1]
+
+
+def test_the_server_samples_for_clients_that_do_not_decide(collector):
+    """Half of a million means every second request."""
+    server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=500000")).start()
+    with server.channel() as channel:
+        for _ in range(200):
+            channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"a").SerializeToString(), timeout=10)
+    server.stop()
+    spans = [span for span in collector.take(PUT) if span.name == PUT]
+    assert 50 < len(spans) < 150, f"{len(spans)} of 200 requests were traced"
+    assert len({span.trace for span in spans}) == len(spans) and not any(span.parent for span in spans), "each request is a trace of its own"
+
+
+def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
+    server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=1000000")).start()
+
+    def memory():
+        return int(subprocess.check_output(["ps", "-o", "rss=", "-p", str(server.pid)])) / 1024
+
+    def load(batches):
+        """Sends batches of 100 puts, and returns the duration of the slowest one."""
+        longest = 0
+        with server.channel() as channel:
+            put = channel.unary_unary(METHODS["Put"].path)
+            for _ in range(batches):
+                start = time.monotonic()
+                for one in [put.future(pb.PutRequest(key=b"a").SerializeToString(), timeout=10) for _ in range(100)]:
+                    one.result()
+                longest = max(longest, time.monotonic() - start)
+        return longest
+
+    usual = load(10)
+    collector.replies.clear()
+    load(15)
+    before = memory()
+    longest = load(15)
+    growth = memory() - before
+    collector.replies.set()
+    assert longest < 5 * usual + 2, f"100 puts took {longest:.1f} s, and {usual:.1f} s before"
+    assert growth < 10, f"the server needs {growth:.1f} MB more after 1,500 traced requests"
+    lost = wait_for(lambda: re.search(r'exporting spans again.*"lost":(\d+)', server.tail(1000)), "the number of lost spans")[1]
+    assert int(lost) > 1000, f"only {lost} spans were lost"
+    server.stop()
+
+
+def test_a_missing_collector_is_logged_and_does_not_delay_the_shutdown():
+    port, = free_ports(1)
+    server = Server("ours", flags=["--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{port}"]).start()
+    ask(server, "Put", pb.PutRequest(key=b"a"), sampled())
+    wait_for(lambda: "cannot export the spans" in server.tail(), "a warning in the log")
+    start = time.monotonic()
+    server.stop()
+    assert time.monotonic() - start < 4, "the server waits for the collector"
+
+
+# ---- /debug/trace -----------------------------------------------------------------------------------------
+
+def test_each_reader_of_the_trace_page_receives_events_while_they_happen():
+    server = Server("ours", flags=["--enable-trace-page"]).start()
+    url = f"http://{server.address}/debug/trace"
+    with urllib.request.urlopen(url, timeout=10) as one, urllib.request.urlopen(url, timeout=10) as two:
+        ask(server, "Put", pb.PutRequest(key=b"color"))
+        for reply in (one, two):
+            events, names = [], []
+            while "request-completed" not in names or "put" not in [event.get("method") for event in events]:
+                events.append(json.loads(reply.readline()))
+                names.append(events[-1]["event"])
+            assert names[0] == "gap" and events[0]["first"] == 1, "the events before the request are not reported as missing"
+            numbers = [event["seq"] for event in events]
+            assert numbers == list(range(numbers[0], numbers[0] + len(numbers))), f"the events {numbers} have gaps"
+
+
+def test_a_reader_that_reads_nothing_does_not_delay_the_shutdown():
+    server = Server("ours", flags=["--enable-trace-page"]).start()
+    with urllib.request.urlopen(f"http://{server.address}/debug/trace", timeout=10):
+        start = time.monotonic()
+        server.stop()
+        assert time.monotonic() - start < 4
+
+
+def test_a_web_site_cannot_read_the_trace_page():
+    server = Server("ours", flags=["--enable-trace-page"]).start()
+    with pytest.raises(urllib.error.HTTPError, match="Error 403"):
+        urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/debug/trace", headers={"Origin": "http://a.example"}), timeout=10)
+
+
+def test_there_is_no_trace_page_without_the_flag(server):
+    with pytest.raises(urllib.error.HTTPError, match="Error 404"):
+        urllib.request.urlopen(f"http://{server.address}/debug/trace", timeout=10)
+
+
+@pytest.mark.parametrize("listening", ["--listen-client-urls=http://0.0.0.0:2379", "--listen-client-http-urls=http://0.0.0.0:2381"])
+@pytest.mark.parametrize("flag", ["--enable-trace-page", "--enable-fault-injection"])
+def test_a_debug_page_is_refused_if_other_machines_can_connect(run, flag, listening):
+    done = run("etcd", flag, listening, "--advertise-client-urls=http://127.0.0.1:2379")
+    assert done.returncode == 1 and "other machines can connect" in done.stdout

@@ -1,0 +1,190 @@
+"""test_trace_events.py: compares the trace of our server with what its clients observe.
+
+1. TIMES. The trace uses the machine's monotonic clock, which Python can read as well. A client records when it sends a
+   request and when it receives the response. All events of the request must be between these times, in the order in which
+   a write is processed. The picture of a write divides this time into phases. Their sum must be the time from the first to
+   the last event, and must not exceed what the client measured. The rest is spent in sockets and in Python. Rejected
+   requests are checked too: the response must be sent immediately, and not with the next one.
+2. REVISIONS. etcdctl writes, deletes and compacts keys, and then reads each key at every revision (`get --rev`). The picture
+   of the keys must show exactly these revisions and versions, and the compaction must remove the same records as in etcd.
+3. COMPLETENESS. Event numbers have no gaps, and causes come before effects.
+"""
+import json
+import re
+import subprocess
+import time
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from harness.api import METHODS, pb
+from harness.members import wait_for
+from harness.servers import ETCDCTL, Server, work_directory
+from harness.ui.visualizer import visualizer
+
+pytestmark = pytest.mark.etcd_tools
+
+WRITES = 100
+
+
+def etcdctl(server, *words, stdin=None):
+    return subprocess.run([ETCDCTL, f"--endpoints={server.address}", *words], input=stdin, capture_output=True, text=True, env={})
+
+
+def ask(server, key, revision):
+    """What etcdctl returns for a key at a revision: (mod_revision, version), None, or "compacted"."""
+    words = ["get", key, "-w", "json"] + ([f"--rev={revision}"] if revision else [])
+    result = etcdctl(server, *words)
+    if "compacted" in result.stderr:
+        return "compacted"
+    found = json.loads(result.stdout).get("kvs")
+    return (found[0]["mod_revision"], found[0]["version"]) if found else None
+
+
+def picture(name, trace, *words):
+    return visualizer(name, "--details", "--from", str(trace), "--format", "txt", "--width", "200", *words).stdout
+
+
+def nanoseconds(text):
+    number, unit = text.split()
+    return float(number) * {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}[unit]
+
+
+def text_of(trace):
+    return "".join(path.read_text() for path in sorted(trace.glob("*.ndjson")))
+
+
+def write_keys(server):
+    """Makes writes. Returns for each: its revision, and the client's time before and after."""
+    seen = []
+    with server.channel() as channel:
+        put = channel.unary_unary(METHODS["Put"].path)
+        for number in range(WRITES):
+            message = pb.PutRequest(key=b"key-%d" % (number % 7), value=b"v" * 256).SerializeToString()
+            sent = time.monotonic_ns()
+            reply = pb.PutResponse.FromString(put(message))
+            seen.append((reply.header.revision, sent, time.monotonic_ns()))
+    return seen
+
+
+def use(server):
+    """Runs typical commands with etcdctl. Returns what it reads for each key at each revision."""
+    first = json.loads(etcdctl(server, "get", "x", "-w", "json").stdout)["header"]["revision"]
+    for words in (["put", "x", "1"], ["put", "y", "1"], ["put", "x", "2"]):
+        assert etcdctl(server, *words).stdout == "OK\n"
+    etcdctl(server, "txn", stdin='value("x") = "2"\n\nput x 3\nput z 1\n\n\n')
+    for words in (["del", "y"], ["put", "y", "9"], ["del", "z"], ["put", "x", "4"]):
+        etcdctl(server, *words)
+    etcdctl(server, "compact", str(first + 5))
+    last = first + 8
+    reads = {(key, revision): ask(server, key, revision) for key in "xyz" for revision in range(first + 1, last + 1)}
+    return first, last, reads
+
+
+@pytest.fixture(scope="module")
+def recorded():
+    """The trace of a server, and what its clients have observed."""
+    trace = Path(work_directory(), "trace")
+    trace.mkdir()
+    server = Server("ours", flags=[f"--trace-dir={trace}"]).start()
+    first, last, reads = use(server)
+    wait_for(lambda: "compaction-done" in text_of(trace), "the end of the compaction")
+    writes = write_keys(server)
+    assert server.stop() in (0, -15)
+    events = [json.loads(line) for line in text_of(trace).splitlines()]
+    return SimpleNamespace(trace=trace, events=events, writes=writes, first=first, last=last, reads=reads)
+
+
+def test_no_event_is_missing_and_causes_come_first(recorded):
+    assert [event["seq"] for event in recorded.events if event["event"] != "gap"] == list(range(1, len(recorded.events) + 1))
+    assert not [event for event in recorded.events if any(cause >= event["seq"] for cause in event.get("causes", []))]
+
+
+def events_of_write(events, revision):
+    """The events of a put, in the order in which it was processed."""
+    applied = next(e for e in reversed(events) if e["event"] == "entry-applied" and e["method"] == "put" and e["revision"] == revision)
+    proposed = next(e for e in reversed(events[:applied["seq"]])
+                    if e["event"] == "request-proposed" and e["index"] == applied["index"])
+    name = proposed["request"]
+    received = events[name - 1]
+    replied = next(e for e in events[applied["seq"] - 1:] if e["event"] == "request-completed" and e["request"] == name)
+    flushed = next(e for e in events[replied["seq"] - 1:] if e["event"] == "responses-sent")
+    synced = next(e for e in events[proposed["seq"] - 1:] if e["event"] == "log-synced" and e["index"] >= applied["index"])
+    committed = next(e for e in events[synced["seq"] - 1:] if e["event"] == "commit-advanced" and e["commit"] >= applied["index"])
+    written = [e for e in events[committed["seq"] - 1:applied["seq"]]
+               if e["event"] == "revision-written" and e["main"] == applied["revision"]]
+    return [received, proposed, synced, committed, *written, applied, replied, flushed]
+
+
+def test_the_events_of_each_write_are_in_order_and_within_the_time_that_its_client_measured(recorded):
+    for revision, sent, replied in recorded.writes:
+        path = events_of_write(recorded.events, revision)
+        assert [e["event"] for e in path] == ["request-received", "request-proposed", "log-synced", "commit-advanced", "revision-written",
+                                              "entry-applied", "request-completed", "responses-sent"], f"revision {revision}"
+        times = [sent, *(e["mono"] for e in path), replied]
+        assert times == sorted(times), f"revision {revision}"
+
+
+def test_the_phases_in_the_picture_of_the_slowest_write_add_up(recorded):
+    """Within the precision of the printed numbers."""
+    revision, sent, replied = max(recorded.writes, key=lambda one: one[2] - one[1])
+    path = events_of_write(recorded.events, revision)
+    whole = path[-1]["mono"] - path[0]["mono"]
+    lines = picture("write", recorded.trace, "--request", str(path[0]["seq"])).split("to scale")[-1].splitlines()
+    phases = {}
+    for line in lines:
+        found = re.match(r"(.{16,34}?)\s{2,}([0-9.]+ (?:ns|µs|ms|s))\s", line + " ")
+        if found:
+            phases[found[1].strip()] = nanoseconds(found[2])
+    total = phases.pop("total", 0)
+    assert len(phases) >= 5
+    assert abs(total - whole) <= 0.01 * whole
+    assert abs(sum(phases.values()) - whole) <= 0.01 * whole + 1000 * len(phases)
+    assert total <= replied - sent
+
+
+def test_a_rejection_is_sent_before_the_next_request_is_received(recorded):
+    rejected = [event for event in recorded.events if event["event"] == "request-rejected"]
+    assert rejected
+    for event in rejected:
+        later = [e["event"] for e in recorded.events[event["seq"]:] if e["event"] in ("responses-sent", "request-received")]
+        assert later[:1] == ["responses-sent"], f"request {event['request']}"
+
+
+def test_the_picture_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recorded):
+    text = picture("mvcc", recorded.trace, "--keys", "x,y,z")
+    shown, revisions = {}, []
+    for block in re.findall(r"(?ms)^revision .*?^in the file", text):
+        head, *lines = block.splitlines()
+        columns = {int(found[0]): found.start() for found in re.finditer(r"\d+", head)}
+        revisions += columns
+        # The version of a value is in the line below it.
+        for line, below in zip(lines, lines[1:]):
+            for revision, place in columns.items():
+                version = below[:1] == " " and re.match(r"v\d+", below[place:])
+                if line[:1] in ("x", "y", "z") and (cell := re.match(r"\(?×", line[place:]) or version):
+                    shown[line[0], revision] = cell[0]
+    assert revisions == list(range(recorded.first + 1, recorded.last + 1))
+    for (key, revision), read in recorded.reads.items():
+        where = f"{key} at {revision}: etcdctl reads {read}\n{text}"
+        if read == "compacted":
+            assert revision < recorded.first + 5, where
+        elif read is None:
+            # The key was deleted at or before this revision, so its latest cell up to here must be a tombstone.
+            newest = max((r for k, r in shown if k == key and r <= revision), default=None)
+            assert newest is None or "×" in shown[key, newest], where
+        else:
+            modified, version = read
+            assert shown.get((key, modified)) == f"v{version}", where
+            assert modified == revision or (key, revision) not in shown, where
+
+
+def test_the_compaction_reports_the_records_that_it_removes(recorded):
+    gone = {(r["main"], r["sub"]) for e in recorded.events if e["event"] == "compaction-step" for r in e["removed"]}
+    # The revisions of x before the transaction, and the revision of y that was deleted at the compacted revision.
+    assert {(recorded.first + number, 0) for number in (1, 2, 3)} <= gone
+
+
+def test_the_picture_of_a_read_names_it(recorded):
+    assert "get x" in picture("read", recorded.trace, "--keys", "x")

@@ -1,0 +1,125 @@
+"""test_data_directories.py: etcd and our server use each other's data directories.
+
+Two members start with the same identity and receive the same calls. The host is always etcd with its own directory.
+The guest's directory is used by a different program in each round: the current one is stopped or killed, and the other one
+starts with it:
+
+    host   real ---- stop, start ---- real ---- kill, start ---- real ...      all replies must be equal to the byte,
+    guest  ours ---- stop, start ---- real ---- kill, start ---- ours ...      including IDs, terms and hashes
+
+This shows that each program can read what the other wrote, and continues exactly as the other would have. In the end, a
+snapshot of the guest is restored with etcdutl, and both programs start with the result.
+"""
+import json
+import os
+import tempfile
+
+import pytest
+
+from harness.api import pb
+from harness.checkers.comparison import Coverage, Run, Side
+from harness.servers import ETCDCTL, ETCDUTL, IDENTITY, IS_LONG, Server, at_end, wanted_seeds, work_directory
+from harness.storage.directories import tool
+from harness.workloads.workload import Call
+
+pytestmark = pytest.mark.etcd
+
+#: A small number, so that each round starts a new log file and writes a snapshot.
+FLAGS = ["--snapshot-count=150"]
+ROUNDS, CALLS_PER_ROUND = 5, 300 if IS_LONG else 200
+
+
+class Turns(Run):
+    """A differential run with restarts, in which the second server alternates between two programs."""
+
+    def switch(self, kind, kill):
+        """Stops or kills both members and starts them again. The guest's directory is now used by `kind`.
+
+        The hash over all buckets is not compared between the members (see differences.py). But two programs must compute the
+        same hash for the same directory. (The exception is our server after etcd, because it adds missing client URLs.)
+        """
+        ours_before = self.servers[1].kind == "ours" or kind != "ours"
+        self.restarted = True
+        hash_before = self.sides[1].ask("Hash", pb.HashRequest()).hash
+        for side in self.sides:
+            side.close()
+        for index, next_kind in enumerate(("real", kind)):
+            before = self.servers[index]
+            if kill:
+                before.kill()
+            else:
+                before.stop()
+            self.servers[index] = Server(next_kind, directory=before.directory, name=before.name,
+                                         flags=FLAGS + (["--unsafe-no-fsync"] if next_kind == "real" else []))
+        self.sides = [Side(server.start()) for server in self.servers]
+        hash_after = self.sides[1].ask("Hash", pb.HashRequest()).hash
+        assert hash_before == hash_after or not ours_before, f"{kind} computes another hash over all buckets"
+
+    def state(self):
+        """Compares all data of the two members."""
+        self.check()
+        self.compare_files()
+        self.both(Call("MemberList", pb.MemberListRequest()))
+
+
+@pytest.mark.parametrize("guests", [("ours", "real"), ("real", "ours")], ids=" then ".join)
+def test_each_program_continues_with_the_directory_and_the_snapshots_of_the_other(guests):
+    count, first = wanted_seeds(2, 20)
+    # Each program creates the directory for every second seed.
+    for seed in range(first, first + max(count, 2)):
+        if seed % 2 == (guests[0] == "ours"):
+            print(f"seed {seed}")
+            take_turns(guests, seed)
+
+
+def take_turns(guests, seed):
+    run = Turns(["real", guests[0]], seed, Coverage(), flags=FLAGS)
+    at_end(run.close)
+    run.differs_in_file = True
+    wanted = ("put", "delete", "range", "txn", "compact", "hash_kv")
+    run.work.kinds = [(weight, kind) for weight, kind in run.work.kinds if kind.__name__ in wanted]
+    for turn in range(ROUNDS):
+        for run.step in range(turn * CALLS_PER_ROUND, (turn + 1) * CALLS_PER_ROUND):
+            run.take(run.work.next())
+        run.state()
+        run.switch(guests[(turn + 1) % 2], kill=turn % 3 == 1)
+        run.state()
+    for kind in guests:
+        run.switch(kind, kill=False)
+        check_snapshot(run)
+    run.close()
+
+
+def check_snapshot(run):
+    """Checks a snapshot of the guest with etcd's tools, and starts both programs from it."""
+    folder = tempfile.mkdtemp(dir=work_directory())
+    saved, guest = os.path.join(folder, "snapshot.db"), run.servers[1]
+    tool(ETCDCTL, f"--endpoints={guest.address}", "snapshot", "save", saved)
+    assert json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))["revision"] == run.work.revision, guest.kind
+    before = run.sides[1].ask("HashKV", pb.HashKVRequest())
+    flags = [flag for flag in IDENTITY if flag.split("=")[0] in ("--name", "--initial-cluster", "--initial-advertise-peer-urls")]
+    for kind in ("ours", "real"):
+        restored = os.path.join(folder, kind)
+        tool(ETCDUTL, "snapshot", "restore", saved, "--data-dir", restored, *flags)
+        side = Side(Server(kind, directory=restored).start())
+        after = side.ask("HashKV", pb.HashKVRequest())
+        put = side.ask("Put", pb.PutRequest(key=b"after", value=b"restore"))
+        side.close()
+        side.server.stop()
+        which = f"{kind} with a restored snapshot of {guest.kind}"
+        assert (after.hash, after.compact_revision, after.header.revision) == (before.hash, before.compact_revision, run.work.revision), which
+        assert put.header.revision == run.work.revision + 1, which
+
+
+def test_each_program_knows_the_alarms_that_the_other_has_raised():
+    directory = None
+    for number, kind in enumerate(["real", "ours", "real", "ours"], 1):
+        server = Server(kind, directory=directory, name=f"alarm-{kind}").start()
+        directory, side = server.directory, Side(server)
+        put = side.ask("Put", pb.PutRequest(key=b"a"))
+        side.ask("Alarm", pb.AlarmRequest(action=1, memberID=number, alarm=1))
+        found = sorted(alarm.memberID for alarm in side.ask("Alarm", pb.AlarmRequest()).alarms)
+        side.close()
+        server.stop()
+        assert found == list(range(1, number + 1)), kind
+        assert ("space exceeded" in str(put)) == (number > 1), kind

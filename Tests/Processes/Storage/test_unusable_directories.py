@@ -1,0 +1,53 @@
+"""test_unusable_directories.py: a member that cannot use one of its directories says which one, and what to do."""
+import os
+from pathlib import Path
+
+import pytest
+
+from harness.members import Cluster
+from harness.servers import Server
+from harness.storage.snapshots import folder, refusal
+
+
+def test_a_member_starts_with_an_empty_database_file():
+    """etcd creates the file before it writes to it, so it can leave an empty one, for example on a full disk."""
+    server = Server("ours")
+    os.makedirs(f"{server.directory}/member/snap", mode=0o700)
+    Path(server.directory, "member/snap/db").touch()
+    server.start().stop()
+
+
+def test_a_member_whose_log_is_not_mounted_says_where_it_should_be():
+    cluster, log = Cluster(["ours"] * 3), os.path.join(folder(), "wal")
+    member = cluster.members[2]
+    member.flags = [f"--wal-dir={log}"]
+    cluster.start()
+    member.stop()
+    os.rename(log, log + ".away")
+    text = refusal(member)
+    assert "already been bootstrapped" in text and log in text
+    os.rename(log + ".away", log)
+    member.start()
+
+
+@pytest.mark.parametrize("name, advice", [("used", "use a new directory in it"), ("link", "use the path of its target")], ids=["used", "link"])
+def test_a_wrong_log_directory_is_not_taken_for_a_bad_disk(name, advice):
+    place = folder()
+    os.makedirs(f"{place}/used/lost+found")
+    os.makedirs(f"{place}/target")
+    os.symlink(f"{place}/target", f"{place}/link")
+    text = refusal(Server("ours", flags=[f"--wal-dir={place}/{name}"]))
+    assert advice in text and "replace the disk" not in text
+
+
+@pytest.mark.parametrize("name", ["snap", "wal"])
+def test_a_read_only_directory_is_reported_at_the_start(server, name):
+    server.stop()
+    path = Path(server.directory, "member", name)
+    path.chmod(0o500)
+    if os.geteuid() == 0:
+        # Permissions have no effect for root, unless it lacks these capabilities.
+        server.under = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    text = refusal(server)
+    path.chmod(0o700)
+    assert "permission denied" in text and f"member/{name}" in text

@@ -1,0 +1,192 @@
+"""test_backup_and_restore.py: a backup restores all data, whichever tool restores it and whichever server starts from it.
+
+    ours --+                +-- our etcdutl ----+          +-- ours      The keys, their hash and the revision
+           +-- saved file --+                   +-- data --+             must be the same everywhere.
+    real --+                +-- real etcdutl ---+          +-- real
+"""
+import os
+import shutil
+import struct
+import urllib.request
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import pb
+from harness.members import STEADY, Cluster
+from harness.servers import CHECKOUT, Server
+from harness.storage.snapshots import TOOLS, Printed, ask, check_start, filled, folder, must, refusal, run, saved, state_of
+
+pytestmark = pytest.mark.etcd
+each_tool = pytest.mark.parametrize("tool", TOOLS)
+PAGE = 4096
+
+
+@pytest.fixture(scope="module")
+def backup():
+    return saved("ours")
+
+
+@pytest.fixture(scope="module")
+def backup_of_etcd():
+    return saved("real")
+
+
+def restore(tool, path, *flags):
+    """Returns the new data directory."""
+    data = os.path.join(folder(), "data")
+    must(tool, "snapshot", "restore", path, "--data-dir", data, *flags)
+    return data
+
+
+@pytest.mark.essential
+@pytest.mark.parametrize("kind", ["ours", "real"], ids="started-by-{}".format)
+@pytest.mark.parametrize("tool", TOOLS, ids="restored-by-{}".format)
+@pytest.mark.parametrize("source", ["ours", "real"], ids="saved-from-{}".format)
+def test_a_restored_backup_has_all_data(backup, backup_of_etcd, source, tool, kind):
+    path, state = backup if source == "ours" else backup_of_etcd
+    check_start(Server(kind, restore(tool, path)), state)
+
+
+def test_members_that_different_tools_have_restored_form_a_cluster(backup):
+    cluster = Cluster(["ours", "real", "ours"], STEADY)
+    for member, tool in zip(cluster.members, ["real", "ours", "ours"]):
+        os.rmdir(member.directory)
+        must(tool, "snapshot", "restore", backup.path, f"--data-dir={member.directory}", f"--name={member.name}",
+             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0])
+    cluster.start().ask("Put", pb.PutRequest(key=b"after"))
+    for member in cluster.members:
+        ask(member, "Range", key=b"after")  # It waits until this member has the write.
+    assert len({state_of(member) for member in cluster.members}) == 1
+
+
+def test_a_restore_with_a_higher_revision_hides_the_older_ones(backup_of_etcd):
+    path, (_, _, revision) = backup_of_etcd
+    states, counts = set(), set()
+    for kind in ("ours", "real"):
+        data = os.path.join(folder(), "data")
+        text = must("ours", "snapshot", "restore", path, "--data-dir", data, "--bump-revision=1000", "--mark-compacted")
+        server = (Printed(text) if kind == "ours" else Server(kind, data)).start()
+        with pytest.raises(grpc.RpcError, match="has been compacted"):
+            ask(server, "Range", key=b"last", revision=revision)
+        ask(server, "Put", key=b"last")
+        states.add(state_of(server))
+        counts.add(ask(server, "Range", key=b"\0", range_end=b"\0").count)
+    assert [(state.compacted, state.revision) for state in states] == [(revision + 1000, revision + 1001)]
+    assert len(counts) == 1
+
+
+@pytest.mark.parametrize("tool, kind", [("ours", "ours"), ("ours", "real"), ("real", "ours")])
+@pytest.mark.parametrize("version, original_hash", [("3.6.14", 3375327785), ("3.7.1", 3735259213)], ids=["3.6", "3.7"])
+def test_a_backup_of_a_newer_etcd_is_restored_with_keys_leases_and_users(version, original_hash, tool, kind):
+    path = Path(CHECKOUT, f"Tests/Modules/Commands/OfflineDataTests/Golden/etcd-{version}-saved.db")
+    data = os.path.join(folder(), "data")
+    must(tool, "snapshot", "restore", path, "--data-dir", data, "--initial-memory-map-size=20000000000")
+    if kind == "real":
+        must("ours", "migrate", "--data-dir", data, "--target-version", "3.5")
+    server = Server(kind, data).start()
+    root = ask(server, "Authenticate", name="root", password="root").token
+    alice = ask(server, "Authenticate", name="alice", password="secret").token
+    assert state_of(server, root) == (original_hash, 10, 25)
+    keys = {pair.key: pair.value for pair in ask(server, "Range", alice, key=b"key/", range_end=b"key0").kvs}
+    assert len(keys) == 19 and keys[b"key/3"] == b"changed-3" and b"key/5" not in keys
+    lease = ask(server, "LeaseTimeToLive", root, ID=ask(server, "Range", root, key=b"leased").kvs[0].lease, keys=True)
+    assert (lease.grantedTTL, list(lease.keys)) == (100000, [b"leased"])
+    with pytest.raises(grpc.RpcError, match="permission denied"):
+        ask(server, "Put", alice, key=b"key/1")
+    with urllib.request.urlopen(f"http://{server.address}/version", timeout=60) as reply:
+        assert b'"etcdcluster":"3.5.0"' in reply.read()
+
+
+def test_snapshot_status_prints_what_etcds_tool_prints(backup):
+    """For files of 3.6 and later, see test_newer_releases.py."""
+    files = [*sorted(Path(CHECKOUT, "Tests/Modules/Storage/Golden/Bolt").glob("etcd-3.[45].*.db")), backup.path]
+    assert len(files) > 1
+    lines = [[path, "-w", form] for path in files for form in ("simple", "fields", "json", "table")]
+    lines += [[files[0], "-w", "protobuf"], [files[0], "--write-out=x"], [], [files[0], files[0]], ["missing"]]
+
+    def status(tool, line):
+        code, output, errors = run(tool, "snapshot", "status", *line)
+        return code, output, errors.splitlines()[:1]  # Our errors may continue with advice.
+
+    for line in lines:
+        assert status("ours", line) == status("real", line), line
+
+
+def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
+    """A file that was copied during writes can contain pages of different times. If a page of keys is in the place of the
+    root, the tree is correct, but all buckets are missing."""
+    server = filled("ours")
+    server.stop()
+    path = Path(server.directory, "member/snap/db")
+    pages = bytearray(path.read_bytes())
+    # The meta page with the higher transaction. Its fields are in bbolt's page.go and db.go.
+    metas = [struct.unpack_from("<IIIIQQQQQ", pages, start + 16) for start in (0, PAGE)]
+    root = max(metas, key=lambda meta: meta[8])[4]
+
+    def has_keys(page):
+        _, flags, count, overflow = struct.unpack_from("<QHHI", pages, page * PAGE)
+        kinds = (struct.unpack_from("<I", pages, page * PAGE + 16 + 16 * place)[0] for place in range(count))
+        return flags == 2 and overflow == 0 and count > 3 and not any(kinds)
+
+    source = next(page for page in range(2, len(pages) // PAGE) if page != root and has_keys(page))
+    pages[root * PAGE + 8:(root + 1) * PAGE] = pages[source * PAGE + 8:(source + 1) * PAGE]
+    path.write_bytes(pages)
+    target = os.path.join(folder(), "new")
+    for command in (["snapshot", "restore", path, "--data-dir", target], ["snapshot", "status", path], ["db", "check", path],
+                    ["snapshot", "restore", path, "--data-dir", target, "--skip-hash-check"]):
+        code, _, errors = run("ours", *command)
+        assert code == 1 and "snapshot save" in errors and not os.path.exists(target), command
+    assert "outside its buckets" in refusal(server)
+
+
+# ---- With the log in another directory
+
+@pytest.mark.parametrize("log", ["member/wal", "member/wal/", "/member//wal", "member/log", "wal"])
+def test_the_log_can_be_restored_anywhere_in_the_data_directory(backup, log):
+    data = os.path.join(folder(), "data")
+    must("ours", "snapshot", "restore", backup.path, "--data-dir", data, "--wal-dir", f"{data}/./{log}")
+    assert set(os.listdir(data)) <= {"member", "wal"}
+    check_start(Server("ours", data, [f"--wal-dir={data}/{log}"]), backup.state)
+
+
+@pytest.mark.programs
+def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database(backup):
+    """A server would start from that as an empty cluster."""
+    for number in range(1, 10):
+        place = folder()
+        data, log = f"{place}/data", f"{place}/disk/wal"
+        code, _, errors = run("strace", "-f", "-e", f"inject=rename,renameat,renameat2:signal=KILL:when={number}",
+                              TOOLS["ours"], "snapshot", "restore", backup.path, "--data-dir", data, "--wal-dir", log)
+        assert os.path.exists(f"{data}/member/snap/db") or not os.path.exists(log), f"after a crash at rename {number}"
+        if code == 0:
+            break
+    assert code == 0 and number >= 4, errors[-500:]
+    assert os.listdir(data) == ["member"] and os.listdir(f"{place}/disk") == ["wal"]
+    server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    assert ask(server, "Range", key=b"key", range_end=b"kez", count_only=True).count == 22
+
+
+@each_tool
+def test_a_restored_member_does_not_start_without_its_database(backup, tool):
+    """Its keys are not in its log."""
+    log = f"{folder()}/disk/wal"
+    server = Server("ours", restore(tool, backup.path, "--wal-dir", log), [f"--wal-dir={log}"])
+    check_start(server, backup.state)
+    shutil.rmtree(server.directory)
+    assert "its database is missing" in refusal(server)
+
+
+@each_tool
+def test_a_member_does_not_apply_its_old_log_to_a_restored_database(backup, tool):
+    place = folder()
+    data, log = f"{place}/data", f"{place}/log"
+    server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    server.stop()
+    shutil.rmtree(data)
+    must(tool, "snapshot", "restore", backup.path, "--data-dir", data)
+    assert "it would undo the restore" in refusal(server)
+    shutil.rmtree(log)
+    shutil.copytree(f"{data}/member/wal", log)
+    check_start(server, backup.state)

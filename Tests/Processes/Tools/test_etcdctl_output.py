@@ -1,0 +1,58 @@
+"""test_etcdctl_output.py: etcdctl prints the same with our server as with etcd, and our etcdctl prints the same as the original.
+
+Each line of etcdctl_output.txt runs with two servers that were empty at the beginning and have the same identity. Standard
+output, standard error and exit status must be equal, except for what changes between two runs with the same server:
+times, durations and ports (see differences.py).
+"""
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from harness.checkers import differences
+from harness.clients.shell import FORMATS, ORIGINALS, PATIENT, Shell, fail_if_any, script
+from harness.servers import ETCDCTL, ETCDUTL, IS_LONG, Server, program
+
+pytestmark = [pytest.mark.etcd, pytest.mark.slow]
+SCRIPT = Path(__file__).with_name("etcdctl_output.txt")
+
+
+class Side:
+    """A server, and an etcdctl that talks to it. `clean` removes the errors that need not be equal."""
+
+    def __init__(self, kind, etcdctl, clean=lambda errors: errors):
+        self.name, self.clean = f"{etcdctl} with the server `{kind}`", clean
+        self.server = Server(kind, flags=["--bcrypt-cost=4", *(["--unsafe-no-fsync"] if kind == "real" else [])]).start()
+        self.shell = Shell([etcdctl, ETCDUTL], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.address, **PATIENT)
+
+    def run(self, command):
+        result = self.shell.run(command)
+        return result._replace(errors=self.clean(result.errors)).masked(command, self.server.address)
+
+
+def compare(lines, part, *sides):
+    lines, wrong = [line for line in lines if line.part == part], []
+    assert lines
+    with ThreadPoolExecutor(2) as both:
+        for line in lines:
+            first, second = both.map(lambda side: side.run(line.text), sides)
+            if first != second:
+                wrong.append((line, f"   {sides[0].name}:\n{first}   {sides[1].name}:\n{second}"))
+    fail_if_any(wrong)
+
+
+@pytest.mark.parametrize("version, part", [
+    pytest.param("3.5", "keys", marks=pytest.mark.essential), ("3.5", "users"),
+    pytest.param("3.4", "keys", marks=pytest.mark.releases), pytest.param("3.4", "users", marks=pytest.mark.releases)])
+def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(version, part):
+    # JSON has all fields of a response, and etcdctl derives the other formats from the same fields.
+    lines = script(SCRIPT, version, FORMATS if IS_LONG else ["", " -w json"])
+    compare(lines, part, Side("real", ORIGINALS[version]), Side("ours", ORIGINALS[version]))
+
+
+@pytest.mark.parametrize("part", ["keys", "users"])
+def test_our_etcdctl_prints_the_same_as_the_original(part):
+    # A line in which ours may differ can change data, so the original executes it on both servers.
+    lines = [line._replace(text=line.text.replace("etcdctl ", f"{ETCDCTL} ")) if differences.own_skips(line.text) else line
+             for line in script(SCRIPT, "3.5")]
+    compare(lines, part, Side("real", ETCDCTL, differences.only_errors), Side("real", program("etcdctl"), differences.only_errors))

@@ -1,0 +1,207 @@
+"""test_etcdutl.py: our etcdutl reads and repairs the files of all versions, and a wrong command line never changes data.
+
+test_backup_and_restore.py tests `snapshot restore` and `snapshot status`.
+"""
+import os
+import subprocess
+import urllib.request
+import zlib
+from pathlib import Path
+
+import pytest
+from google.protobuf.internal import decoder, encoder
+
+from harness.api import pb
+from harness.members import PATIENCE, STEADY, Cluster
+from harness.servers import CHECKOUT, ETCDCTL, Server, program
+from harness.storage.boltfile import crc32c
+from harness.storage.snapshots import TOOLS, Printed, State, ask, check_start, filled, folder, must, run, save, saved, state_of
+
+GOLDEN = Path(CHECKOUT, "Tests/Modules/Storage/Golden")
+
+
+def contents(directory):
+    """The names of everything below a directory, with the size and the checksum of each file."""
+    return {path: path.is_file() and (path.stat().st_size, zlib.crc32(path.read_bytes())) for path in Path(directory).rglob("*")}
+
+
+def test_recover_prints_the_command_with_which_the_last_member_continues():
+    cluster = Cluster(["ours"] * 2, STEADY).start()
+    last = cluster.add("ours")
+    for number in range(20):
+        cluster.ask("Put", pb.PutRequest(key=b"key%d" % number))
+    ask(last, "Range", key=b"key")  # It waits until this member has all writes.
+    state = state_of(last)
+
+    cluster.members[0].stop()
+    cluster.leader()
+    code, _, errors = run(program("etcdctl"), f"--endpoints={last.address}", "member", "add", "m4", "--peer-urls=http://127.0.0.1:1",
+                          "--command-timeout=50s", "--dial-timeout=50s")
+    assert code == 1 and errors.startswith("Error: etcdserver: unhealthy cluster\nIf a member has failed, remove it first.")
+
+    for member in cluster.members[1:]:
+        member.stop()
+    for present, advice in ((2, "Start them as usual, and then replace the others"), (3, "Start them as usual.\n")):
+        text = must("ours", "recover", *(member.directory for member in cluster.members[-present:]))
+        assert f"A majority has every confirmed write. {advice}" in text
+
+    text = must("ours", "recover", last.directory + "/")
+    assert f"--backup-dir {last.directory}.backup\n" in text
+    for member in cluster.members:
+        assert (f"--name {member.name} " if member is last else f"etcdctl member add {member.name} ") in text
+    check_start(Printed(text), state)
+
+
+def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():
+    place = folder()
+    data, log = f"{place}/data", f"{place}/log"
+    server = Server("ours", data, [f"--wal-dir={log}"]).start()
+    ask(server, "Put", key=b"color", value=b"blue")
+    state = state_of(server)
+    server.stop()
+    backup = ["backup", "--data-dir", data, "--backup-dir", f"{place}/copy", "--backup-wal-dir", f"{place}/copied-log"]
+    for command in (["recover", data], backup):
+        code, _, errors = run("ours", *command)
+        assert code == 1 and "there is no log in" in errors and "--wal-dir" in errors, command
+        must("ours", *command, "--wal-dir", log)
+    check_start(Server("ours", f"{place}/copy", [f"--wal-dir={place}/copied-log", "--force-new-cluster"]), state)
+
+
+def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
+    file = saved("ours").path
+    place = os.path.dirname(file)
+    data, new = f"{place}/data", f"{place}/new"
+    must("ours", "snapshot", "restore", file, "--data-dir", data)
+    whole = Path(file).read_bytes()
+    damaged = {"changed": whole[:9000] + b"?" + whole[9001:], "cut": whole[:20000], "empty": b"", "text": b"hello\n"}
+    for name, content in damaged.items():
+        Path(place, name).write_bytes(content)
+
+    commands = [["snapshot", "restore", file, "--data-dir", new], ["defrag", "--data-dir", data],
+                ["migrate", "--data-dir", data, "--target-version", "3.6"], ["backup", "--data-dir", data, "--backup-dir", new]]
+    lines = [command[:missing] + command[missing + 1:] for command in commands for missing in range(1, len(command))]
+    lines += [command + [extra] for command in commands for extra in (file, "--froce")]
+    lines += [[word + "x" if word.startswith("--") else word for word in command] for command in commands]
+    lines.append(["snapshot", "status", f"{place}/changed"])
+    lines += [["snapshot", "restore", f"{place}/{name}", "--data-dir", new] for name in (*damaged, "missing")]
+    lines += [["snapshot", "restore", file, "--data-dir", *words] for words in (
+        [data], [new, "--name=x"], [new, "--initial-cluster=default=ftp://a"], [new, "--bump-revision=5"], [new, "--mark-compacted"],
+        [new, "--initial-advertise-peer-urls=http://127.0.0.1:1"], [new, "--wal-dir", data])]
+
+    before = contents(place)
+    for line in lines:
+        assert run("ours", *line)[0] != 0, line
+        assert contents(place) == before, line
+    with_full_disk = "trap '' XFSZ; ulimit -f 8; exec \"$0\" backup --data-dir \"$1\" --backup-dir \"$2\""
+    assert run("sh", "-c", with_full_disk, TOOLS["ours"], data, new)[0] == 1
+    assert contents(place) == before
+
+
+@pytest.mark.etcd_tools
+def test_check_finds_a_member_healthy_that_only_denies_a_permission(server):
+    """So does `etcdctl endpoint health`."""
+    endpoint = f"--endpoints={server.address}"
+    for words in ("user add root:r", "user add eve:e", "auth enable"):
+        must(ETCDCTL, endpoint, "--command-timeout=60s", "--dial-timeout=60s", *words.split())
+    must("ours", "check", endpoint, "--user=eve:e")
+    assert run("ours", "check", endpoint, "--user=eve:wrong")[0] != 0
+    server.stop()
+    assert run("ours", "check", endpoint)[0] != 0
+
+
+def test_the_databases_of_all_versions_are_shown_and_not_changed():
+    files, before = sorted(GOLDEN.glob("Bolt/*.db")), contents(GOLDEN / "Bolt")
+    assert files
+    for path in files:
+        for view in ("buckets", "keys", "pages", "check"):
+            must("ours", "db", view, path)
+        must("ours", "hashkv", path)
+        must("ours", "snapshot", "diff", files[0], path)
+        assert contents(GOLDEN / "Bolt") == before
+
+
+@pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd), pytest.param("old", marks=pytest.mark.releases)])
+def test_wal_dump_shows_every_request(kind):
+    server = filled(kind)
+    server.stop()
+    text = must("ours", "wal", "dump", server.directory)
+    assert text.count('put "key') == 60 and "compact up to revision 40" in text
+
+
+def set_version(directory, before, after):
+    """Changes the version of the cluster in the database and in the snapshot files, which begin with a checksum."""
+    for path in Path(directory).glob("member/snap/*"):
+        data = path.read_bytes().replace(before, after)
+        if path.suffix == ".snap":
+            _, place = decoder._DecodeVarint(data, 1)
+            _, start = decoder._DecodeVarint(data, place + 1)
+            data = data[:1] + encoder._VarintBytes(crc32c(data[start:])) + data[place:]
+        path.write_bytes(data)
+
+
+@pytest.mark.etcd
+def test_the_tools_read_a_directory_of_3_6_that_a_server_of_3_5_refuses():
+    directory = folder()
+    subprocess.run(["tar", "-C", directory, "-xf", GOLDEN / "etcd-3.6.14-data.tar.gz"], check=True)
+    for kind in ("ours", "real"):
+        server = Server(kind, directory).spawn()
+        assert server.process.wait(PATIENCE) == 1
+        assert "invalid downgrade; server version is lower than determined cluster version" in Path(server.log).read_text()
+    database = f"{directory}/member/snap/db"
+    assert "572@2" in must("ours", "recover", directory)
+    assert "entry 572@2  alarm" in must("ours", "wal", "dump", directory)
+    assert "meta" in must("ours", "db", "buckets", directory)
+    assert '539_0  put "/tail/11"' in must("ours", "db", "keys", directory)
+    assert "all" in must("ours", "db", "pages", directory)
+    assert "No problems. 254 keys" in must("ours", "db", "check", directory)
+    assert "442055811, 539, 461" in must("ours", "hashkv", database)
+    assert "The keys are the same." in must("ours", "snapshot", "diff", database, GOLDEN / "Bolt/etcd-3.6.14.db")
+    # Only the version of its cluster is in the way. The hash is that of etcd 3.6.14.
+    set_version(directory, b"3.6.0", b"3.5.0")
+    check_start(Server("ours", directory), State(442055811, 461, 539))
+
+
+@pytest.mark.etcd
+def test_check_v2store_finds_keys_of_the_old_api_in_the_log_and_in_snapshots():
+    log = f"{folder()}/log"
+    server = Server("real", flags=["--enable-v2=true", "--snapshot-count=10", f"--wal-dir={log}"]).start()
+
+    def check(status, finding):
+        server.stop()
+        code, output, errors = run("ours", "check", "v2store", "--data-dir", server.directory, "--wal-dir", log)
+        assert code == status and finding in output + errors
+
+    check(0, "No custom content found in v2store.\n")
+    server.start()
+    urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/v2/keys/color", b"value=blue", method="PUT"), timeout=60).close()
+    check(1, "is PUT /1/color")
+    server.start()
+    for number in range(30):
+        ask(server, "Put", key=b"%d" % number)
+    check(1, "snapshot file has the key /1/color")
+    assert "there is no log in" in run("ours", "check", "v2store", "--data-dir", server.directory)[2]
+
+
+@pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
+@pytest.mark.etcd
+def test_defrag_leaves_no_trace_of_a_compacted_value_and_changes_nothing_else(is_running):
+    server = filled("ours")
+    for number in range(300):
+        # These leave holes in pages that are too full to be packed, and free pages between those in use.
+        if number % 10 == 0:
+            ask(server, "Put", key=b"secret%d" % number, value=b"hunter2" * (1 if number % 100 else 2000))
+        ask(server, "Put", key=b"public%d" % number, value=b"x" * 200)
+    ask(server, "DeleteRange", key=b"secret", range_end=b"secreu")
+    save(server)  # A backup writes the values to the file.
+    ask(server, "Compact", revision=ask(server, "Put", key=b"last").header.revision, physical=True)
+    state, database = state_of(server), Path(server.directory, "member/snap/db")
+    if not is_running:
+        server.stop()
+    assert database.read_bytes().count(b"hunter2") > 0, "the compaction alone has removed the value, so this test shows nothing"
+    must("ours", "defrag", f"--endpoints={server.address}" if is_running else f"--data-dir={server.directory}")
+    assert database.read_bytes().count(b"hunter2") == 0
+    server.stop()
+    for kind in ("ours", "real"):
+        again = Server(kind, server.directory).start()
+        assert state_of(again) == state
+        again.stop()

@@ -1,0 +1,201 @@
+"""test_on_kubernetes.py: `playground --kubernetes`, and the files that run our server in containers.
+
+No containers run here. The real API server and the real Compose turn the files into pods and services, and their commands are started
+as processes. An address on the loopback interface stands in for the network of each one, and a folder for its volume.
+"""
+import functools
+import hashlib
+import http.server
+import json
+import os
+import re
+import subprocess
+import tempfile
+import threading
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from harness.clients import control_plane
+from harness.members import wait_for
+from harness.servers import BUILT, CHECKOUT, DEBIAN, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
+from harness.ui.playground import Desk, Terminal
+
+pytestmark = pytest.mark.slow
+
+OPERATIONS = Path(CHECKOUT, "Tutorials/operations")
+PATIENCE = 300
+
+
+# ---- The playground
+
+@pytest.mark.kubernetes
+def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster():
+    """A Deployment scales while the leader dies. Without a majority only the cache answers, and afterwards all recovers."""
+    desk = Desk("kubernetes")
+    desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
+    terminal = Terminal(desk, "--kubernetes --tls")
+    wait_for(lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None, "Kubernetes", PATIENCE)
+    assert "get nodes" in terminal.output, terminal.output
+    kubectl = functools.partial(control_plane.kubectl, re.search(r"--kubeconfig=(\S+)", terminal.output)[1])
+    terminal.expect("playground> ")
+    for command, text in [("kubectl create deployment web --image=nginx", "web created"), ("kubectl get pod none", "ended with code 1"),
+                          ("kubectl scale deployment web --replicas=20", "web scaled"), ("kill leader", "")]:
+        terminal.type(command + "\r")
+        terminal.expect(text)
+    wait_for(lambda: terminal.read() or len(desk.processes()) == 2, "the end of the leader")
+    wait_for(lambda: "20/20" in kubectl("get", "deployment", "web", check=False), "20 pods", PATIENCE)
+    terminal.type("draw kubernetes\r")
+    terminal.expect("scales Deployment web from 1 to 20")
+    cached = "get", "--raw", "/api/v1/namespaces/default?resourceVersion=0"
+    desk.run("kill follower")
+    assert "Active" in kubectl(*cached), "the cache should answer without a majority"
+    for command in ["get", "pods"], ["create", "namespace", "late"]:
+        printed = kubectl(*command, "--request-timeout=1s", check=False)
+        assert "web-" not in printed and "created" not in printed, f"without a majority, `kubectl {command[0]}` prints {printed}"
+    terminal.type("start\r")
+    terminal.expect("clients after")
+    wait_for(lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE)
+    wait_for(lambda: "21/21" in kubectl("get", "deployment", "web", check=False), "21 pods", PATIENCE)
+    # This shares the control plane, which takes long to start.
+    check_statefulset(kubectl)
+    terminal.type("exit\r")
+    wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
+    left = subprocess.run(["pgrep", "-af", desk.directory], capture_output=True, text=True).stdout
+    assert desk.is_clean() and not left, f"the prompt has left something behind: {left}"
+
+
+# ---- Containers
+
+class Container:
+    """The command of a container as a process. `hosts` are the names of all containers in DNS, and `host` is its own."""
+
+    def __init__(self, host, hosts, ports, command, variables, volume):
+        self.address, self.ports = f"127.0.0.{2 + hosts.index(host)}", ports
+        folder = tempfile.mkdtemp(prefix="volume-", dir=work_directory())
+
+        def translated(text):
+            for number, name in enumerate(hosts):
+                text = text.replace(f"//{name}:", f"//127.0.0.{2 + number}:")
+            text = text.replace("0.0.0.0", self.address).replace(volume, folder)
+            return re.sub(r":(2379|2380)\b", lambda match: f":{ports[int(match[1])]}", text)
+
+        self.command = [translated(word) for word in command]
+        self.variables = {"PATH": f"{BUILT}:{os.environ['PATH']}"} | {name: translated(value) for name, value in variables.items()}
+        self.log = Path(folder + ".log")
+        self.start()
+
+    def start(self):
+        # Only the volume survives a restart.
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command, env=self.variables, stdout=log, stderr=log,
+                                            cwd=tempfile.mkdtemp(dir=work_directory()))
+        at_end(self.kill)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def run(self, *command):
+        """What a command in this container prints, or None if it fails."""
+        assert self.process.poll() is None, f"a member has ended:\n{self.log.read_text()[-1000:]}"
+        variables = self.variables | {"ETCDCTL_ENDPOINTS": f"{self.address}:{self.ports[2379]}"}
+        done = subprocess.run(command, env=variables, capture_output=True, text=True)
+        return done.stdout if done.returncode == 0 else None
+
+    def responds(self, path):
+        try:
+            return urllib.request.urlopen(f"http://{self.address}:{self.ports[2379]}{path}", timeout=30).status == 200
+        except OSError:
+            return False
+
+
+def survive_restarts(containers, is_healthy):
+    for number, container in enumerate(containers):
+        wait_for(lambda: container.run("etcdctl", "put", f"key{number}", "value"), "a write")
+        container.kill()
+        wait_for(lambda: containers[number - 1].run("etcdctl", "put", f"key{number}-meanwhile", "value"), "a write without one member")
+        container.start()
+        wait_for(lambda: is_healthy(container), "the health check of a member that has restarted")
+    for container in containers:
+        container.kill()
+    for container in containers:
+        container.start()
+    for container in containers:
+        keys = wait_for(lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all")
+        assert len(keys.split()) == 6, f"a member has only the keys {keys.split()}"
+
+
+def check_statefulset(kubectl):
+    kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", str(OPERATIONS / "statefulset.yaml"))
+
+    def three_pods():
+        pods = json.loads(kubectl("get", "pods", "-l", "app=etcd", "-o", "json"))["items"]
+        return pods if len(pods) == 3 else None
+
+    # The pods have no volumes here and never run, so there are three only if none of them waits for another.
+    pods = wait_for(three_pods, "the pods of the StatefulSet", PATIENCE)
+    hosts = [f"{pod['spec']['hostname']}.{pod['spec']['subdomain']}" for pod in pods]
+    ports, containers = dict(zip((2379, 2380), free_ports(2))), []
+    for host, pod in zip(hosts, pods):
+        container = pod["spec"]["containers"][0]
+        variables = {variable["name"]: pod["metadata"][variable["valueFrom"]["fieldRef"]["fieldPath"].removeprefix("metadata.")]
+                     for variable in container["env"]}
+        command = [re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], word) for word in container["command"]]
+        containers.append(Container(host, hosts, ports, command, variables, container["volumeMounts"][0]["mountPath"]))
+    probes = [container[probe]["httpGet"]["path"] for probe in ("readinessProbe", "livenessProbe")]
+    survive_restarts(containers, lambda member: all(map(member.responds, probes)))
+
+
+@pytest.mark.programs
+def test_the_services_of_the_compose_file_form_a_cluster_that_survives_restarts():
+    program = next(Path(DEBIAN, "forky/usr/libexec").rglob("docker-compose"))
+    printed = subprocess.check_output([program, "--file", OPERATIONS / "compose.yaml", "config", "--format", "json"])
+    services = json.loads(printed)["services"]
+    ports = dict(zip((2379, 2380), free_ports(2)))
+    containers = [Container(name, list(services), ports, service["command"], service["environment"], service["volumes"][0]["target"])
+                  for name, service in services.items()]
+    survive_restarts(containers, lambda member: member.run(*services["n1"]["healthcheck"]["test"][1:]) is not None)
+
+
+# ---- The download
+
+def test_a_download_needs_a_yes_and_the_right_checksum():
+    requests, content, checksums = [], b"#!/bin/sh\n", ["0" * 64]
+
+    class Site(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            requests.append(self.path)
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(checksums[0].encode() if self.path.endswith(".sha256") else content)
+
+        def log_message(self, *_):
+            pass
+
+    site = http.server.HTTPServer(("127.0.0.1", 0), Site)
+    threading.Thread(target=site.serve_forever, daemon=True).start()
+    at_end(site.server_close)
+    at_end(site.shutdown)
+    desk, tools = Desk("download"), Path(tempfile.mkdtemp(dir=work_directory()))
+    path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
+    desk.environment |= {"ETCD_TOOLS": str(tools), "ETCD_KUBERNETES_DOWNLOADS": f"http://127.0.0.1:{site.server_port}",
+                         "PATH": ":".join(path), "no_proxy": "127.0.0.1"}
+
+    def answer(word, outcome):
+        terminal = Terminal(desk, "--kubernetes")
+        terminal.expect("[y/N]")
+        terminal.type(word + "\r")
+        terminal.expect(outcome)
+        wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the playground")
+
+    assert "in a terminal downloads them" in desk.run("--kubernetes", status=1), "a script should get advice instead of a question"
+    answer("", "nothing was downloaded")
+    assert not requests, f"{requests} were requested without permission"
+    answer("y", "wrong checksum")
+    assert not [file for file in tools.rglob("*") if file.is_file()], "a file with a wrong checksum was kept"
+    checksums[0] = hashlib.sha256(content).hexdigest()
+    # These programs do nothing, so the next step fails.
+    answer("y", "Kubernetes did not start")
+    assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), "five programs should be installed, and no member running"

@@ -1,0 +1,275 @@
+"""test_playground.py: the commands of `playground` from a shell. etcd's etcdctl checks what they have done to the cluster.
+
+READ NEXT  test_playground_prompt.py
+"""
+import glob
+import http.client
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import time
+
+import pytest
+
+from harness.members import PATIENCE, wait_for
+from harness.servers import CHECKOUT, JUDGES_TIMES
+from harness.ui.playground import PLAYGROUND, Desk
+
+pytestmark = [pytest.mark.etcd, pytest.mark.slow]
+
+
+@pytest.fixture
+def desk():
+    return Desk()
+
+
+def seconds(text):
+    """Converts a duration such as `954.2 ms`."""
+    number, unit = text.split()
+    return float(number) / {"s": 1, "ms": 1e3, "µs": 1e6}[unit]
+
+
+def leader(desk, line):
+    """The port of the leader, according to etcdctl."""
+    def find():
+        rows = [row for row in desk.etcdctl(line, "endpoint status", seconds=5).splitlines() if ", true, " in row]
+        return len(rows) == 1 and int(re.search(r":(\d+),", rows[0]).group(1))
+    return wait_for(find, "a leader")
+
+
+def test_the_tutorial_lists_all_commands_and_its_examples_work(desk):
+    with open(os.path.join(CHECKOUT, "Tutorials/raft/playground.md"), encoding="utf-8") as file:
+        text = file.read()
+    commands = desk.run("help").split("\n\n")[-1]
+    wanted = "".join(f"    {line}\n" for line in commands.splitlines())
+    assert text.endswith(f"## All commands\n\n{wanted}"), f"Tutorials/raft/playground.md should end with this list:\n{wanted}"
+    for line in commands.splitlines():
+        if line.startswith("  "):
+            assert "example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}"
+    # The commands of the page can be pasted, with their comments.
+    pasted = text[text.index("    put color blue "):text.index("Now lose the majority")]
+    assert "confirmed writes are there" in desk.run("", script=pasted), "the commands of the page should work"
+
+
+@pytest.mark.essential
+def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
+    line = desk.run("start --tag class")
+    assert len(desk.processes()) == 3, "`start` should leave three processes"
+    assert "revision 2" in desk.run("put color light blue"), "`put` should print the revision"
+    assert desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
+    printed = re.search(r"From another terminal:\n(.*)", line).group(1)
+    output = subprocess.run(["/bin/bash", "-c", printed], env={**desk.environment, "PATH": "/none"}, capture_output=True, text=True,
+                            check=False).stdout
+    assert output == "color\nlight blue\n", f"the printed command should work without our programs in the PATH: {printed}"
+    desk.etcdctl(line, "put shape round")
+    assert "shape = round" in desk.run("get sh*"), "`get` should read what etcdctl has written"
+
+    before, processes = leader(desk, line), desk.processes()
+    assert "was killed" in desk.run("kill leader"), "`kill`"
+    assert len(desk.processes()) == 2, "`kill` should end one process"
+    assert "stopped" in desk.run("status"), "`status` should show the killed member"
+    assert leader(desk, line) != before, "another member should lead after the crash"
+    desk.run("start")
+    assert len(set(desk.processes()) & set(processes)) == 2, "`start` should start only the missing member"
+    processes = desk.processes()
+    assert "All members are running" in desk.run("start --tag class"), "a second `start` should change nothing"
+    assert desk.processes() == processes, "a second `start` should keep the processes"
+    assert "--members is for new ones" in desk.run("start --tag class --members 5", status=1), "options of an existing cluster"
+    desk.run("put flag -- --verbose")
+    assert "flag = --verbose" in desk.run("get flag"), "a value that looks like an option"
+    for command in ("status", "draw replication"):
+        assert max(map(len, desk.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
+
+    target = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
+    desk.run(f"transfer n{target}")
+    assert leader(desk, line) % 100 == target, "`transfer` should change the leader"
+    old = desk.processes("n1")
+    desk.run("restart n1")
+    assert desk.processes("n1") and desk.processes("n1") != old, "`restart` should start a new process"
+    desk.run("stop n2")
+    assert not desk.processes("n2"), "`stop` should end the member"
+    assert "no member `n9`" in desk.run("stop n9", status=1), "an unknown member"
+
+    desk.run("stop")
+    assert not desk.processes(), "`stop` should end all members"
+    assert desk.run("start").count(f":{before}") > 0, "the ports should stay the same"
+    assert "light blue" in desk.etcdctl(line, "get color"), "the data should stay"
+    desk.run("clean --tag class")
+    assert desk.is_clean(), "`clean` should remove everything"
+
+
+def test_members_are_added_removed_and_started_by_hand(desk):
+    line = desk.run("start --tag group --members 1")
+    desk.run("data kubernetes")
+    assert "/registry/pods/default/web" in desk.etcdctl(line, "get --prefix /registry/pods --keys-only"), "`data kubernetes`"
+    desk.run("data config")
+    assert "postgres" in desk.run("get /config/shop/*"), "`data config`"
+    desk.run("add")
+    members = json.loads(desk.etcdctl(line, "member list -w json"))["members"]
+    assert [member["name"] for member in members if not member.get("isLearner")] == ["n1", "n2"] or len(members) == 2, \
+        f"`add` should add a voter, and there are {members}"
+    desk.run("remove n2")
+    assert len(json.loads(desk.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
+    assert not desk.processes("n2"), "a removed member should end"
+    assert "ready to serve" in desk.run("logs n1"), "`logs` should show the log"
+    command = desk.run("commands")
+    desk.run("stop")
+    # By hand, as `commands` explains.
+    lines = command[command.index("/"):].replace("\\\n", " ")
+    process = desk.spawn(lines.split(), stderr=subprocess.DEVNULL)
+    wait_for(lambda: "web" in desk.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand")
+    assert "leader" in desk.run("status"), "`status` should see a member that was started by hand"
+    assert desk.processes() == [process.pid], "there should be one process"
+    desk.run("stop")
+    desk.run("clean")
+
+
+def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(desk):
+    backup = f"{desk.directory}.db"
+    script = f"""put color blue
+        etcdctl get c --prefix
+        etcdctl endpoint status --endpoints n1
+        etcdctl --endpoints=n1 snapshot save {backup}
+        etcdutl snapshot restore {backup} --name n1 --initial-cluster n1=http://localhost:2380 --data-dir {backup}.etcd
+        stop
+        etcdutl db keys n1/member/snap/db key
+        etcdutl defrag --data-dir=n1"""
+    output = desk.run("--tls --members 1", script=script)
+    assert "\ncolor\nblue\n" in output and re.search(r"\nhttps://127.0.0.1:\d+, ", output), f"etcdctl should reach n1:\n{output}"
+    assert "color" in output.split("etcdutl db keys")[1], f"etcdutl should read the database of n1:\n{output}"
+    assert "etcdctl has ended with code 128" in desk.run("--members 1", script="etcdctl get", status=1), "a failure should be noticed"
+
+
+def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
+    line = desk.run("start --tag broken --tls")
+    for command in ["isolate leader", "pause leader", "hang-disk leader"]:
+        before = leader(desk, line)
+        desk.run(command)
+        others = re.sub(r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line)
+        # A leader notices a hanging disk only after a write, and commits for another second. A put at the end of it could fail.
+        wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"the first put after `{command}`")
+        wait_for(lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2), f"a new leader after `{command}`")
+        wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"a put after `{command}`")
+        for number in range(5):
+            assert "ok" in desk.run(f"put a {number}") and f"a = {number}" in desk.run("get a"), f"`put` and `get` after `{command}`"
+        assert "All faults have ended" in desk.run("heal"), "`heal`"
+        wait_for(lambda: desk.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1, f"one leader after `{command}`")
+    follower = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
+    desk.run(f"cut n{leader(desk, line) % 100} n{follower}")
+    assert "are lost" in desk.run("status"), "`status` should list the faults"
+    desk.run("heal")
+    assert "are lost" not in desk.run("status"), "`heal` should end them"
+    for member in (1, 2, 3):
+        desk.run(f"slow-disk n{member} 300")
+    begin = time.monotonic()
+    assert "OK" in desk.etcdctl(line, "put a c"), "a put with slow disks"
+    assert time.monotonic() - begin > 0.3, "a put should take as long as the sync of a majority"
+    desk.run("clean")
+
+
+def test_an_idle_cluster_takes_little_space(desk):
+    """--wal-file-bytes keeps its logs small, and --trace-thin-idle its old traces."""
+    port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag small"))[1]
+    paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
+    size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
+    assert size < 10e6, f"without traces, the cluster takes {size} bytes"
+    desk.run("put color blue")
+    # Ten minutes of heartbeats would take too long. Requests for the status are routine, too.
+    connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
+
+    def fill():
+        for _ in range(500):
+            connection.request("POST", "/v3/maintenance/status", "{}")
+            connection.getresponse().read()
+        return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
+    newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
+    first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
+    assert first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes"
+    assert "put color blue" in desk.run("draw write color --details"), "the write should still be drawn"
+    desk.run("clean")
+
+
+@pytest.mark.benchmark
+def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(desk):
+    output = desk.run("--tls", script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\ndraw mvcc\n"
+                      "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
+    assert "confirmed writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
+    pause = seconds(re.search(r"without a confirmed write was (.*)\.\n", output).group(1))
+    drawn = seconds(re.search(r"next put after (\S+ \w+)", " ".join(output.split())).group(1))
+    assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
+    picture = output[output.index("> draw election"):output.index("> draw write")]
+    # A split vote, or an earlier election, changes the numbers of the terms.
+    for text in ["led in term", "elected", "crash", "Votes for", "RequestVote"]:
+        assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
+    with open(desk.directory + ".svg", encoding="utf-8") as file:
+        assert "crash" in file.read(), "the SVG picture should show the crash"
+    assert desk.is_clean(), "the data should be removed at the end"
+
+
+def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(desk):
+    desk.run("start --tag loaded --members 5")
+    load = desk.spawn([PLAYGROUND, "load", "--tag", "loaded"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    desk.run("put color blue")
+    time.sleep(2)
+    picture = desk.run("draw write color --details")
+    assert "put color blue" in picture and not re.search("when [012] of 5", picture), f"a majority should have committed the write:\n{picture}"
+    assert desk.run("draw write").startswith("`put color blue` succeeded"), "the writes of the load should be passed over"
+    keys = desk.run("draw mvcc")
+    assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
+    old = re.match(r"\w+", desk.run("isolate leader"))[0]
+    wait_for(lambda: "a majority." in (picture := desk.run("draw election --details")) and f"{old} led in term" in picture, "another leader")
+    time.sleep(2)
+    desk.run("heal")
+    repair = wait_for(lambda: re.search(r"(?:caught\s+up\s+in|discarded).*(At the end:.*)", desk.run("draw replication --details"), re.S),
+                      "the repair")[1]
+    assert len(re.findall(r"^   n\d .*\bt\d", repair, re.M)) == 5, f"each member should have entries:\n{repair}"
+    paused = re.match(r"\w+", desk.run("pause follower"))[0]
+    time.sleep(3)
+    wait_for(lambda: f"{paused} was frozen" in " ".join(desk.run("draw read --details").split()), "a member whose pause began before the picture")
+    load.kill()
+    desk.run("clean")
+
+
+def test_slow_motion_makes_an_election_long_enough_to_watch(desk):
+    desk.run("start --tag slow --slow-motion")
+    desk.run("kill leader")
+    desk.run("put color blue")
+    duration = seconds(re.search(r"was elected (\S+ \w+) later", desk.run("draw election --details")).group(1))
+    assert duration > 4, f"the election took only {duration} s"
+    desk.run("clean")
+
+
+def test_a_port_that_another_program_uses_is_named(desk):
+    line = desk.run("start --tag busy --members 1")
+    desk.run("stop")
+    port = int(re.search(r"127.0.0.1:(\d+)", line).group(1))
+    with socket.create_server(("127.0.0.1", port)):
+        assert f"another program uses port {port}" in desk.run("start --tag busy", status=1), "the message should name the port"
+    desk.run("start --tag busy")
+    desk.run("clean")
+
+
+#: Like a server whose threads end at different times: the first one at the signal, and the last one, with the port, a second later.
+SLOW_END = """
+import ctypes, os, signal, socket, sys, threading
+port = socket.create_server(("127.0.0.1", int(sys.argv[1])))
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+print(flush=True)
+signal.sigwait([signal.SIGTERM])
+threading.Timer(1, os._exit, [0]).start()
+ctypes.CDLL(None).pthread_exit(None)
+"""
+
+
+def test_a_member_can_start_directly_after_its_end(desk):
+    """Linux closes the ports of a process later than it forgets its command line."""
+    port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag slow --members 1")).group(1)
+    desk.run("stop")
+    member = desk.spawn([sys.executable, "-c", SLOW_END, port, "--data-dir", f"{desk.directory}/slow/n1/data"], stdout=subprocess.PIPE)
+    member.stdout.readline()
+    desk.run("restart n1")
+    assert member.poll() == 0, "the old process should have ended"
+    desk.run("clean")

@@ -1,0 +1,184 @@
+"""test_playground_prompt.py: the prompt of `playground` in a pseudo-terminal: each command, editing, Ctrl-C and signals."""
+import os
+import signal
+import time
+
+import pytest
+
+from harness.members import wait_for
+from harness.servers import work_directory
+from harness.ui.playground import Desk, Terminal
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def desk(monkeypatch):
+    monkeypatch.chdir(work_directory())
+    return Desk()
+
+
+def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
+    terminal = Terminal(desk, "--members 5")
+    terminal.expect("playground> ")
+    for command, *replies in [
+        ("watch /pets/*", "Watching /pets/*"), ("put /pets/cat Tom", "watch: /pets/cat = Tom, revision 2"),
+        ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5. `heal`"),
+                              ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
+        ("heal", "All faults"), ("del /pets/*", "1 key deleted", "watch: /pets/cat was deleted"), ("get /pets/cat", "no such key"),
+        ("partition n1|n1", "each member only once"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have ended"),
+        ("stauts", "did you mean `status`?"), ("draw elction", "did you mean `election`?"), ("kill leeder", "did you mean `leader`?"),
+    ]:
+        terminal.type(command + "\r")
+        terminal.expect(*replies)
+        if command == "heal":
+            wait_for(lambda: desk.run("status").count(" ok ") == 5, "five healthy members")
+    terminal.type("exit\r")
+    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster"
+
+
+def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
+    one, two = Terminal(desk), Terminal(desk, "--members 1")
+    for terminal in (one, two):
+        terminal.expect("playground> ")
+    assert len(desk.processes()) == 4, "two clusters should run at the same time"
+    one.type("put color blue\r")
+    one.expect("ok, revision 2")
+    two.type("get color\r")
+    two.expect("no such key")
+    one.type("\x1b[A\x7f\x7f\x7f\x7fred\r")
+    one.expect("color red")
+    one.expect("ok, revision 3")
+    one.type("tra\t\tle")
+    one.expect("leader")
+    one.type("\x03")
+    one.type("ki\tn2\r")
+    # The live table may show the crash first.
+    one.expect("n2 was killed", "n2      -", "stopped")
+    two.type("\x03")
+    two.expect("`exit` ends the cluster")
+    two.type("exit\r")
+    assert two.wait() == 0, "`exit` should end the prompt"
+    assert len(desk.processes()) == 2, "its member should end with it"
+    one.type("load 100\r")
+    one.expect("second 1")
+    one.type("\x03")
+    one.expect("confirmed writes are there")
+    one.type("exit\r")
+    assert one.wait() == 0, "`exit` should end the prompt"
+    assert desk.is_clean(), "nothing should be left"
+
+
+#: What to type at the prompt, and a text that the program must then print. etcdctl judges the results below.
+TYPED = [
+    ("status", "leader"), ("put color blue", "ok, revision 2"), ("get color", "color = blue"), ("data config", "keys were written"),
+    ("watch pet", "Watching pet"), ("put pet Tom", "watch: pet = Tom"), ("del pet", "1 key deleted"), ("watch stop", "All watches have ended"),
+    ("load 1", "confirmed writes are there"), ("load -1", "`-1` is not a number"),
+    ("etcdctl member list", "started, n3"), ("etcdutl wal dump n1", "color"), ("help get", "example: get"),
+    ("kubectl get pods", "`playground --kubernetes` starts it"), ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
+    ("draw write", "a majority"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
+    ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
+    ("partition follower", "only within these groups"), ("heal", "All faults have ended"),
+    ("hang-disk follower", "> "), ("heal", "All faults have ended"), ("kill n1", "n1 was killed"), ("start n1", "n1"),
+    ("stop n2", "n2"), ("start n2", "n2"), ("restart n3", "n3"), ("transfer n1", "n1"), ("add", "votes from now on"),
+    ("replay typed.html", "The replay is"), ("remove n2", "n2"),
+]
+
+
+@pytest.mark.etcd
+def test_each_command_works_at_the_prompt(desk):
+    listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
+    assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}"
+    terminal = Terminal(desk)
+    wait_for(lambda: terminal.read() or "get color" in terminal.output, "the command for etcdctl")
+    line = terminal.output
+    terminal.expect("playground> ")
+    for command, text in TYPED:
+        terminal.type(command + "\r")
+        terminal.expect(command)
+        terminal.expect(text)
+    wait_for(lambda: "n2" not in desk.etcdctl(line, "member list"), "the removal of n2, according to etcdctl")
+    assert "n4" in desk.etcdctl(line, "member list"), "etcdctl should list the added member"
+    assert desk.etcdctl(line, "get color") == "color\nblue\n", "etcdctl should read what was typed"
+    terminal.type("exit\r")
+    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
+
+
+def interrupt(terminal, command, delay):
+    """Types a command and then Ctrl-C. The prompt must accept the next command soon."""
+    terminal.type(command + "\r")
+    time.sleep(delay)
+    terminal.type("\x03")
+    begin = time.monotonic()
+    terminal.type("help get\r")
+    terminal.expect("example: get")
+    assert time.monotonic() - begin < 5, f"`{command}` should end soon after Ctrl-C"
+
+
+def test_ctrl_c_ends_only_the_running_command(desk):
+    terminal = Terminal(desk)
+    terminal.expect("playground> ")
+    for number, (command, _) in enumerate(TYPED):
+        before = set(desk.processes())
+        interrupt(terminal, command, (0.01, 0.1, 0.4)[number % 3])
+        assert len(before - set(desk.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members"
+    terminal.type("heal\r")
+    terminal.expect("All faults have ended")
+    desk.run("start")
+    assert "ok, revision" in desk.run("put color green"), "a write after all of that"
+    table = desk.run("status")
+    assert "stopped" not in table and "no leader" not in table, f"all members should work in the end:\n{table}"
+    terminal.type("exit\r")
+    assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
+
+
+def test_without_a_majority_a_command_waits_and_says_why(desk):
+    """Ctrl-C ends it, and a write continues when the members return."""
+    terminal = Terminal(desk, "--tag three")
+    terminal.expect("playground> ")
+    for _ in range(2):
+        terminal.type("kill follower\r")
+        terminal.expect("was killed")
+    # At first, the leader has not noticed yet that it has no majority. Later, there is no leader.
+    interrupt(terminal, "put color red", 0.3)
+    for command in ("put color red", "get color", "data config", "load", "load stop", "load 100", "kill leader", "transfer", "add", "remove n1",
+                    "status"):
+        interrupt(terminal, command, 0.5)
+    assert len(desk.processes()) == 1, "the last member should still run"
+    terminal.type("put color blue\r")
+    terminal.expect("needs 2 of its 3 members", "Ctrl-C")
+    desk.run("start --tag three")
+    terminal.expect("ok, revision")
+    terminal.type("exit\r")
+    assert terminal.wait() == 0, "`exit` should end the prompt"
+    desk.run("clean --tag three")
+
+
+def test_a_killed_prompt_ends_its_own_members_and_no_others(desk):
+    desk.run("start --tag stays --members 1")
+    for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):
+        terminal = Terminal(desk)
+        terminal.expect("playground> ")
+        assert len(desk.processes()) == 4, "four members should run"
+        terminal.process.send_signal(number)
+        wait_for(lambda: len(desk.processes()) == 1, f"the end of its members after signal {number}")
+        terminal.wait()
+    left = [name for name in os.listdir(desk.directory) if not name.startswith(".")]
+    assert left == ["stays"], f"the data of the killed one should be removed, and there is {left}"
+    attached = desk.run("--tag stays", script="put a b\n")
+    assert "continue" in attached and len(desk.processes()) == 1, "a prompt should not end a cluster that it has found running"
+    desk.run("clean")
+
+    # `start` must not continue the cluster of a prompt that was killed, because the next prompt would remove it.
+    terminal = Terminal(desk)
+    terminal.expect("playground> ")
+    terminal.process.kill()
+    terminal.wait()
+    desk.run("start")
+    processes = desk.processes()
+    terminal = Terminal(desk)
+    terminal.expect("playground> ")
+    terminal.type("exit\r")
+    terminal.wait()
+    assert desk.processes() == processes, "a prompt should not end the cluster of `start`"
+    desk.run("clean")

@@ -1,0 +1,635 @@
+"""test_salvage.py: `etcdutl salvage` and `--until-revision`, with the files of real servers.
+
+test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator. test_salvage_auth.py adds users.
+"""
+import os
+import re
+import shutil
+import struct
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import pb
+from harness.members import PATIENCE, Cluster, wait_for
+from harness.servers import Server, work_directory
+from harness.storage import boltfile
+from harness.storage.salvage import (
+    DOUBTS,
+    PAGE,
+    WRITERS,
+    Salvaged,
+    ask,
+    backup,
+    copy_of,
+    database_of,
+    etcdutl,
+    flip,
+    keys_of,
+    logs_of,
+    overwrite,
+    pages_with,
+    restored,
+)
+
+
+def value(number, size=300):
+    return b"<%03d>" % number + b"v" * size
+
+
+def filled(kind, count=40, flags=()):
+    server = Server(kind, flags=flags).start()
+    for number in range(count):
+        ask(server, "Put", key=b"key%03d" % number, value=value(number))
+    return server
+
+
+def runs_with(salvaged, truth, kind="ours"):
+    assert salvaged.code == 0, salvaged
+    server = Server(kind, salvaged.directory).start()
+    assert keys_of(server) == truth, salvaged
+    assert ask(server, "Put", key=b"later").header.revision > 10 ** 9
+    with pytest.raises(grpc.RpcError, match="compacted"):
+        ask(server, "Range", key=b"later", revision=salvaged.revision)
+    return server
+
+
+# ---- The reports of etcd's users, by their kind of damage
+#
+# Few reports show the damage itself, so each test makes one that leads to the same error. etcd 9214 has the damage, but no error.
+
+def lose_writes_to_the_database(directory, old):
+    database_of(directory).write_bytes(old)
+
+
+def refer_to_a_page_twice(directory, _):
+    data = database_of(directory).read_bytes()
+    for start in range(2 * PAGE, len(data), PAGE):
+        if data[start + 8:start + 10] == b"\1\0":
+            overwrite(database_of(directory), start + 40, data[start + 24:start + 32])
+
+
+def zero_a_leaf(directory, _):
+    for start in pages_with(database_of(directory), b"<020>"):
+        overwrite(database_of(directory), start, bytes(PAGE))
+
+
+def zero_both_meta_pages(directory, _):
+    overwrite(database_of(directory), 0, bytes(2 * PAGE))
+
+
+def zero_the_database(directory, _):
+    overwrite(database_of(directory), 0, bytes(database_of(directory).stat().st_size))
+
+
+def cut_the_database(directory, _):
+    os.truncate(database_of(directory), 4 * PAGE)
+
+
+def root_of_the_keys(directory):
+    """The offset of this branch, and that of its number in the list of buckets."""
+    data = database_of(directory).read_bytes()
+    place = data.index(b"key", boltfile.newest_meta(data)[1] * PAGE) + 3
+    return struct.unpack_from("<Q", data, place)[0] * PAGE, place
+
+
+def make_a_cycle_of_pages(directory, _):
+    branch, _ = root_of_the_keys(directory)
+    overwrite(database_of(directory), branch + 40, struct.pack("<Q", branch // PAGE))
+
+
+def zero_the_start_of_a_row(directory, _):
+    for found in re.finditer(b"\n\6key020", database_of(directory).read_bytes()):
+        overwrite(database_of(directory), found.start(), bytes(64))
+
+
+def store_a_list_of_free_pages(directory, page, page_count):
+    """etcd stores such a list if it is older than 3.3, or if a tool has opened the file."""
+    for start in 0, PAGE:
+        meta = bytearray(database_of(directory).read_bytes()[start + 16:start + 72])
+        meta[32:48] = struct.pack("<QQ", page, page_count)
+        checksum = 0xCBF29CE484222325
+        for byte in meta:
+            checksum = (checksum ^ byte) * 0x100000001B3 % 2 ** 64
+        overwrite(database_of(directory), start + 16, bytes(meta) + struct.pack("<Q", checksum))
+
+
+def break_the_list_of_free_pages(directory, _):
+    _, root, end = boltfile.newest_meta(database_of(directory).read_bytes())
+    store_a_list_of_free_pages(directory, root, end)
+
+
+def flip_a_bit_in_the_log(directory, _):
+    with open(logs_of(directory)[0], "rb") as log:
+        flip(logs_of(directory)[0], log.read(1 << 20).index(b"<039>") + 100)
+
+
+def lose_the_log(directory, _):
+    logs_of(directory)[0].write_bytes(b"")
+
+
+REPORTS = {
+    "etcd 11949, first member; etcd 12237 and 12492; Kubernetes 88574": (lose_writes_to_the_database, "failed to find database snapshot file"),
+    "etcd 11949, other members; bbolt 335": (refer_to_a_page_twice, "freepages: failed to get all reachable pages"),
+    # One goroutine of etcd reports the page while another one reads on, and either can end the process.
+    "etcd 18096": (zero_a_leaf, r"self identifies as 0|failed to get all reachable pages|invalid page type|\(\*DB\)\.freepages"),
+    "etcd 11220": (flip_a_bit_in_the_log, "crc mismatch"),
+    "etcd 15834": (zero_both_meta_pages, "invalid database"),
+    "etcd 9214": (zero_the_database, "invalid database"),
+    "etcd 13406": (cut_the_database, "SIGBUS"),
+    "bbolt 701": (make_a_cycle_of_pages, "multiple references"),
+    "etcd 13067": (zero_the_start_of_a_row, "KeyValue: illegal tag 0|invalid wire-format data"),
+    "the list of free pages": (break_the_list_of_free_pages, "invalid freelist page"),
+}
+
+
+@pytest.fixture(scope="module", params=WRITERS)
+def written(request):
+    """The kind of a server, its directory, its keys, and an early copy of its database."""
+    server = filled(request.param, 3, ["--snapshot-count=15"])
+    old = backup(server).read_bytes()[:-32]
+    for number in range(3, 40):
+        ask(server, "Put", key=b"key%03d" % number, value=value(number))
+    truth = keys_of(server)
+    server.stop()
+    return request.param, server.directory, truth, old
+
+
+def refuses(kind, directory, error):
+    broken = Server(kind, directory).spawn()
+    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
+
+
+@pytest.mark.parametrize("report", REPORTS)
+@pytest.mark.etcd
+def test_what_etcd_refuses_comes_back(written, report):
+    kind, directory, truth, old = written
+    damage, error = REPORTS[report]
+    directory = copy_of(directory)
+    damage(directory, old)
+    refuses(kind, directory, error)
+    runs_with(Salvaged(directory), truth, kind)
+
+
+@pytest.mark.etcd
+def test_a_log_without_its_first_file_needs_no_snapshot():
+    """etcd 19601. Without a snapshot, etcd looks for the first file of the log, which it deletes as the log grows."""
+    server = filled("real", 3, ["--snapshot-count=15"])
+    while len(logs_of(server.directory)) == 1:
+        ask(server, "Txn", failure=[{"request_put": {"key": b"never", "value": bytes(1_400_000)}}])
+    ask(server, "Put", key=b"last", value=b"1")
+    truth = keys_of(server)
+    server.stop()
+    for path in logs_of(server.directory)[0], *Path(server.directory).glob("member/snap/*.snap"):
+        path.unlink()
+    refuses("real", server.directory, "(?s)Recovering WAL from scratch.*failed to open WAL.*wal: file not found")
+    runs_with(Salvaged(server.directory), truth, "real")
+
+
+def keep_only_the_last_leaf(directory):
+    data, (branch, place) = database_of(directory).read_bytes(), root_of_the_keys(directory)
+    last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
+    overwrite(database_of(directory), place, data[last_child + 8:last_child + 16])
+
+
+@pytest.mark.etcd
+def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
+    """bbolt 1033. There is no error: etcd serves the few keys that its tree still reaches, and reuses the pages of the others."""
+    kind, directory, truth, _ = written
+    directory = copy_of(directory)
+    keep_only_the_last_leaf(directory)
+    server = Server(kind, directory).start()
+    ask(server, "Put", key=b"new", value=b"1")
+    left = keys_of(server)
+    server.stop()
+    assert len(left) < len(truth) / 2
+    runs_with(Salvaged(directory), truth | left, kind)
+
+
+@pytest.mark.etcd
+def test_keys_that_only_free_pages_have_come_back_if_the_operator_asks():
+    """bbolt 1033 without the log. After a compaction, the file looks as if the keys had been deleted."""
+    server = filled("real", 300)
+    truth = keys_of(server)
+    server.stop()
+    keep_only_the_last_leaf(server.directory)
+    ask(server.start(), "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
+    # The tree before the newest one must lack the keys, too.
+    for _ in range(3):
+        ask(server, "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
+    server.stop()
+    careful, bold = (Salvaged(database_of(server.directory), flags=flags) for flags in ([], ["--trust-free-pages"]))
+    assert len(careful.keys()) < 30 and "--trust-free-pages" in careful.report, careful
+    added = {key: pair for key, pair in bold.keys().items() if key not in careful.keys()}
+    assert len(added) > 100 and added.items() <= truth.items() and set(added) <= bold.doubted, bold
+
+
+@pytest.mark.etcd
+def test_a_free_page_after_the_end_of_the_file_loses_nothing():
+    """etcd 10466. The error comes with the first write, so etcd 3.4, which writes nothing at its start, would run."""
+    server = filled("real", 3)
+    truth = keys_of(server)
+    server.stop()
+    _, _, end = boltfile.newest_meta(database_of(server.directory).read_bytes())
+    overwrite(database_of(server.directory), end * PAGE, struct.pack("<QHHIQ", end, 0x10, 1, 0, end + 1).ljust(PAGE, b"\0"))
+    store_a_list_of_free_pages(server.directory, end, end + 1)
+    refuses("real", server.directory, "above high water mark")
+    runs_with(Salvaged(server.directory), truth, "real")
+
+
+# ---- What comes back, and what the report says
+
+@pytest.mark.essential
+def test_a_refused_start_and_db_check_lead_to_a_salvage():
+    server = filled("ours")
+    truth = keys_of(server)
+    server.stop()
+    zero_a_leaf(server.directory, None)
+    assert server.spawn().process.wait(PATIENCE) == 1 and "add it again" in server.tail(3) and "etcdutl salvage" in server.tail(3)
+    assert "replace this member. Otherwise, `etcdutl salvage`" in etcdutl("db", "check", server.directory).stderr
+    dry = Salvaged(server.directory, flags=["--dry-run"])
+    assert dry.report.startswith("Everything up to revision 41 is back") and not Path(dry.directory).exists(), dry
+    salvaged = Salvaged(server.directory)
+    assert "leave no trace" in salvaged.report and "static pod" in salvaged.report, salvaged
+    runs_with(salvaged, truth)
+
+
+@pytest.mark.etcd
+def test_without_a_log_the_report_says_so_and_names_the_unverified_keys(written):
+    directory = copy_of(written[1])
+    lose_the_log(directory, None)
+    salvaged = Salvaged(directory)
+    assert salvaged.code == DOUBTS and "later writes may be lost" in salvaged.report, salvaged
+    assert salvaged.keys() == written[2] and salvaged.listed("not verified") == set(written[2]), salvaged
+
+
+@pytest.mark.parametrize("place", ["in the log", "before the log"])
+def test_a_zeroed_page_inside_a_large_value_is_corrected_or_named(place):
+    server = filled("ours", 3)
+    if place == "in the log":
+        server = restored(server)
+        ask(server, "Put", key=b"first", value=b"1")
+    ask(server, "Put", key=b"large", value=b"a" * 9000 + b"middle" + b"z" * 9000)
+    if place == "before the log":
+        server = restored(server)
+    ask(server, "Put", key=b"last", value=b"2")
+    truth = keys_of(server)
+    server.stop()
+    for start in pages_with(database_of(server.directory), b"middle"):
+        overwrite(database_of(server.directory), start, bytes(PAGE))
+    assert "pages are lost" in etcdutl("db", "check", server.directory).stdout
+    # A backup of such a member has the zeros, too, and a checksum that is right.
+    saved = backup(server.start())
+    server.stop()
+    salvaged = Salvaged(server.directory, saved)
+    if place == "in the log":
+        assert salvaged.listed("corrected") == {b"large"}, salvaged
+        runs_with(salvaged, truth)
+    else:
+        assert salvaged.code == DOUBTS and salvaged.doubted == {b"large"}, salvaged
+
+
+def test_a_restored_member_without_its_database_is_not_taken_for_an_empty_one():
+    server = restored(filled("ours", 3))
+    ask(server, "Put", key=b"later")
+    server.stop()
+    shutil.rmtree(database_of(server.directory).parent)
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == DOUBTS and "Lost: " in salvaged.report and set(salvaged.keys()) == {b"later"}, salvaged
+
+
+@pytest.mark.parametrize("damage", [keep_only_the_last_leaf, lambda directory: zero_both_meta_pages(directory, None)], ids=["tree", "meta"])
+@pytest.mark.etcd
+def test_a_root_from_before_a_restore_does_not_hide_the_new_log(damage):
+    server = restored(filled("real", 60))
+    for number in range(4):
+        ask(server, "Put", key=b"new%d" % number, value=value(number))
+    server.stop()
+    damage(server.directory)
+    salvaged = Salvaged(server.directory)
+    assert b"new3" in salvaged.keys() and "No log reaches" not in salvaged.report, salvaged
+
+
+@pytest.mark.parametrize("kind", ["ours", pytest.param("old", marks=pytest.mark.releases)])
+def test_leases_users_and_roles_come_back_from_the_log_alone(kind):
+    server = filled(kind, 1)
+    ask(server, "LeaseGrant", ID=7, TTL=5000)
+    ask(server, "Put", key=b"leased", lease=7)
+    ask(server, "RoleAdd", name="root")
+    ask(server, "UserAdd", name="root", password="secret")
+    ask(server, "UserGrantRole", user="root", role="root")
+    truth = keys_of(server)
+    ask(server, "AuthEnable")
+    with pytest.raises(grpc.RpcError):
+        ask(server, "Put", key=b"forbidden")
+    server.kill()
+    database_of(server.directory).unlink()
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == 0, salvaged
+    server = Server(kind, salvaged.directory).start()
+    token = ask(server, "Authenticate", name="root", password="secret").token
+    assert keys_of(server, token) == truth and ask(server, "LeaseTimeToLive", token, ID=7).grantedTTL == 5000
+
+
+def test_members_and_a_backup_give_more_than_each_alone(cluster):
+    def put(numbers):
+        for number in numbers:
+            cluster.leader().ask("Put", pb.PutRequest(key=b"key%03d" % number, value=value(number, 2000)), PATIENCE)
+    put(range(10))
+    saved = backup(cluster.leader())
+    put(range(10, 30))
+    truth = keys_of(cluster.leader())
+    for member in cluster.members:
+        keys_of(member)
+    for member, lost in zip(cluster.members, (15, 25, 5)):
+        member.stop()
+        database_of(member.directory).unlink()
+        with open(logs_of(member.directory)[0], "rb") as log:
+            start = log.read(1 << 20)
+        for number in lost, 5:
+            overwrite(logs_of(member.directory)[0], start.index(b"<%03d>" % number) + 600, bytes(1024))
+    directories = [member.directory for member in cluster.members[:2]]
+    alone = Salvaged(*directories)
+    assert alone.code == DOUBTS and alone.listed("lost a change") == {b"key005"}, alone
+    together = Salvaged(*directories, saved)
+    assert together.keys() == truth and together.doubted <= {b"key029"} and "Lost" not in together.report, together
+
+
+@pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
+def test_a_torn_last_write_is_no_loss_unless_it_was_committed(kind):
+    server = filled(kind, 5)
+    truth = keys_of(server)
+    server.stop()
+    early = database_of(server.directory).read_bytes()
+    ask(server.start(), "Put", key=b"torn", value=value(999, 3000))
+    ask(server, "Put", key=b"proves the sync")
+    server.stop()
+    with open(logs_of(server.directory)[0], "rb") as log:
+        hole = log.read(1 << 20).index(b"<999>") // 512 * 512 + 1024
+    overwrite(logs_of(server.directory)[0], hole, bytes(512))
+    synced = copy_of(server.directory)
+    overwrite(logs_of(server.directory)[0], hole, bytes(2 * PAGE))
+    assert Salvaged(server.directory).code == DOUBTS, "the database shows that the write was complete, so others may have followed"
+    for directory in server.directory, synced:
+        database_of(directory).write_bytes(early)
+    assert Salvaged(synced).code == DOUBTS
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == 0 and salvaged.keys() == truth and "incomplete write" in salvaged.report.splitlines()[0], salvaged
+
+
+@pytest.mark.etcd
+def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
+    server = filled("real", 5)
+    wait_for(lambda: b"3.5.0" in database_of(server.directory).read_bytes(), "the version of the cluster")
+    truth = keys_of(server)
+    server.stop()
+    database, [log] = database_of(server.directory), logs_of(server.directory)
+    early = database.read_bytes()
+    ask(server.start(), "Put", key=b"torn", value=value(999, 3000))
+    own = ask(server, "Status").header.member_id
+    server.stop()
+    with open(log, "rb") as file:
+        overwrite(log, file.read(1 << 20).index(b"<999>") // 512 * 512 + 1024, bytes(512))
+    assert b"torn" in Salvaged(server.directory).keys(), "the database has the write"
+    for other in early.replace(b"3.5.0", b"3.6.0"), early.replace(b"%d" % own, b"%d" % (own ^ 1)):
+        database.write_bytes(other)
+        assert "Lost: entry" in Salvaged(server.directory).report, "a later etcd or another voter has committed it"
+    database.write_bytes(early)
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == 0 and "incomplete write" in salvaged.report.splitlines()[0] and "it names torn" in salvaged.report, salvaged
+    assert salvaged.keys() == truth == keys_of(server.start())
+
+
+def test_different_histories_are_refused():
+    """Both clusters have the same IDs, and the same first writes."""
+    one, other = filled("ours", 5), filled("ours", 5)
+    for server in one, other:
+        for number in range(3):
+            ask(server, "Put", key=b"name", value=b"%d %s" % (number, server.directory.encode()))
+    saved = backup(other)
+    for server in one, other:
+        server.stop()
+    for sources in [(one.directory, other.directory), (one.directory, saved), (database_of(one.directory), saved),
+                    (logs_of(one.directory)[0], database_of(other.directory))]:
+        salvaged = Salvaged(*sources)
+        assert salvaged.code == 1 and "different histories" in salvaged.errors and not Path(salvaged.directory).exists(), salvaged
+
+
+def test_it_writes_nothing_into_a_source(tmp_path):
+    server = filled("ours", 3)
+    saved = shutil.move(backup(server), tmp_path / "night.snap")
+    server.stop()
+    source = Path(shutil.move(server.directory, tmp_path / "log.restoring"))
+    (tmp_path / "link").symlink_to(source / "member")
+    before = sorted(tmp_path.rglob("*"))
+    for flag, path in [("data", "log.restoring/new"), ("data", "link/a/b"), ("data", "missing/../link/new"), ("wal", "link/log"), ("wal", "log")]:
+        done = etcdutl("salvage", source, f"--data-dir={tmp_path}/new", f"--{flag}-dir={tmp_path}/{path}")
+        assert done.returncode == 1 and re.search("inside the source|in the way", done.stderr), done
+        assert sorted(tmp_path.rglob("*")) == before
+    # A new directory next to a file is fine, and so is a backup whose name ends like that of a snapshot of Raft.
+    done = etcdutl("salvage", saved, f"--data-dir={tmp_path}/new")
+    assert done.returncode == 0 and "revision 4 is back: 3 keys" in done.stdout, done
+
+
+def test_it_warns_about_a_running_server():
+    server = filled("ours", 3)
+    done = etcdutl("salvage", server.directory, "--dry-run")
+    assert "a running server uses" in done.stderr and "revision 4 is back" in done.stdout.lower(), done
+
+
+def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
+    """A cluster that has grown, as with kubeadm, has the ID that its first member would get again."""
+    cluster = Cluster(["ours"]).start()
+    first = cluster.members[0]
+    cluster.add("ours")
+    second = cluster.members[1]
+    old = cluster.ask("Put", pb.PutRequest(key=b"a")).header.cluster_id
+    keys_of(first)
+    saved = backup(first)
+    second.kill()
+    first.stop()
+    salvaged, source, own = Salvaged(first.directory), first.directory, [f"--name={first.name}", f"--initial-cluster={first.name}={first.peer_url}"]
+    assert etcdutl("snapshot", "restore", saved, "--data-dir=back.etcd", "--until-revision=2", *own).returncode == 0
+    for directory in salvaged.directory, str(Path(work_directory(), "back.etcd")):
+        assert ask(Server("ours", directory).start(), "Range", key=b"a").header.cluster_id != old
+    assert re.findall("member add (.*)", salvaged.report) == [f"{second.name} --peer-urls={second.peer_url}"], salvaged
+    assert "has used this token" in Salvaged(source, flags=["--initial-cluster-token=etcd-cluster"]).errors
+    assert "needs --initial-cluster-token" in Salvaged(source, flags=[own[0], f"{own[1]},other={second.peer_url}"]).errors
+    assert len(re.findall("member add", Salvaged(saved).report)) == 1, "a backup names no member as its own, but the result must be one of them"
+    assert re.findall(r"member add (\S+)", Salvaged(saved, flags=[f"--name={second.name}"]).report) == [first.name]
+
+
+def test_the_steps_keep_an_old_log_away_and_work_a_second_time():
+    server = filled("ours", 1)
+    server.stop()
+    Path(f"{server.directory}.old-member").mkdir()
+    report = Salvaged(server.directory).report
+    assert f"{server.directory}.old-member-2\n" in report and "Remove --wal-dir" in report, report
+    log = f"{work_directory()}/new-log"
+    assert f"Put --wal-dir={log} in" in Salvaged(server.directory, flags=[f"--wal-dir={log}"]).report
+
+
+def test_invalid_json_of_another_program_is_no_damage():
+    server = Server("ours").start()
+    ask(server, "Put", key=b"/registry/service", value=b'{"load": NaN}')
+    salvaged = Salvaged(backup(server))
+    assert salvaged.code == 0 and salvaged.keys() == keys_of(server), salvaged
+
+
+def field(number, data):
+    """A field of protobuf with a length."""
+    return bytes([number << 3 | 2]) + pb.KeyValue(key=data).SerializeToString()[1:]
+
+
+def kubernetes_object(kind, metadata, rest=b""):
+    return b"k8s\0" + field(1, field(1, b"v1") + field(2, kind)) + field(2, field(1, metadata) + rest)
+
+
+def test_the_history_is_that_of_one_key_with_its_times_and_the_steps_name_the_owner():
+    server = Server("ours").start()
+    created, deleted = field(8, b"\x08\x01"), field(9, b"\x08\x3c")
+    for name, times in (b"shop", created), (b"shop-test", created + deleted), (b"shop", created + deleted):
+        ask(server, "Put", key=b"/" + name, value=kubernetes_object(b"Namespace", field(1, name) + times))
+    ask(server, "Put", key=b"/shop/tea")
+    server.stop()
+    assert Salvaged(server.directory, flags=["--history", "/shop"]).report.splitlines() == [
+        "2  put  /shop  Namespace shop  at 1970-01-01T00:00:01Z or later",
+        "4  put  /shop  Namespace shop  is being deleted, as of 1970-01-01T00:01:00Z", "5  put  /shop/tea"]
+    for everything in "", "/":
+        assert len(Salvaged(server.directory, flags=["--history", everything]).report.splitlines()) == 4
+    salvaged = Salvaged(server.directory)
+    assert f"chown -R --reference={server.directory}/member {salvaged.directory}\n" in salvaged.report, salvaged
+
+
+def test_the_first_sentence_says_how_much_is_not_verified():
+    server = restored(filled("ours", 3))
+    ask(server, "Put", key=b"later")
+    server.stop()
+    salvaged = Salvaged(server.directory)
+    assert salvaged.report.startswith("Revision 5 is back with 4 keys and no known loss, but 3 of the values could not be verified."), salvaged
+
+
+@pytest.mark.etcd
+def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
+    def secret(middle):
+        entries = [field(2, field(1, b"%d" % number) + field(2, middle if number == 100 else b"x" * 30)) for number in range(200)]
+        return kubernetes_object(b"Secret", field(1, b"name"), b"".join(entries))
+    server, text = Server("ours").start(), b"a" * 2000 + b"middle" + b"z" * 2000
+    ask(server, "Put", key=b"updated", value=secret(b"older"))
+    for key, data in {b"updated": secret(b"middle"), b"once": secret(b"middle"), b"/registry/custom": b'{"kind":"%s"}' % text,
+                      b"encrypted": b"k8s:enc:aescbc:v1:key1:" + text, b"/registry/deep": b'{"kind":' * 200 + b"1" + b"}" * 200}.items():
+        ask(server, "Put", key=key, value=data)
+    server = restored(server)
+    ask(server, "Put", key=b"as-written", value=b"k8s\0\0")
+    server.stop()
+    for found in re.finditer(b"middle", database_of(server.directory).read_bytes()):
+        overwrite(database_of(server.directory), found.start() // 512 * 512, bytes(512))
+    salvaged = Salvaged(server.directory)
+    keys = salvaged.keys()
+    assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"} and keys[b"updated"].value == secret(b"older"), salvaged
+    assert salvaged.code == DOUBTS and salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, salvaged
+    assert "wrong at revision 3; now as at revision 2" in salvaged.report, salvaged
+    saved = Path(re.search(r"once .* bytes are in (.*)\)", salvaged.report)[1]).read_bytes()
+    assert len(saved) == len(secret(b"middle")) and bytes(512) in saved
+    assert re.findall(r"to remove it: (.*)\)", salvaged.report) == ["etcdctl del -- encrypted"], salvaged
+    assert keys_of(Server("real", salvaged.directory).start()) == keys
+
+
+def test_a_pair_that_the_log_refutes_is_left_out():
+    server = restored(filled("ours", 1))
+    for key in b"a", b"b", b"c", b"right-name", b"d", b"e":
+        revision = ask(server, "Put", key=key, value=key).header.revision
+    for _ in range(3):
+        ask(server, "Compact", revision=revision, physical=True)
+        revision = ask(server, "Put", key=b"f%d" % revision).header.revision
+    truth = keys_of(server)
+    server.stop()
+    database_of(server.directory).write_bytes(database_of(server.directory).read_bytes().replace(b"right-name", b"wrong-name"))
+    salvaged = Salvaged(server.directory)
+    assert set(salvaged.keys()) == set(truth) and salvaged.listed("proven wrong") == {b"wrong-name"}, salvaged
+
+
+@pytest.mark.parametrize("damage", ["a stale sector in each value", "a flipped bit in every other value"])
+def test_many_damaged_values_are_not_another_history(damage):
+    server = Server("ours").start()
+    for number in range(24):
+        ask(server, "Put", key=b"key%03d" % number, value=value(number, 2000))
+    truth, saved = keys_of(server), backup(server)
+    server.stop()
+    database = database_of(server.directory)
+    for found in re.finditer(rb"<(\d\d\d)>v{2000}", database.read_bytes()):
+        if "sector" in damage:
+            overwrite(database, found.start() // 512 * 512 + 1024, b"stale..." * 64)
+        elif int(found[1]) % 2:
+            flip(database, found.start() + 100)
+    for sources in [server.directory], [server.directory, saved], [database, saved]:
+        salvaged = Salvaged(*sources)
+        assert salvaged.code != 1 and salvaged.keys() == truth and len(salvaged.listed("corrected")) >= 12, salvaged
+
+
+def test_the_report_names_what_is_wrong_and_counts_what_cannot_be_checked():
+    server = filled("ours", 30)
+    ask(server, "Put", key=b"hit", value=value(999, 3000))
+    for key in b"a", b"b":
+        ask(server, "Put", key=key)
+    server.stop()
+    database_of(server.directory).unlink()
+    with open(logs_of(server.directory)[0], "rb") as log:
+        overwrite(log.name, log.read(1 << 20).index(b"<999>") + 600, bytes(1024))
+    report = etcdutl("salvage", server.directory, "--dry-run").stdout
+    assert "damage has hit 1 key, and 30 keys cannot be checked" in report and "    hit" in report and "key0" not in report, report
+    assert "no source has their names" not in report and len(Salvaged(server.directory).doubted) == 31
+
+
+def test_a_value_from_a_backup_is_listed_although_another_key_is_in_doubt():
+    server = filled("ours", 3)
+    saved = backup(server)
+    ask(server, "Put", key=b"later", value=b"k8s\0\0")
+    server.stop()
+    database = database_of(server.directory)
+    database.write_bytes(database.read_bytes().replace(b"<001>", b"<bad>"))
+    salvaged = Salvaged(database, saved)
+    assert salvaged.doubted == {b"later"} and salvaged.listed("corrected") == {b"key001"}, salvaged
+
+
+# ---- Back in time
+
+@pytest.mark.etcd
+def test_a_snapshot_goes_back_to_a_revision_in_its_history():
+    server = filled("ours", 10)
+    ask(server, "LeaseGrant", ID=7, TTL=5000)
+    revision = ask(server, "Put", key=b"leased", lease=7).header.revision
+    truth = keys_of(server)
+    ask(server, "LeaseRevoke", ID=7)
+    ask(server, "DeleteRange", key=b"key", range_end=b"kez")
+    ask(server, "RoleAdd", name="later")
+    ask(server, "Compact", revision=5, physical=True)
+    saved = backup(server)
+    for wanted, advice in (4, "The earliest possible one is 5."), (99, f"The last one before it is {revision + 2}."):
+        done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={wanted}")
+        assert done.returncode == 1 and advice in done.stderr, done
+    done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={revision}")
+    assert done.returncode == 0 and "granted again:\n    leased" in done.stderr and "as in the newest source" in done.stderr, done
+    past = Server("real", str(Path(work_directory(), "past.etcd"))).start()
+    assert keys_of(past) == truth and list(ask(past, "RoleList").roles) == ["later"]
+    assert list(ask(past, "LeaseTimeToLive", ID=7, keys=True).keys) == [b"leased"]
+    assert ask(past, "Range", key=b"key", range_end=b"kez", revision=6).count == 5
+
+
+def test_a_backup_and_the_log_reach_a_revision_that_is_compacted():
+    server = restored(filled("ours", 5))
+    ask(server, "Put", key=b"before", value=b"1")
+    saved = backup(server)
+    revision = ask(server, "Put", key=b"after", value=b"2").header.revision
+    truth = keys_of(server)
+    ask(server, "DeleteRange", key=b"\0", range_end=b"\0")
+    # After the first one, the file would still have the older tree.
+    for _ in range(4):
+        ask(server, "Compact", revision=ask(server, "Put", key=b"too late").header.revision, physical=True)
+    server.stop()
+    flags = [f"--until-revision={revision}"]
+    assert "The earliest possible one is" in Salvaged(server.directory, flags=flags).errors
+    history = Salvaged(server.directory, saved, flags=["--history", "after"]).report
+    assert history == f"{revision}  put  after\n{revision + 1}  delete  after\n"
+    runs_with(Salvaged(server.directory, saved, flags=flags), truth)

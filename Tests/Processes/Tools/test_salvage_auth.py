@@ -1,0 +1,123 @@
+"""test_salvage_auth.py: `etcdutl salvage` with auth, where users and roles decide which entries of the log have had an effect."""
+import re
+import shutil
+
+import grpc
+import pytest
+
+from harness.servers import Server
+from harness.storage.salvage import DOUBTS, Salvaged, ask, copy_of, database_of, flip, keys_of, logs_of, restored
+
+FLAGS = ["--bcrypt-cost=4"]
+
+
+def log_in(server, name):
+    return ask(server, "Authenticate", name=name, password="secret").token
+
+
+def enable_auth(server):
+    """Returns the tokens of root and of a user who may use /app/ and write /drop."""
+    for name in "root", "app":
+        ask(server, "RoleAdd", name=name)
+        ask(server, "UserAdd", name=name, password="secret")
+        ask(server, "UserGrantRole", user=name, role=name)
+    ask(server, "RoleGrantPermission", name="app", perm={"permType": "READWRITE", "key": b"/app/", "range_end": b"/app0"})
+    ask(server, "RoleGrantPermission", name="app", perm={"permType": "WRITE", "key": b"/drop"})
+    ask(server, "AuthEnable")
+    return log_in(server, "root"), log_in(server, "app")
+
+
+def flip_everywhere(directory, text, offset, bit):
+    """Also in the copies on free pages, from which the right value could come back."""
+    places = [found.start() for found in re.finditer(re.escape(text), database_of(directory).read_bytes())]
+    assert places, text
+    for place in places:
+        flip(database_of(directory), place + offset, bit)
+
+
+@pytest.mark.etcd
+def test_a_transaction_that_only_older_versions_allow_is_back_or_named():
+    server = Server("real", flags=FLAGS).start()
+    root, app = enable_auth(server)
+    ask(server, "Txn", app, success=[{"request_put": {"key": b"/drop", "prev_kv": True}}])
+    ask(server, "Put", app, key=b"/app/last", value=b"1")
+    truth = keys_of(server, root)
+    server.stop()
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == 0 and salvaged.keys() == truth, salvaged
+    database_of(server.directory).unlink()
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == DOUBTS and salvaged.doubted == {b"/drop"} and b"/app/last" in salvaged.keys(), salvaged
+
+
+@pytest.fixture(scope="module")
+def changed_in_log():
+    """A directory whose log has all changes of users, but does not begin with an empty store."""
+    server = restored(Server("ours").start(), FLAGS)
+    ask(server, "LeaseGrant", ID=0x7777, TTL=4100)
+    ask(server, "UserAdd", name="fired", password="secret")
+    ask(server, "UserGrantRole", user="fired", role="root")
+    root, _ = enable_auth(server)
+    ask(server, "UserDelete", root, name="fired")
+    with pytest.raises(grpc.RpcError, match="already exists"):
+        ask(server, "UserAdd", root, name="app", password="other")
+    # Each of these commits the database, so that no older tree lacks the users.
+    for _ in range(3):
+        ask(server, "Compact", root, revision=ask(server, "Put", root, key=b"leased", lease=0x7777).header.revision, physical=True)
+    server.stop()
+    return server.directory
+
+
+def test_users_that_agree_with_the_log_are_not_in_doubt(changed_in_log):
+    salvaged = Salvaged(changed_in_log)
+    assert salvaged.code == 0, salvaged
+
+
+@pytest.mark.parametrize("text, offset, bit, is_auth_off", [
+    (b"authEnabled", 11, 0, True), (b"authEnabled", 11, 1, True), (b"\x1a\x04root", 3, 0, True), (b"/app0", 3, 2, False),
+    (b"root\x12<$2a$04$", 30, 0, False)], ids=["auth off", "auth neither on nor off", "role of root", "permission", "password"])
+def test_users_that_differ_from_the_log_are_in_doubt(changed_in_log, text, offset, bit, is_auth_off):
+    directory = copy_of(changed_in_log)
+    flip_everywhere(directory, text, offset, bit)
+    salvaged = Salvaged(directory)
+    assert "whether auth is on may be outdated" in salvaged.report and ("AUTH IS OFF" in salvaged.report) == is_auth_off, salvaged
+
+
+def test_the_log_corrects_the_ttl_of_a_lease(changed_in_log):
+    directory = copy_of(changed_in_log)
+    flip_everywhere(directory, b"\x10\x84\x20", 2, 5)
+    assert Salvaged(directory).accounts() == Salvaged(changed_in_log).accounts()
+
+
+def test_a_damaged_permission_does_not_drop_writes_silently():
+    """The users are older than the log, and the database lacks its last entries, as after any power failure."""
+    first = Server("ours", flags=FLAGS).start()
+    root, _ = enable_auth(first)
+    server = restored(first, FLAGS, root)
+    server.stop()
+    early = copy_of(server.directory)
+    ask(server.start(), "Put", log_in(server, "app"), key=b"/app/late", value=b"1")
+    server.stop()
+    shutil.copy(database_of(early), database_of(server.directory))
+    assert Salvaged(server.directory).code == 0
+    flip_everywhere(server.directory, b"/app/\x1a", 3, 2)
+    salvaged = Salvaged(server.directory)
+    assert salvaged.code == DOUBTS and salvaged.doubted == {b"/app/late"}, salvaged
+
+
+@pytest.mark.etcd
+def test_writes_without_a_user_stay_rejected_if_the_database_is_lost():
+    first = Server("ours", flags=FLAGS).start()
+    root, _ = enable_auth(first)
+    second = restored(first, FLAGS, root)
+    second.stop()
+    server = Server("real", second.directory, FLAGS).start()
+    ask(server, "Put", log_in(server, "root"), key=b"config", value=b"good")
+    for key in b"config", b"planted":
+        with pytest.raises(grpc.RpcError):
+            ask(server, "Put", key=key, value=b"evil")
+    server.stop()
+    assert b"planted" in logs_of(server.directory)[0].read_bytes(), "etcd rejects it only when it applies the entry"
+    database_of(server.directory).unlink()
+    salvaged = Salvaged(server.directory)
+    assert {key: pair.value for key, pair in salvaged.keys().items()} == {b"config": b"good"} and "AUTH IS OFF" in salvaged.report, salvaged

@@ -1,0 +1,53 @@
+"""test_salvage_kubernetes.py: a real control plane survives a damaged directory, and gets a deleted namespace back."""
+import re
+
+import pytest
+
+from harness.clients.control_plane import ControlPlane
+from harness.members import wait_for
+from harness.servers import Server
+from harness.storage.salvage import PAGE, Salvaged, ask, backup, database_of, flip, logs_of, overwrite, pages_with
+
+pytestmark = [pytest.mark.kubernetes, pytest.mark.slow]
+PATIENCE = 300
+
+
+def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
+    """One control plane for both, because it takes long to start. It keeps running, so its caches must notice each change."""
+    server = Server("ours").start()
+    with ControlPlane([f"http://{server.address}"]) as plane:
+        def shop():
+            return set(plane.kubectl("get", "configmap,deployment,pod", "-n", "shop", "-o", "name", "--request-timeout=20s", check=False).split())
+
+        def continue_with(salvaged):
+            assert salvaged.code == 0, salvaged
+            server.directory = salvaged.directory
+            server.start()
+            wait_for(lambda: shop() == objects, "the objects of the namespace", PATIENCE)
+
+        plane.kubectl("create", "namespace", "shop")
+        plane.kubectl("create", "configmap", "prices", "-n", "shop", "--from-literal=tea=three-coins")
+        plane.kubectl("create", "deployment", "web", "-n", "shop", "--image=nginx")
+        objects = wait_for(lambda: len(found := shop()) == 4 and all("/" in name for name in found) and found, "a pod", PATIENCE)
+
+        server.kill()
+        log, database = logs_of(server.directory)[0], database_of(server.directory)
+        flip(log, log.read_bytes().index(b"three-coins"))
+        for start in pages_with(database, b"three-coins"):
+            overwrite(database, start, bytes(PAGE))
+        assert server.spawn().process.wait(PATIENCE) == 1
+        continue_with(Salvaged(server.directory))
+
+        saved = backup(server)
+        plane.kubectl("create", "configmap", "after-the-backup", "-n", "shop")
+        objects.add("configmap/after-the-backup")
+        plane.kubectl("delete", "namespace", "shop", "--timeout=250s")
+        ask(server, "Compact", revision=ask(server, "Range", key=b"a").header.revision, physical=True)
+        server.stop()
+        history = Salvaged(server.directory, saved, flags=["--history", "/registry/namespaces/shop"]).report
+        revision = int(re.search(r"(?m)^(\d+) .* Namespace shop  is being deleted", history)[1]) - 1
+        continue_with(Salvaged(server.directory, saved, flags=[f"--until-revision={revision}"]))
+        assert plane.kubectl("get", "namespace", "shop", "-o", "jsonpath={.status.phase}") == "Active"
+        assert plane.kubectl("get", "configmap", "prices", "-n", "shop", "-o", "jsonpath={.data.tea}") == "three-coins"
+        plane.kubectl("scale", "deployment", "web", "-n", "shop", "--replicas=2")
+        wait_for(lambda: len(shop()) == 6, "the controllers to create another pod", PATIENCE)

@@ -1,0 +1,41 @@
+"""course.py: creates the folders of students in the course Tutorials/raft/build-your-own, and examines them."""
+import os
+import shutil
+from pathlib import Path
+
+import tutorials
+
+from harness.clients.go import QUICKLY, RELEASE
+from harness.servers import program, work_directory
+
+COURSE = tutorials.TUTORIALS / "raft/build-your-own"
+
+
+def student(name, language="python", **files):
+    """A copy of a template, with these files."""
+    folder = Path(work_directory(), name.replace(" ", "-"))
+    shutil.copytree(COURSE / "templates" / language.title(), folder)
+    for file, text in files.items():
+        (folder / file).write_text(text)
+    return folder
+
+
+def python_student(name, *changes):
+    """The solution with changes, as in student_programs.py."""
+    text = (COURSE / "solutions/raft.py").read_text()
+    for old, new in zip(changes[::2], changes[1::2]):
+        assert text.count(old) == 1, f"{name}: the solution must contain `{old}` once"
+        text = text.replace(old, new)
+    return student(name, **{"raft.py": text})
+
+
+def run(*command, text=None):
+    """What a command prints on a student's machine. Go gets the flags of the other tests, and finds its library in their cache."""
+    go = f"{RELEASE}/usr/lib/go-1.24"
+    return tutorials.run(*command, text=text, PATH=f"{go}/bin:/usr/bin:{os.environ['PATH']}", GOROOT=go, GOCACHE=f"{RELEASE}/go-cache",
+                         CGO_ENABLED="0", **QUICKLY)[1]
+
+
+def examine(folder, *options):
+    """The report of the examiner. It waits longer than usual for an answer, because other tests take the processors first."""
+    return run("nice", "-n2", program("examiner"), folder, "--patience", 120, *options)

@@ -1,0 +1,74 @@
+"""test_correct_students.py: the examiner of the course accepts correct programs, whatever their design.
+
+With ETCD_BENCH=1, they get the full examination. ETCD_REWRITE_GOLDENS=1 draws the pictures of the goals again.
+"""
+import os
+
+import pytest
+from course import COURSE, examine, python_student, run, student
+from student_programs import BEGINNER, DESIGNS
+
+from harness.clients.go import go
+from harness.servers import CHECKOUT, IS_LONG, JUDGES_TIMES, program, work_directory
+
+pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
+
+ALL_STAGES = range(1, 10)
+RANDOM_RUNS = 200 if JUDGES_TIMES else 8 if IS_LONG else 2
+
+
+def assert_passes(folder, stages):
+    for stage in stages:
+        assert "passed its goal" in examine(folder, "--brief", "--stage", stage, "--runs", RANDOM_RUNS)
+
+
+def some_stages(usual, long):
+    """Each stage repeats the stories of the earlier ones, so a few stages stand for all."""
+    return ALL_STAGES if JUDGES_TIMES else long if IS_LONG else usual
+
+
+@pytest.mark.parametrize("language, file, stages", [
+    pytest.param("python", "raft.py", some_stages([1, 4, 9], ALL_STAGES), id="python"),
+    pytest.param("swift", "Raft.swift", some_stages([9], [9]), id="swift", marks=pytest.mark.compilers)])
+def test_a_solution_is_short_and_passes(language, file, stages):
+    text = (COURSE / "solutions" / file).read_text()
+    assert text.count("\n") <= 500
+    assert_passes(student("solution", language, **{file: text}), stages)
+
+
+def test_a_beginner_passes_with_only_what_the_first_stages_ask_for():
+    assert_passes(python_student("beginner", *BEGINNER), [2, 3])
+
+
+@pytest.mark.parametrize("design", DESIGNS)
+def test_another_design_passes(design):
+    assert_passes(python_student(design, *DESIGNS[design]), some_stages([7], [7]))
+
+
+def assert_adapter_passes(adapter):
+    assert_passes(student("library", **{"run-raft": f"#!/bin/sh\nexec {adapter}\n"}), some_stages([9], [7, 9]))
+
+
+@pytest.mark.compilers
+def test_the_raft_of_etcd_passes():
+    go("build", "-o", f"{work_directory()}/etcd-raft", ".", folder=f"{CHECKOUT}/Tests/Processes/Tutorials/EtcdStudent")
+    assert_adapter_passes(f"{work_directory()}/etcd-raft")
+
+
+def test_the_raft_of_this_server_passes():
+    assert_adapter_passes(program("own-student"))
+
+
+def test_the_solution_reaches_the_goals_in_the_pictures():
+    folder = python_student("goals")
+    logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
+    kinds = ["election", "replication --indexes 1-3", "election", logs, logs, events, "election", f"{events} --members n1,n2", "election --keys a"]
+    for stage, kind in zip(ALL_STAGES, kinds, strict=True):
+        assert "passed seed 0" in examine(folder, "--stage", stage, "--seed", 0)
+        picture = run(program("visualizer"), *kind.split(), "--details", "--from", folder / "last-run/trace.ndjson", "--format", "svg",
+                      "--title", f"The goal of stage {stage}")
+        assert "no majority" not in picture, f"the picture of stage {stage} doubts a correct election"
+        path = COURSE / f"pictures/{stage}.svg"
+        if os.environ.get("ETCD_REWRITE_GOLDENS"):
+            path.write_text(picture)
+        assert path.read_text() == picture, f"{path} is out of date. ETCD_REWRITE_GOLDENS=1 draws it again"

@@ -1,0 +1,176 @@
+"""test_new_machine.py: the README's first command on machines without Swift, Linux or root rights.
+
+A web server on this machine takes the place of swift.org. Its toolchain is signed with a key of this test, and its
+`swift build` copies the programs that exist already. Everything else is real: the scripts, the downloads, the
+signatures, and at the end a cluster. The scripts run in a copy of the checkout, and `PATH` has all programs of this
+machine except `swift`.
+"""
+import http.server
+import io
+import os
+import re
+import shutil
+import subprocess
+import tarfile
+import tempfile
+from pathlib import Path
+
+import pytest
+from tutorials import TUTORIALS, run
+
+from harness.clients.web_server import serve
+from harness.servers import BUILT, CHECKOUT, work_directory
+
+pytestmark = pytest.mark.programs
+
+RELEASE = "swift-6.3.1-RELEASE"
+#: What the downloaded `swift` does.
+SWIFT = f"""#!/bin/sh
+case $1 in
+    --version) echo 'Swift version 6.3.1 (swift-6.3.1-RELEASE)' ;;
+    build) mkdir -p .build && ln -s {BUILT} .build/debug ;;
+esac
+"""
+OTHER_WAYS = "quickstart.sh --archive FILE", "Reopen in Container"
+
+
+class Site(http.server.BaseHTTPRequestHandler):
+    """Sends the files in `files`, whatever their folder is. Ends each connection after `limit` bytes."""
+
+    def log_message(self, *_):
+        pass
+
+    def do_HEAD(self):
+        self.do_GET()
+
+    def do_GET(self):
+        ending = next((ending for ending in (".tar.gz.sig", ".tar.gz", ".asc") if self.path.endswith(ending)), None)
+        start = int(re.search(r"\d+", self.headers.get("Range", "0"))[0])
+        body = self.files[ending][start:]
+        self.requests.append((self.command, self.path, start))
+        self.send_response(416 if start and not body else 206 if start else 200)
+        self.send_header("Content-Length", str(len(body)))
+        if start:
+            self.send_header("Content-Range", f"bytes {start}-{start + len(body) - 1}/{start + len(body)}")
+        self.end_headers()
+        if self.command == "GET":
+            self.wfile.write(body if ending != ".tar.gz" else body[:self.limit])
+
+
+def toolchain():
+    """An archive as swift.org has it. It is large enough for an interrupted download."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+        for name, text, mode in ("bin/swift", SWIFT.encode(), 0o755), ("share/noise", os.urandom(3_000_000), 0o644):
+            entry = tarfile.TarInfo(f"{RELEASE}-debian12/usr/{name}")
+            entry.size, entry.mode = len(text), mode
+            archive.addfile(entry, io.BytesIO(text))
+    return packed.getvalue()
+
+
+@pytest.fixture(scope="module")
+def release():
+    """The files of a signed release, the fingerprint of its key, and a certificate that revokes this key."""
+    home, archive = work_directory(), toolchain()
+
+    def gpg(*arguments, data=b""):
+        return subprocess.run(["gpg", "--homedir", home, "--batch", "--quiet", "--passphrase", "", "--pinentry-mode", "loopback", *arguments],
+                              input=data, capture_output=True, check=True).stdout
+
+    gpg("--quick-generate-key", "release", "ed25519", "sign", "never")
+    fingerprint = re.search(rb"fpr:+(\w+):", gpg("--with-colons", "--list-keys"))[1].decode()
+    files = {".tar.gz": archive, ".tar.gz.sig": gpg("--detach-sign", data=archive), ".asc": gpg("--armor", "--export")}
+    subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
+    # gpg has prepared it, with a colon so that it is not used by mistake.
+    return files, fingerprint, Path(home, f"openpgp-revocs.d/{fingerprint}.rev").read_bytes().split(b"\n:")[1]
+
+
+@pytest.fixture(autouse=True)
+def site(release, monkeypatch):
+    """Takes the place of swift.org for one test, which may change its files."""
+    files, fingerprint, revocation = release
+    site = type("Site", (Site,), {"files": dict(files), "limit": None, "requests": [], "revocation": revocation})
+    address = serve(site)
+    for name, value in {"SWIFT_DOWNLOADS": address, "SWIFT_KEY": f"{address}/key.asc", "SWIFT_FINGERPRINT": fingerprint}.items():
+        monkeypatch.setenv(name, value)
+    return site
+
+
+class Machine:
+    """Runs the scripts of a new checkout. `programs` are scripts that replace programs of this machine."""
+
+    def __init__(self, system="ID=debian\nVERSION_CODENAME=bookworm\n", is_root=True, **programs):
+        self.home = home = Path(tempfile.mkdtemp(dir=work_directory()))
+        for folder in home, home.parent:
+            folder.chmod(0o755)  # for the user without root rights
+        shutil.copytree(TUTORIALS, home / "Tutorials", ignore=shutil.ignore_patterns("labs", "__pycache__"))
+        shutil.copy(f"{CHECKOUT}/Package.swift", home)
+        (home / "path").mkdir()
+        # All packages are installed, unless the test replaces this program.
+        for name, text in {"dpkg_query": "echo install ok installed", **programs}.items():
+            script = home / "path" / name.replace("_", "-")
+            script.write_text(f"#!/bin/sh\n{text}\n")
+            script.chmod(0o755)
+        for folder in filter(os.path.isdir, os.environ["PATH"].split(":")):
+            for name in {*os.listdir(folder)} - {"swift", "sudo", *os.listdir(home / "path")}:
+                os.symlink(f"{folder}/{name}", home / "path" / name)
+        (home / "os-release").write_text(system)
+        # /etc/os-release is another file for these processes only.
+        self.command = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"]), "bash", "-c",
+                        f'mount --bind {home}/os-release /etc/os-release && exec "$@"', "-"]
+        if not is_root:
+            self.command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
+
+    def expect(self, script, status, *texts, **variables):
+        """Runs a script, which must end with this status and print these texts."""
+        actual, printed = run(*self.command, "bash", f"Tutorials/{script}", folder=self.home, PATH=f"{self.home}/path", ETCD_PROGRAMS="", **variables)
+        assert (actual, [text for text in texts if text not in printed]) == (status, []), printed
+
+
+def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(site):
+    machine = Machine("ID=linuxmint\nVERSION_CODENAME=wilma\nUBUNTU_CODENAME=noble\n")
+    site.limit = 1_000_000
+    machine.expect("scripts/install.sh", 1, "(3 MB) from", "delete this folder", "the download was interrupted. Run the same command again")
+    assert not (machine.home / ".toolchain/usr").exists()
+    site.limit = None
+    site.requests.clear()
+    machine.expect("scripts/install.sh", 0, "The signature is correct")
+    assert ("GET", f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz", 1_000_000) in site.requests
+    assert os.listdir(machine.home / ".toolchain") == ["usr"], "the download should be removed"
+    site.requests.clear()
+    machine.expect("scripts/install.sh", 0, "Everything is installed")
+    assert not site.requests, "a toolchain that exists should not be downloaded again"
+
+
+def test_a_toolchain_that_was_changed_on_its_way_is_deleted(site):
+    """The machine has a `swift`, which is too old."""
+    machine, original = Machine(swift="echo 'Swift version 6.2.4 (swift-6.2.4-RELEASE)'"), site.files[".tar.gz"]
+    site.files[".tar.gz"] = original[:-9] + bytes([original[-9] ^ 1]) + original[-8:]
+    machine.expect("scripts/install.sh", 1, "BAD signature", "nothing in it was executed")
+    assert os.listdir(machine.home / ".toolchain") == []
+
+
+def test_a_correct_signature_with_another_key_is_refused():
+    Machine().expect("scripts/install.sh", 1, "the signature of the toolchain is wrong", SWIFT_FINGERPRINT="52BB7E3DE28A71BE22EC05FFEF80A866B47A981F")
+
+
+def test_a_correct_signature_with_a_revoked_key_is_refused(site):
+    site.files[".asc"] += site.revocation
+    Machine().expect("scripts/install.sh", 1, "revoked", "the signature of the toolchain is wrong")
+
+
+def test_without_linux_the_first_command_explains_other_ways():
+    Machine(uname="echo Darwin").expect("quickstart.sh", 1, "this is Darwin", *OTHER_WAYS)
+
+
+def test_on_an_unknown_distribution_the_first_command_explains_other_ways():
+    Machine("ID=fedora\nVERSION_ID=43\n").expect("quickstart.sh", 1, "on Debian 12, Ubuntu 22.04 and Ubuntu 24.04", *OTHER_WAYS)
+
+
+def test_without_root_rights_the_first_command_explains_other_ways():
+    machine = Machine(is_root=False, swift="echo 'Swift version 6.3.1'", dpkg_query="exit 1")
+    machine.expect("quickstart.sh", 1, "only root can install them: libuv1-dev", *OTHER_WAYS)
+
+
+def test_without_swift_the_first_command_installs_it_and_runs_a_cluster():
+    Machine().expect("quickstart.sh", 0, f"{RELEASE}-debian12.tar.gz", "No confirmed write was lost", ".build/debug/playground", "export PATH=")

@@ -1,0 +1,18 @@
+"""test_student_mistakes.py: the examiner of the course finds each mistake of student_programs.py, and names its rule.
+
+With ETCD_BENCH=1, each mistake is also shrunk and drawn.
+"""
+import pytest
+from course import examine, python_student
+from student_programs import MISTAKES
+
+from harness.servers import JUDGES_TIMES
+
+pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
+
+
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_a_mistake_is_found_with_its_rule(mistake):
+    stage, rule, *changes = MISTAKES[mistake]
+    report = examine(python_student(mistake, *changes), "--stage", stage, *([] if JUDGES_TIMES else ["--brief"]))
+    assert f": {rule} (" in report.splitlines()[0]

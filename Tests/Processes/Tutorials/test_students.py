@@ -1,0 +1,165 @@
+"""test_students.py: the course in Tutorials/raft/build-your-own gives a student templates and explanations.
+
+READ NEXT  test_correct_students.py, test_student_mistakes.py
+"""
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from course import examine, python_student, run, student
+from student_programs import MISTAKES, REMOVALS
+from tutorials import TUTORIALS
+
+from harness.members import wait_for
+from harness.servers import program, work_directory
+
+pytestmark = pytest.mark.slow
+
+# What the program does at its first timeout, the rule, and words that the advice must contain.
+ACCIDENTS = {
+    "an exception": ("1 / 0", "Course-P4", "ZeroDivisionError"),
+    "an endless loop": ("while True: pass", "Course-P2", "endless loop"),
+    "an endless line": ("while True: print('x' * 999, end='', file=sys.__stdout__)", "Course-P2", "newline"),
+    "text among the answers": ("print('here', file=sys.__stdout__)", "Course-P1", "standard error"),
+    "a negative index": ("self.emit('apply', index=-1)", "Course-P1", "`index` must be"),
+    "an unknown member": ("self.emit('vote', to=9, term=1, lastIndex=0, lastTerm=0)", "Course-P1", "not another member"),
+    "random numbers": ("self.term += random.randrange(999)", "Course-P3", "random numbers"),
+    "a static variable": ("Raft.count = getattr(Raft, 'count', 0) + 1; self.term += Raft.count", "Course-P3", "static"),
+}
+
+# What the examiner must say about these mistakes.
+EXPLANATIONS = {
+    "wants both term and index as high": r"never gives n\d its vote.*only if the last terms are equal",
+    "does not undo a change": r"the members are \[1, 2, 3\]. But n1 asks only \[2\]",
+    "shares its data with a snapshot that it takes": r'has the value "v\d+" of entry.*Copy the data',
+}
+
+# A line that makes a template repeat each marked input as an effect. Swift's types are shown by its solution.
+ECHOES = {
+    "python": ("raft.py", 'if "echo" in message: self.emit(message["type"], **message)'),
+    "go": ("raft.go", 'if input.Bool("echo") { r.emit(input) }'),
+    "rust": ("raft.rs", 'if input["echo"].bool() { self.effects.push(input.clone()); }'),
+    "java": ("Raft.java", 'if (input.flag("echo")) effects.add(input);'),
+}
+
+
+def student_who(mistake):
+    return python_student(mistake, *MISTAKES[mistake][2:])
+
+
+def assert_shrunk(report):
+    before, after = map(int, re.search(r"Shrunk from (\d+) steps to (\d+)", report).groups())
+    assert after < before
+
+
+def assert_drawn(rule, folder):
+    for name in "election.svg", "replication.svg", "replay.html":
+        assert rule in (folder / "last-run" / name).read_text(), f"{name} does not name the rule"
+
+
+@pytest.mark.parametrize("removal", REMOVALS)
+def test_a_stage_fails_without_its_feature(removal):
+    stage, *changes = REMOVALS[removal]
+    report = examine(python_student(removal, *changes), "--stage", stage, "--brief", "--runs", 0)
+    assert "FAILED" in report and "Course-P" not in report
+
+
+def test_a_failure_is_drawn_and_its_seed_repeats_it():
+    folder = student_who("forgets its vote in a restart")
+    report = examine(folder, "--stage", 3)
+    assert " steps to 4." in report and "crash" in report and "breaks Raft-E2" in report
+    assert_drawn("Raft-E2", folder)
+    assert examine(*report.split("To repeat it: examiner ")[1].split()) == report
+
+
+def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there():
+    folder = student_who("commits without a majority")
+    examine(folder, "--stage", 2)
+    logs = run(program("visualizer"), "replication", "--details", "--from", folder / "last-run/trace.ndjson", "--width", 200)
+    logs = " ".join(logs.split())
+    assert "may not commit entry 1" in logs and "majority had it" not in logs and "match 1, next" in logs and " down " not in logs, logs
+    assert "leader in term 1, with commit 1, durable 1, applied 0" in logs, f"the last step lacks the commit:\n{logs}"
+    events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
+    opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])
+    assert "breaks Simulation-C4" in events[opening - 1]
+
+
+def test_the_report_names_the_term_of_an_old_reply():
+    report = examine(student_who("counts votes of earlier terms"), "--stage", 1)
+    assert_shrunk(report)
+    assert re.search(r"is in term \d+, and this reply is of term \d+", report)
+
+
+@pytest.mark.parametrize("mistake", EXPLANATIONS)
+def test_a_mistake_that_a_spare_member_or_a_restart_would_hide_is_explained(mistake):
+    folder, (stage, rule, *_) = student_who(mistake), MISTAKES[mistake]
+    report = examine(folder, "--stage", stage)
+    assert_shrunk(report)
+    assert re.search(f"{rule} .*{EXPLANATIONS[mistake]}", report)
+    assert_drawn(rule, folder)
+
+
+@pytest.mark.parametrize("accident", ACCIDENTS)
+def test_an_accident_gets_advice(accident):
+    line, rule, advice = ACCIDENTS[accident]
+    handler = "    def on_timeout(self, _):\n"
+    folder = python_student(accident, handler, f"{handler}        import random, sys\n        {line}\n")
+    report = run(program("examiner"), folder, "--stage", 1, "--patience", 1 if "while" in line else 120)
+    assert f": {rule} (" in report.splitlines()[0] and advice in report
+
+
+@pytest.mark.parametrize("ending", ["exit", "kill"])
+def test_a_process_in_a_session_of_its_own_ends_with_the_examiner(ending):
+    last = "exit" if ending == "exit" else "exec sleep 600"
+    script = f'#!/bin/sh\ncd "$(dirname "$0")"\n(setsid sleep 600 >/dev/null 2>&1 & echo $! >new)\nmv new id\n{last}\n'
+    folder = student("daemon", **{"run-raft": script})
+    with subprocess.Popen([program("examiner"), folder, "--brief"], stdout=subprocess.DEVNULL) as examiner:
+        wait_for((folder / "id").exists, "the start of the program")
+        if ending == "kill":
+            examiner.kill()
+    process = Path("/proc", (folder / "id").read_text().strip())
+    wait_for(lambda: not process.exists(), f"the end of {process}")
+
+
+@pytest.fixture(scope="module")
+def inputs():
+    """Inputs of all 12 kinds. `timeout` is not among them, because the templates answer it themselves."""
+    folder, found = python_student("inputs"), []
+    for seed in range(24, 40):  # These stories have changes, snapshots and watches.
+        examine(folder, "--stage", 8, "--seed", seed)
+        lines = [line for path in sorted(folder.glob("last-run/*.input")) for line in path.read_text().splitlines()]
+        found += [{**json.loads(line), "echo": True} for line in lines if '"timeout"' not in line]
+        if len({message["type"] for message in found}) >= 12:
+            return found
+    pytest.fail("the runs lack a kind of input")
+
+
+@pytest.mark.compilers
+@pytest.mark.parametrize("language", [*ECHOES, "swift"])
+def test_a_template_reads_and_writes_all_inputs_and_fails_only_because_it_elects_no_leader(language, inputs):
+    folder = student("template", language)
+    if language in ECHOES:
+        name, echo = ECHOES[language]
+        (folder / name).write_text(re.sub(r"(#|//) Continue here\.", echo, (folder / name).read_text()))
+        answers = run("nice", "-n2", folder / "run-raft", text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs))
+        assert answers.startswith("{"), answers[:2000]
+        expected = [{"role": "follower", "term": 0, "effects": [] if message["type"] == "start" else [message]} for message in inputs]
+        assert [json.loads(line) for line in answers.splitlines()] == expected
+    report = examine(folder, "--brief")
+    assert "seed 0: Simulation-C6" in report and "there is no leader" in report
+
+
+def test_the_handout_has_the_templates_but_no_solution_and_no_broken_link():
+    folder = Path(work_directory(), "handout")
+    output = run(sys.executable, TUTORIALS / "labs/labs", "handout", folder)
+    assert (folder / "Tutorials/raft/build-your-own/templates/Go/run-raft").exists(), output
+    for pattern in "solution*", "mistakes", "labs/**/*.sh", "exercises":
+        assert list(folder.rglob(pattern)) == []
+    for page in folder.rglob("*.md"):
+        for link in re.findall(r"\]\((?!http)([^)#\s]+)", page.read_text()):
+            assert (page.parent / link).exists(), f"{page.name} links to {link}"
+    assert not any("def on_appendReply" in file.read_text() for file in folder.rglob("*.py")), "it contains the solution"
+    assert "Exam questions" not in (folder / "Tutorials/labs/six-weeks.md").read_text()

@@ -1,0 +1,141 @@
+"""replay_moments.py: opens replays, and compares their views with the text pictures of the same moment.
+
+The page says which events came before its moment. A trace with only these events ends at that moment, and the last step
+of its text pictures must show what the page shows.
+"""
+import json
+import os
+import re
+
+from harness.ui.browser import Browser
+from harness.ui.visualizer import pictures_folder, printed
+
+IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
+SIGNS = {"]": "committed", "": "open", "×": "conflicting"}
+
+
+class Viewer(Browser):
+    """A browser that shows replays."""
+
+    def show(self, name, *words):
+        path = os.path.join(pictures_folder(), f"{name}.html")
+        printed(*words, "-o", path)
+        self.open(f"file://{path}")
+
+    def demo(self, name, *words):
+        self.show(name + "".join(words), "demo", name, "--format", "html", *words)
+
+    def says(self, words):
+        assert plain(self.text(".leading .what")) == words, "the sentence"
+
+    def count(self, selector):
+        return len(self.texts(selector))
+
+    def search(self, kind, text):
+        self.choose("#search-by", kind)
+        self.evaluate("document.activeElement.blur()")
+        self.press("/")
+        self.type(text)
+        self.press("Enter")
+        self.press("Escape")
+
+
+def plain(words):
+    return " ".join(words.split())
+
+
+def timeline(text):
+    """The sentences of a timeline, without the counts of folded events."""
+    head = re.search(r"^ +ms  (.*)$", text, re.M)
+    lines = [line[8 + len(head[1]):] for line in text[head.end():].splitlines() if re.match(r" *[\d.]*\d  ", line)]
+    return [plain(re.sub(r" \(\+ \d.*", "", line[re.search(r"\w", line).start():])) for line in lines]
+
+
+def sentences(browser, text):
+    """Steps through the whole replay."""
+    shown = browser.evaluate("""(() => {
+        const said = [], step = document.getElementById("step");
+        viewer.go(0);
+        for (let before = -1; viewer.step !== before; step.click()) {
+            before = viewer.step;
+            said.push(document.querySelector(".what").textContent);
+        }
+        return said;
+    })()""")
+    expected = timeline(text)
+    for number, (one, other) in enumerate(zip(map(plain, shown), expected)):
+        assert one == other, f"sentence {number}"
+    assert len(shown) == len(expected), "the number of sentences"
+
+
+class Trace:
+    """The lines of a history, by the member, the boot and the number of their events."""
+
+    def __init__(self, lines, path):
+        self.path, self.lines, names = path, {}, {}
+        for line in lines.splitlines():
+            member, epoch, sequence = IDENTITY.search(line).groups()
+            if '"event":"member-started"' in line:
+                names[member] = json.loads(line)["name"]
+            self.lines[names.get(member), int(epoch), int(sequence)] = line
+
+    def compare(self, browser, step):
+        """Compares the members, the logs and the keys at a step of the first chapter. Returns how many entries both forms show."""
+        events = browser.evaluate(f"""viewer.go({step}), viewer.stage.chapter.steps.slice(0, {step + 1})
+            .map((step) => [viewer.stage.future.members[step.member], step.epoch, step.sequence])""")
+        with open(self.path, "w") as file:
+            file.writelines(self.lines[tuple(event)] + "\n" for event in events)
+        # With a window, the picture shows the newest entries, and not the last repair.
+        picture = printed("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
+        keys(browser, self.path, f"step {step}")
+        return logs(browser, picture, f"step {step}")
+
+
+def logs(browser, picture, where):
+    columns = [int(index) for index in re.search(r"(?m)^ +\d[ \d]*$", picture)[0].split()]
+    end = picture.split("At the end:")[1]
+    shown = browser.evaluate("""[...document.querySelectorAll(".logs tr")].slice(1).map((row, place) => ({
+        head: [...document.querySelectorAll(".head")[place].children].slice(1, 4).map((text) => text.textContent),
+        indexes: [...document.querySelectorAll(".logs [scope=col]")].map((cell) => Number(cell.textContent)),
+        boxes: Object.fromEntries([...row.querySelectorAll(".box")]
+            .map((box) => [box.dataset.index, [box.firstChild.textContent, box.classList[1]]])),
+        numbers: [...row.querySelectorAll(".commit, .durable, .applied")].map((cell) => cell.textContent) }))""")
+    compared = 0
+    for member in shown:
+        name, role, term = member["head"]
+        # Of a member without events, the text picture infers a state from the messages that were sent to it.
+        if not term or term == "term 0":
+            continue
+        commit, durable, applied = member["numbers"]
+        state = f"{name} is {role} in {term}, with commit {commit}, durable {durable}, applied {applied}"
+        assert re.search(rf"{state}\b", " ".join(end.split())), f"{where}: the page shows that {state}, and the picture:{end}"
+        cells = dict(zip(columns, re.search(rf"(?m)^   {name}  +(.*)", end)[1].split(), strict=True))
+        for index in set(columns) & set(member["indexes"]):
+            cell = re.search(r"t(\d+)(.?)", cells[index])
+            assert member["boxes"].get(str(index)) == (cell and [cell[1], SIGNS[cell[2]]]), f"{where}: entry {index} of {name}"
+            compared += 1
+    return compared
+
+
+def keys(browser, path, where):
+    """Compares the version and the revision of the key that changed last."""
+    row = browser.texts(".keys .key:nth-child(2) td")
+    if not row:
+        return
+    member, revision = re.match(r"(\S+) at revision (\d+)", browser.text(".keys .heading .note")).groups()
+    text = printed("mvcc", "--details", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
+    assert row[2] == re.findall(r" ║?v(\d+)(?=\s)", text.split("\n1  ")[0])[-1], f"{where}: the version of {row[0]}"
+    newest = browser.texts(".keys .key:nth-child(2) .revisions button")[-1]
+    assert newest == re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}"
+    assert int(revision) >= int(newest), f"{where}: the store is at revision {revision}, but has {newest}"
+
+
+def request(browser, *source):
+    """Compares the request that the page shows with the picture `write` or `read`. `source` is the command line up to the picture."""
+    command, number, member = re.match(r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")).groups()
+    picture = "read" if command.startswith("get") else "write"
+    text = printed(*source, picture, "--details", "--request", number, "--members", member, "--width", 200)
+    table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]
+    expected = [re.match(r"(.*?) +([\d.]+ \S?s)\b", line).groups() for line in table.splitlines()]
+    cells = browser.texts(".request .part td:not(.scale)")
+    assert list(zip(cells[::2], cells[1::2])) == expected, f"the durations of request {number}"

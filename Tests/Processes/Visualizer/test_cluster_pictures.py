@@ -1,0 +1,109 @@
+"""test_cluster_pictures.py: the pictures of real clusters, drawn from the traces of their members.
+
+Set ETCD_PICTURES to a folder to keep the traces and the pictures.
+"""
+import os
+import subprocess
+import tempfile
+
+import pytest
+
+from harness.api import pb
+from harness.members import Cluster, retry, wait_for
+from harness.ui.visualizer import VISUALIZER, pictures_folder, printed, visualizer
+
+pytestmark = pytest.mark.essential
+
+PICTURES = ["election", "replication", "timeline", "write", "read", "mvcc"]
+
+
+def export_for_specification(trace):
+    return subprocess.run([VISUALIZER, "export", "--from", trace, "--format", "tla"], capture_output=True, text=True)
+
+
+def draw(name, trace):
+    """Draws every picture, and returns their texts."""
+    for picture in PICTURES:
+        for form in ([], ["--details"]):
+            path = os.path.join(pictures_folder(), f"{name}-{picture}{''.join(form)}.svg")
+            visualizer(picture, *form, "--from", trace, "--format", "svg", "-o", path)
+    return {picture: printed(picture, "--details", "--from", trace, "--width", "160") for picture in PICTURES}
+
+
+def start(name, kinds):
+    trace = tempfile.mkdtemp(prefix=f"{name}-", dir=pictures_folder())
+    cluster = Cluster(kinds)
+    for member in cluster.members:
+        if member.kind == "ours":
+            member.flags.append(f"--trace-dir={trace}")
+    return cluster.start(), trace
+
+
+def use(cluster, member):
+    for number in range(3):
+        retry(lambda: member.ask("Put", pb.PutRequest(key=b"x", value=b"%d" % number)), "a put")
+    retry(lambda: member.ask("Range", pb.RangeRequest(key=b"x")), "a read")
+
+
+def stop(cluster):
+    """Our members write the rest of their traces when they stop. The last one cannot move the leadership, and needs a few seconds."""
+    for member in cluster.members:
+        if member.kind == "ours":
+            member.stop()
+    cluster.close()
+
+
+def test_every_picture_of_a_real_cluster_is_complete():
+    """The leader is paused until another member is elected. The TLA+ specification must have a line for everything except pre-votes."""
+    cluster, trace = start("ours", ["ours"] * 3)
+    first = cluster.leader()
+    use(cluster, first)
+    first.pause()
+    second = cluster.leader()
+    use(cluster, second)
+    first.resume()
+    wait_for(lambda: first.ask("Status").leader == second.ask("Status").header.member_id, "the old leader to follow")
+    use(cluster, first)
+    stop(cluster)
+    texts = draw("ours", trace)
+    for picture, text in texts.items():
+        assert "incomplete" not in text and "inferred" not in text, f"`{picture}` has a remark:\n{text[-1000:]}"
+    for member in cluster.members:
+        for picture in ("election", "replication", "timeline"):
+            assert member.name in texts[picture], f"`{picture}` does not show {member.name}"
+    assert f"{second.name} becomes leader" in texts["timeline"], f"the timeline does not show the election of {second.name}"
+    limited = "trap '' XFSZ; ulimit -f 1; exec \"$0\" timeline --from \"$1\" >\"$2\""
+    full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(pictures_folder(), "cut-off.txt")])
+    assert full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}"
+    result = export_for_specification(trace)
+    # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
+    remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
+    assert result.returncode == 0 or "pre-vote" in result.stderr and not remarks, \
+        f"the specification has no line for a part of this history: {result.stderr}"
+
+
+@pytest.mark.etcd
+def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
+    """etcd records nothing, and wins an election. The export for the specification adds what it did, or says why it cannot."""
+    cluster, trace = start("mixed", ["ours", "ours", "real"])
+    real = cluster.members[-1]
+    if cluster.leader() is real:
+        cluster.move_leader(cluster.members[0])
+    use(cluster, cluster.members[0])
+    cluster.move_leader(real)
+    use(cluster, cluster.members[0])
+    removed = cluster.members[1]
+    use(cluster, removed)
+    cluster.remove(removed)
+    stop(cluster)
+    texts = draw("mixed", trace)
+    for picture in ("election", "replication", "timeline"):
+        assert f"{real.name} recorded no trace" in texts[picture], f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}"
+    assert f"{real.name} becomes leader" in texts["timeline"], "the timeline does not show that etcd wins the election"
+    reason = f"{removed.name} stops: removed from the cluster"
+    assert reason in texts["timeline"], f"the timeline does not say: {reason}"
+    assert f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd"
+    result = export_for_specification(trace)
+    # As above, a member that starts late can learn the term from a rejected pre-vote.
+    is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr
+    assert result.returncode == 0 or is_explained, f"the export failed: {result.stderr}"

@@ -1,0 +1,164 @@
+"""test_explain_servers.py: `visualizer explain` with the endpoints, data directories, snapshots and logs of our own servers."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+
+import grpc
+from explanations import HEALTHY, RISKY, UNKNOWN, explain, harm, says
+
+from harness.api import METHODS, pb
+from harness.members import Cluster, retry, wait_for
+from harness.servers import Server, certificates, work_directory
+from harness.storage.snapshots import must, refusal
+
+
+def test_two_empty_members_are_never_preferred_to_the_last_copy():
+    """Two members lose their directories and form a new majority. No source may turn that against the third one."""
+    cluster = Cluster(["ours"] * 3).start()
+    keeper, *others = cluster.members
+    for number in range(20):
+        cluster.ask("Put", pb.PutRequest(key=b"old%d" % number, value=b"1"))
+    retry(lambda: keeper.ask("Range", pb.RangeRequest(key=b"old0")), "the first member has all keys")
+    for member in cluster.members:
+        member.stop()
+    for member in others:
+        shutil.rmtree(f"{member.directory}/member")
+        member.spawn()
+    for member in others:
+        member.wait_until_ready()
+    cluster.ask("Put", pb.PutRequest(key=b"new", value=b"1"))
+    for member in others:
+        retry(lambda member=member: member.ask("Range", pb.RangeRequest(key=b"new")), "both have the new key")
+    endpoints = "--endpoints=" + ",".join(member.address for member in others)
+    texts = [explain(keeper.directory, endpoints)]
+    for member in others:
+        member.stop()
+    logs, folders = [member.log for member in cluster.members], [member.directory for member in cluster.members]
+    for text in texts + [explain(*logs), explain(*folders), explain(*logs, *folders)]:
+        says(text, f"Only {keeper.name} has data ... cp -a {keeper.directory}", "two empty members")
+        assert not harm(text) and "Innocent" not in text, text
+
+
+def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_replaced():
+    server = Server("ours", flags=["--snapshot-count=10"]).start()
+    with server.direct_channel() as channel:
+        for number in range(40):
+            channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"k%d" % number, value=b"v" * 100).SerializeToString(), timeout=60)
+    server.stop()
+    says(explain(server.directory), UNKNOWN, "an intact directory")
+    def overwrite(path, offset, data):
+        with open(path, "r+b") as file:
+            file.seek(offset)
+            file.write(data)
+    faults = {
+        "no log": (lambda log, _: shutil.rmtree(log.parent), "missing or incomplete"),
+        "no file of the log": (lambda log, _: (log.unlink(), (log.parent / "notes").touch()), "missing or incomplete"),
+        "a torn log": (lambda log, _: os.truncate(log, 3001), "missing or incomplete"),
+        "a changed byte": (lambda log, _: overwrite(log, log.read_bytes()[:9000].index(b"v" * 100), b"w"), "log of ... is damaged"),
+        "no database": (lambda _, database: database.unlink(), "missing or older than its log"),
+        "a damaged database": (lambda _, database: overwrite(database, 0, b"x" * 8192), "database of ... is damaged"),
+    }
+    for name, (fault, cause) in faults.items():
+        broken = Server("ours")
+        subprocess.run(["cp", "-a", f"{server.directory}/member", broken.directory], check=True)
+        fault(next(pathlib.Path(broken.directory).glob("member/wal/*.wal")), pathlib.Path(broken.directory, "member/snap/db"))
+        text = explain(broken.directory, "--width", "500")
+        assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not harm(text), f"{name}:\n{text}"
+        assert broken.spawn().process.wait(120) != 0, f"the server starts with {name}"
+        reason = re.search(r"^  \[1\] .*\n +(.*)", text, re.M)[1]
+        assert reason.partition(" ... ")[0] in broken.tail(), f"{name}: `{reason}` is not the server's reason:\n{broken.tail()}"
+        text = explain(broken.log, "--width", "500")
+        assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not RISKY.search(text), f"the log after {name}:\n{text}"
+        text = explain(broken.directory, broken.log, server.log)
+        assert UNKNOWN not in text and not harm(text), text
+
+
+def test_a_restored_member_without_its_database_is_refused_as_by_a_start():
+    """Its log is complete from the first entry on, but the keys were never in it."""
+    source, restored = Server("ours").start(), Server("ours")
+    source.stop()
+    must("ours", "snapshot", "restore", f"{source.directory}/member/snap/db", "--skip-hash-check", f"--data-dir={restored.directory}")
+    shutil.rmtree(f"{restored.directory}/member/snap")
+    renamed = shutil.copytree(f"{restored.directory}/member", f"{work_directory()}/copy")
+    reason = "was restored from a snapshot, but its database is missing"
+    for folder in (restored.directory, renamed):
+        says(explain(folder), f"missing or older than its log ... {reason}", folder)
+    assert reason in refusal(restored)
+
+
+def test_an_endpoint_that_refuses_the_client_is_not_called_down():
+    """Endpoints that refuse this client are not members that are down, and two healthy clusters are not one broken one."""
+    folder = certificates()
+    def read(name):
+        return pathlib.Path(folder, name).read_bytes()
+    secure = Cluster(["ours"], peer_scheme="http", credentials=grpc.ssl_channel_credentials(read("ca.pem"), read("alice.key"), read("alice.pem")),
+                     flags=[f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem",
+                            "--client-cert-auth"]).start()
+    plain = [Cluster(["ours"]).start() for _ in range(2)]
+    endpoint = f"--endpoints=https://{secure.members[0].address}"
+    authority = {"ETCDCTL_CACERT": f"{folder}/ca.pem"}
+    complete = {**authority, "ETCDCTL_CERT": f"{folder}/alice.pem", "ETCDCTL_KEY": f"{folder}/alice.key"}
+    says(explain(endpoint), "authority that the other side does not trust", "no authority")
+    says(explain(endpoint, variables=authority), "presents no certificate", "no certificate")
+    says(explain(endpoint, variables=complete), HEALTHY, "all certificates")
+    says(explain(endpoint.replace("https", "http")), "does not speak its protocol", "no TLS")
+    member = plain[0].leader()
+    member.ask("Put", pb.PutRequest(key=b"a", value=b"1"))
+    text = explain(f"--endpoints={member.address},{plain[1].members[0].address}")
+    says(text, "2 different clusters", "unrelated clusters")
+    assert not harm(text), text
+    member.ask("UserAdd", pb.AuthUserAddRequest(name="root", password="right"), timeout=60)
+    member.ask("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"))
+    member.ask("AuthEnable", pb.AuthEnableRequest())
+    endpoint = f"--endpoints={member.address}"
+    says(explain(endpoint, variables={"ETCDCTL_USER": "root:wrong"}), "password is wrong", "a wrong password")
+    says(explain(endpoint, variables={"ETCDCTL_USER": "root:right"}), HEALTHY, "the right password")
+    member.kill()
+    says(explain(endpoint), "does not answer", "a member that is down")
+
+
+def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
+    folder = tempfile.mkdtemp(dir=work_directory())
+    cluster = Cluster(["ours"] * 3, flags=[f"--trace-dir={folder}/traces"]).start()
+    leader = cluster.leader()
+    def save(name):
+        with leader.channel() as channel:
+            replies = channel.unary_stream(METHODS["Snapshot"].path)(b"")
+            pathlib.Path(folder, name).write_bytes(b"".join(pb.SnapshotResponse.FromString(reply).blob for reply in replies))
+        return f"{folder}/{name}"
+    lease = retry(lambda: leader.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)), "a lease").ID
+    for key in (b"color", b"shape", b"size"):
+        leader.ask("Put", pb.PutRequest(key=key, value=b"SECRET"))
+    old = save("old.db")
+    leader.ask("DeleteRange", pb.DeleteRangeRequest(key=b"c", range_end=b"d"))
+    leader.ask("Put", pb.PutRequest(key=b"color", value=b"SECRET 2", lease=lease))
+    leader.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease))
+    leader.ask("Put", pb.PutRequest(key=b"size", value=b"SECRET 3"))
+    leader.ask("Put", pb.PutRequest(key=b"weight", value=b"SECRET"))
+    new = save("new.db")
+    says(explain(old, new), f"THE DIFFERENCE ... 1 added, 1 deleted, 1 changed ... IN {new} weight ... IN {old} color ... CHANGED size",
+         "two snapshots")
+    endpoints = "--endpoints=" + ",".join(member.address for member in cluster.members)
+    says(explain(endpoints), f"{HEALTHY} ... m1-ours, m2-ours and m3-ours", "a live cluster")
+    leader.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
+    says(explain(endpoints), "Space exceeded ... /metrics", "an alarm")
+    leader.ask("Alarm", pb.AlarmRequest(action="DEACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
+    others, identity = cluster.followers(), cluster.identity(leader)
+    leader.stop()
+    story = explain(leader.directory, f"{folder}/traces", "--key", "color")
+    says(story, f"THE KEY color ... 2: created at ... through {leader.name} ... 5: deleted ... delete \"c\" to \"d\" ... "
+         f"6: created ... with lease {lease:x} ... 7: deleted ... revoke lease {lease:x}", "a key")
+    assert "SECRET" not in story, story
+    cluster.leader()
+    with open(f"{leader.directory}/member/snap/db", "r+b") as database:
+        database.write(b"x" * 8192)
+    text = explain(leader.directory, "--endpoints=" + ",".join(member.address for member in others))
+    says(text, f"database of {leader.name} is damaged ... snapshot save ... member remove {identity:x}", "a healthy majority")
+    assert not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority"
+    others[0].kill()
+    wait_for(lambda: others[1].ask("Status").leader == 0, "the last member has no leader")
+    text = explain(endpoints)
+    assert f"{others[1].name} cannot reach a majority" in text.splitlines()[0] and not harm(text), text

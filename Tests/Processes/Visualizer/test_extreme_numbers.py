@@ -1,0 +1,90 @@
+"""test_extreme_numbers.py: no number in a trace makes the visualizer crash or hang.
+
+    ETCD_TEST_SEEDS=1000 pytest Tests/Processes/Visualizer/test_extreme_numbers.py    more traces
+
+People edit traces, and disks damage them. Each seed takes a true trace and puts numbers at the limits of the integer types into
+some fields. Every command must then draw something or say why it cannot.
+"""
+import functools
+import json
+import pathlib
+import random
+import re
+import subprocess
+
+import pytest
+
+from harness.servers import CHECKOUT, SANITIZE, wanted_seeds, work_directory
+from harness.ui.visualizer import VISUALIZER, visualizer
+
+DEMOS = ["leader-dies", "replication", "follower-repair", "snapshot", "add-and-remove", "read-index", "slow-disk"]
+PICTURES = ["election", "replication", "write", "read", "mvcc", "timeline"]
+COMMANDS = [*(f"{picture} --details --format dot --from" for picture in PICTURES),
+            # Both forms of a picture are always computed.
+            *(f"{picture} {level}--from" for picture in PICTURES[:-1] for level in ("", "--lecture ")), "replay --predict --from", "explain",
+            "replication --indexes 2-9 --from", "election --terms 2-3 --from", "timeline --all --indexes 2-9 --from",
+            *(f"export --format {form} --from" for form in ("ndjson --redact", "tla"))]
+NUMBERS = [0, 1, 2**31, 2**32, 2**53, 2**62, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, -1, -2**63]
+TIMES = ["1677-09-21T00:12:43.145224192Z", "1970-01-01T00:00:00.000000000Z", "2262-04-11T23:47:16.854775807Z", "9999-12-31T23:59:59.999999999Z"]
+#: Fields that have caused a crash.
+KNOWN = [("read-index", "request", 2**63), ("follower-repair", "last", 2**64 - 1), ("follower-repair", "last", 2**64 - 2)]
+
+
+@functools.cache
+def original(number):
+    if number < len(DEMOS):
+        return visualizer("demo", DEMOS[number], "--format", "ndjson").stdout
+    return pathlib.Path(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson").read_text()
+
+
+def places(value):
+    """Each number or time in a JSON value, as its list or object and its key there."""
+    for key, inner in value.items() if isinstance(value, dict) else enumerate(value):
+        if isinstance(inner, (dict, list)):
+            yield from places(inner)
+        elif type(inner) is int or key == "wall":
+            yield value, key
+
+
+def damaged(seed):
+    """Changes some fields in a few events, in many, or in all of them."""
+    chance = random.Random(seed)
+    events = [json.loads(line) for line in original(min(seed % 10, len(DEMOS))).splitlines()]
+    if chance.random() < 0.3:  # The visualizer infers the events of a member without a trace.
+        events = [event for event in events if event["member"] != events[0]["member"]] or events
+    found = list(places(events))
+    names = sorted({key for _, key in found}, key=str)
+    for name in chance.sample(names, chance.choice([1, 3, 10, len(names) // 2])):
+        share, values = chance.choice([0.03, 0.3, 1]), chance.sample(TIMES if name == "wall" else NUMBERS, chance.choice([1, 2]))
+        for owner, key in found:
+            if key == name and chance.random() < share:
+                owner[key] = chance.choice(values)
+    return "".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events)
+
+
+def survives(text):
+    path = pathlib.Path(work_directory(), "trace.ndjson")
+    path.write_text(text)
+    for command in COMMANDS:
+        # The limit is one of memory, because a loop over 2^62 indexes would otherwise take all that the machine has.
+        limit = [] if SANITIZE else ["prlimit", f"--as={4 << 30}"]
+        ended = subprocess.run([*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120)
+        verdicts = (4, 5) if command == "explain" else ()
+        assert ended.returncode in (0, 1, 3, *verdicts), \
+            f"`{command}` ended with {ended.returncode}:\n{ended.stderr.decode(errors='replace')[:2000]}"
+
+
+@pytest.mark.parametrize(("demo", "field", "number"), KNOWN)
+def test_a_number_that_has_caused_a_crash_is_survived(demo, field, number):
+    survives(re.sub(rf'(?<="{field}":)\d+', str(number), original(DEMOS.index(demo))))
+
+
+def test_a_clock_that_jumps_is_survived():
+    survives(re.sub(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original(0)))
+
+
+def test_extreme_numbers_in_random_fields_are_survived():
+    count, first = wanted_seeds(16, 100_000)
+    for seed in range(first, first + count):
+        print(f"seed {seed}")
+        survives(damaged(seed))

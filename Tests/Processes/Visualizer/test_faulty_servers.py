@@ -1,0 +1,47 @@
+"""test_faulty_servers.py: a picture of a server that breaks a rule does not explain why its result is right."""
+import json
+import pathlib
+
+import pytest
+from piped_prompt import flat
+
+from harness.servers import work_directory
+from harness.ui.visualizer import printed
+
+pytestmark = pytest.mark.slow
+
+
+def pictures(trace, *kinds):
+    path = pathlib.Path(work_directory(), "faulty.ndjson")
+    path.write_text(trace)
+    return flat(" ".join(printed(kind, *level, "--from", path) for kind in kinds for level in ([], ["--lecture"])))
+
+
+def disaster(rule):
+    return printed("demo", "--without-rule", rule, "--format", "ndjson")
+
+
+def test_one_of_two_is_not_called_a_majority():
+    words = pictures(disaster("majority"), "election", "replication", "write", "read")
+    for claim in ("1 of 2 is a majority", "A majority had it", "The members elected", "result is up to date", "linearizable"):
+        assert claim not in words
+    for fact in ("only 1 of 2 disks", "applied different entries", "Another entry replaced it", "committed another entry"):
+        assert fact in words
+
+
+def test_a_read_that_no_majority_confirmed_is_not_called_up_to_date():
+    words = pictures(disaster("confirm-reads"), "read")
+    assert "can be stale" in words and "up to date" not in words and "linearizable" not in words, words
+
+
+def test_a_commit_that_comes_too_early_is_not_credited_to_a_later_leader():
+    """As in the lab about a lost write, the leader commits the entry while it appends it."""
+    events = [json.loads(line) for line in printed("demo", "read-index", "--format", "ndjson").splitlines()]
+    proposal = next(event for event in events if event["event"] == "request-proposed")
+    own = [event for event in events if event["member"] == proposal["member"]]
+    commit = next(event for event in own if event["event"] == "commit-advanced" and event["commit"] == proposal["index"])
+    earlier = own[own.index(proposal) - 1]
+    events[events.index(earlier)] = {**commit, **{field: earlier[field] for field in ("seq", "wall", "mono")}, "causes": []}
+    events.remove(commit)
+    words = pictures("".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events), "write")
+    assert "later leader" not in words and "only 0 of 3 disks" in words, words

@@ -1,0 +1,226 @@
+"""test_operating_in_browser.py: the commands and the challenges for operators in the cluster in a browser tab.
+
+test_cluster_in_browser.py checks the captions of their stories.
+"""
+import os
+import random
+import re
+import subprocess
+
+import pytest
+
+from harness.servers import ETCDCTL, IS_LONG, Server, work_directory
+from harness.ui.cluster_page import ClusterPage, built_page
+
+pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
+
+NAMES = ["n1", "n2", "n3"]
+LIST = ",".join(f"{name}=http://10.0.0.{name[1]}:2380" for name in NAMES)
+FORCED = ["stop n3", "start n3 --force-new-cluster"]
+
+
+def restores(flags="--initial-cluster-token=second"):
+    return [f"etcdutl snapshot restore backup.db --name={name} --initial-cluster=$CLUSTER {flags}" for name in NAMES]
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with ClusterPage() as chromium:
+        yield chromium.begin(built_page())
+
+
+def printed(browser, lines):
+    """The output of each line, after the cluster has run for five seconds."""
+    film = browser.run(["status"] * 7 + lines, style="operated")
+    assert film["isPrinted"]
+    return ["\n".join(output["text"] for output in line["outputs"]) for line in film["lines"][8:]], film["surveys"]
+
+
+@pytest.mark.etcd
+def test_the_commands_for_members_print_what_etcdctl_prints(browser):
+    def shape(text):
+        """Without IDs and addresses, and without the order of the members, which is that of their IDs."""
+        plain = re.sub(r"http://[\d.:]+", "URL", re.sub(" *[0-9a-f]{13,16}", "ID", text)).replace("default", "n1")
+        plain = re.sub(r" *\| *|-+", "|", plain)
+        return sorted(sorted(re.split('[,"]', row)) for row in plain.strip().split("\n"))
+
+    lines = ["member list", "member add n2 --learner --peer-urls=http://10.0.0.2:2380", "member list", "member promote {}", "member remove {}",
+             "member remove abc", "-w table member list"]
+    film = browser.run([line.format("n2") for line in lines], members=1, style="operated")
+    server, added = Server("real").start(), ""
+    for line, ours in zip(lines, film["lines"][1:]):
+        done = subprocess.run([ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added).split()],
+                              capture_output=True, text=True)
+        theirs = done.stdout or done.stderr.splitlines()[-1]
+        added = added or "".join(re.findall(r"Member +(\w+) added", theirs))
+        assert shape(ours["outputs"][0]["text"]) == shape(theirs), line
+
+
+@pytest.mark.etcd
+def test_a_restore_gives_the_ids_that_etcd_gives(browser):
+    lines = ["put x 1", "snapshot save backup.db", "stop", "etcdutl snapshot status backup.db", *restores(""), *restores()]
+    outputs, surveys = printed(browser, lines)
+    assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
+    assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
+    folder, server = work_directory(), Server("real").start()
+    subprocess.run([ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{folder}/ids.db"], check=True, capture_output=True)
+    for token, survey in [("etcd-cluster", surveys[0]), ("second", surveys[-1])]:
+        log = subprocess.run([ETCDCTL, "snapshot", "restore", f"{folder}/ids.db", f"--data-dir={folder}/ids-{token}", "--name=n1",
+                              f"--initial-cluster={LIST}", f"--initial-cluster-token={token}",
+                              "--initial-advertise-peer-urls=http://10.0.0.1:2380"],
+                             check=True, capture_output=True, text=True).stderr
+        assert all(machine["id"] in log and machine["cluster"] in log for machine in survey["machines"]), f"{survey}: {log}"
+
+
+def test_the_prompt_asks_each_endpoint_and_shows_a_long_error_whole(browser):
+    lines = ["wipe n3", "etcdctl -w table endpoint status --cluster", "--endpoints n2,n3 endpoint health", "start n3"]
+    browser.visit("sandbox&style=operated&do=0:timeout+n1" + "".join(f"&do=2000:{line}" for line in lines) + "&at=7500")
+    assert re.search(r"(?s)IS LEADER.*n1 \|[^\n]* true \| +false.*n2 \|.*Failed to get the status of endpoint n3", browser.text("#output"))
+    assert re.findall(r"n\d is \w*healthy", browser.text("#output")) == ["n2 is healthy", "n3 is unhealthy"]
+    browser.wait(-5000)
+    error, window = browser.evaluate("['#output .is-error', '#output'].map((selector) => document.querySelector(selector).clientHeight)")
+    assert 70 < error <= window
+
+
+def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
+    cases = [("snapshot status x.db", "no such file"), ("snapshot save backup.db", "Snapshot saved"), (restores()[0], "n1 is running"),
+             ("start n1 --force-new-cluster", "n1 is running"), ("member add n2", "Peer URLs already exists"), ("member add x", "the machines here"),
+             ("wipe n3", ""), ("start n3", "has already been bootstrapped"), (restores("--bump-revision=5")[2], "--mark-compacted required"),
+             (restores("")[2].replace("$CLUSTER", LIST[:23]), "couldn't find local name"), (restores("")[2], "same ID"),
+             ("start n3 --initial-cluster-state=existing", "n3 has stopped: member"), ("stop n2", ""), ("member add n4", "voters for 5 s"),
+             (restores()[1], "deleted the old files of n2"), ("etcdutl salvage", "lesson 10b")]
+    for (line, words), output in zip(cases, printed(browser, [line for line, _ in cases])[0]):
+        assert words in output, f"{line}: {output}"
+    refused = browser.run(["stop n3", "start n3 --force-new-cluster"], style="manual")["lines"][-1]["outputs"]
+    assert "as Raft assumes" in refused[0]["text"], "a challenge about a rule of Raft can be won without that rule"
+
+
+@pytest.mark.parametrize("style", ["etcd", "operated"])
+def test_the_advice_for_a_wiped_majority_works(browser, style):
+    advice = [*FORCED, "status", "member add n1 --peer-urls=http://10.0.0.1:2380", "start n1 --initial-cluster-state=existing"]
+    lines = ["status", "put x 1", "wipe n1", "wipe n2", "start n1", *advice, "status", "status", "get x --endpoints=n1"]
+    outputs = [line["outputs"] for line in browser.run(lines, style=style)["lines"]]
+    assert "--force-new-cluster" in outputs[5][0]["text"] and outputs[-1][0]["text"] == "x\n1", outputs
+
+
+def test_members_that_are_all_wiped_found_an_empty_cluster_also_if_one_starts_late(browser):
+    lines = ["put x 1", "wipe n1", "wipe n2", "wipe n3", "start n1", "start n2", "timeout n1", "status", "start n3",
+             "status", "put y 2", "get x z --endpoints=n3"]
+    film = browser.run(lines)
+    assert [output["text"] for output in film["lines"][-1]["outputs"]] == ["y\n2"], film["lines"]
+    assert film["reusesIndexes"], "the entries of the new log would get the labels of the old one"
+
+
+def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
+    def enter(click, wait):
+        browser.click(click)
+        browser.settle()
+        browser.wait(wait)
+
+    browser.visit("challenge=replace")
+    assert not re.search("hang|leader|work", browser.text("#ring, #ledger")), "the picture gives the fault away"
+    browser.click("#commands :nth-child(4)")
+    browser.type("n4")
+    browser.press("Enter")
+    enter("#play", 1600)
+    assert browser.text("#goal").startswith("That went wrong") and "2 of 4 work, 3 needed" in browser.text("#ledger"), browser.text("#goal")
+    browser.click("#with-rule")
+    browser.settle()
+    enter("#hint", 600)
+    enter("#follow-hint", 600)
+    assert browser.text(".alarm") == "disk hangs" and "hang" not in browser.evaluate("site.sandbox.link")
+    enter("#follow-hint", 600)
+    assert browser.text("#goal").startswith("Hint 3 of 5") and browser.role("n4") == "not started", browser.text("#goal")
+
+
+def task_of(browser, name, seed):
+    return browser.evaluate(f"site.challenges.find(({{ name }}) => name === '{name}').vary({seed})")
+
+
+def verdict(browser, name, seed, lines):
+    """The lines are 700 ms apart, plus the numbers between them."""
+    time, address = task_of(browser, name, seed)["setup"]["start"], f"challenge={name}&seed={seed}"
+    for line in lines:
+        time += line if isinstance(line, int) else 700
+        address += "" if isinstance(line, int) else f"&do={time}:{line}"
+    browser.visit(f"{address}&at={time + 3000}")
+    browser.settle()
+    # A challenge plays by itself.
+    browser.evaluate(f"site.sandbox.seek({time + 3000}); site.sandbox.frame(0)")
+    browser.settle()
+    return browser.text("#goal")
+
+
+@pytest.mark.parametrize("name", ["replace", "two-disks", "undo"])
+def test_the_hints_solve_each_kind_of_fault(browser, name):
+    for seed in range(1, 7 if IS_LONG else 3):
+        lines = [part for hint in task_of(browser, name, seed)["hints"] for part in (hint["after"] - 700, hint["enter"])]
+        assert verdict(browser, name, seed, lines).startswith("Solved"), f"seed {seed}: {browser.text('#goal, #output')}"
+
+
+@pytest.mark.parametrize("name, lines, words", [
+    ("replace", ["member remove n3", "put x 2", "member add n4", "start n4"], "Solved. n1 and n2 kept the data; n4 joined and got a copy; n3 left"),
+    ("replace", ["mend-disk n3"], "cannot be trusted"),
+    ("undo", ["data kubernetes"], "Not yet: A key is missing"),
+    ("undo", ["compact 7"], "That went wrong. The last value of pin is gone"),
+    ("two-disks", ["stop", *restores(), "start", 2500, "put b 731"], "That went wrong. b=731 had been confirmed"),
+    # A forged address tries to save a newer backup before the disks are lost.
+    ("two-disks", [-1300, "snapshot save new.db", "snapshot status new.db"], "no such file"),
+])
+def test_the_verdict_says_what_has_happened(browser, name, lines, words):
+    assert words in verdict(browser, name, 1, lines) + browser.text("#output")
+
+
+def joining(generator, name):
+    """Two ways, for a cluster that can afford a voter that has not started."""
+    return generator.choice([[f"member add {name}", f"start {name}", 1000],
+                             [f"member add {name} --learner", f"start {name}", 1500, f"member promote {name}"]])
+
+
+def replacements(generator, past):
+    """Right and wrong solutions for the fault that the lines in `past` have caused. The next two functions return the same."""
+    fault, dead = re.search(r"(hang-disk|wipe) (n\d)", past).groups()
+    healthy = generator.choice([name for name in NAMES if name != dead])
+    removal = generator.choice([f"member remove {dead}", f"remove {dead}"])
+    right = [[removal, *joining(generator, "n4")], [removal, "add", 1000], [removal, f"wipe {dead}", *joining(generator, dead)]]
+    if fault == "hang-disk":
+        right.append(["add", 2500, removal])
+    fault = generator.choice(["stop", "kill", "pause", "isolate", "hang-disk"])
+    return right, [[f"{fault} {healthy}", 1000, f"mend-disk {healthy}", f"start {healthy}", *right[0]], [removal],
+                   ["member add n4", 1000, "start n4", 1000, removal], [removal, "member add n4 --learner", "start n4"]]
+
+
+def recoveries(generator, past):
+    lost = generator.sample(re.findall(r"wipe (n\d)", past), 2)
+    [survivor] = set(NAMES) - set(lost)
+    forced = [f"stop {survivor}", f"start {survivor} --force-new-cluster", 1500, *joining(generator, lost[0])]
+    flags = generator.choice(["", "--initial-cluster-token=new", "--bump-revision=1000 --mark-compacted"])
+    restored = ["stop", *generator.sample(restores(flags), 3), "start", 4000]
+    from_survivor = [[*forced, 5000, *joining(generator, lost[1])], ["snapshot save backup.db", *restored]]
+    right, wrong = ([restored], from_survivor) if "isolate" in past else (from_survivor, [restored])
+    return right, [*wrong, [*wrong[0], re.search(r"put b \d+", past)[0]], forced, ["start", f"member remove {lost[0]}"]]
+
+
+def undoings(generator, past):
+    key = re.search(r"del (\w+)", past)[1]
+    *older, last = re.findall(rf"put {key} \d+", past)
+    right = [[last], [f"txn create({key}) = 0 then {last}"], [generator.choice(older), last], [last, "compact 8"], ["restart leader", 3000, last]]
+    return right, [[generator.choice(older)], [last, f"del {key}"], ["del *", last], ["stop", *restores(), "start", 2000, last], [last, "stop n2"]]
+
+
+@pytest.mark.parametrize("name, solutions", [("replace", replacements), ("two-disks", recoveries), ("undo", undoings)])
+def test_random_solutions_win_if_they_are_right(browser, name, solutions):
+    first = int(os.environ.get("ETCD_TEST_FIRST_SEED", 1))
+    for seed in range(first, first + int(os.environ.get("ETCD_TEST_SEEDS", 12 if IS_LONG else 2))):
+        generator = random.Random(seed)
+        past = "\n".join(line for _, line in task_of(browser, name, seed)["setup"]["actions"])
+        for is_right, ways in zip([True, False], solutions(generator, past)):
+            lines = list(generator.choice(ways))
+            for harmless in generator.sample(["put x 2", "put z 1", "del y", "get *", "endpoint health", "member list", "defrag", "kil n1"], 2):
+                lines.insert(generator.randrange(len(lines) + 1), harmless)
+            words = verdict(browser, name, seed, [*lines, "put probe 1"])
+            assert words.startswith("Solved") == is_right, f"seed {seed}, {lines}: {words} {browser.text('#output')}"
+            # A real request must agree with what the judge says about clients.
+            replies = browser.evaluate("site.sandbox.scene.calls.at(-1).outputs.map(({ text }) => text)")
+            if is_right or "Clients cannot write" in words:
+                assert (replies == ["OK"]) == is_right, f"seed {seed}, {lines}: {words} {replies}"

@@ -1,0 +1,385 @@
+"""test_replays.py: replays in a real browser: each control works, and each view agrees with the text pictures.
+
+Most histories are scenarios of the simulator. Set ETCD_PICTURES to a folder to keep the traces, the replays and screenshots.
+
+READ NEXT  test_replays_of_clusters.py
+"""
+import http.server
+import json
+import os
+import re
+import tempfile
+import threading
+
+import pytest
+import replay_moments
+from replay_moments import Trace, Viewer, plain
+
+from harness.api import METHODS, pb
+from harness.members import PATIENCE, wait_for
+from harness.servers import CHECKOUT, Server, at_end
+from harness.ui.visualizer import pictures_folder, printed
+
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
+
+DATA = re.compile(r'<script type="application/json">(.*?)</script>\n')
+
+
+@pytest.fixture(scope="module")
+def chromium():
+    with Viewer() as browser:
+        yield browser
+
+
+@pytest.fixture
+def browser(chromium):
+    yield chromium
+    chromium.reset()
+
+
+def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
+    for name, steps in (("leader-dies", (211, 300)), ("follower-repair", range(150, 700, 120)), ("snapshot", (300, 9999))):
+        browser.demo(name)
+        if name == "leader-dies":
+            replay_moments.sentences(browser, printed("demo", name, "--picture", "timeline", "--width", 500))
+        trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(pictures_folder(), "moment.ndjson"))
+        for step in steps:
+            assert trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, f"{name}: no entry was compared"
+        replay_moments.request(browser, "demo", name, "--picture")
+
+
+def test_mouse_and_keyboard_move_through_the_events(browser):
+    keys = {"first": "Home", "last": "End", "step": "ArrowRight", "back": "ArrowLeft", "election": "e", "crash": "c", "commit": "m", "error": "r"}
+    for use in (lambda name, **how: browser.click(f"#{name}", **how), lambda name, **how: browser.press(keys[name], **how)):
+        browser.demo("leader-dies")
+        for name, is_back, words in [
+            ("step", False, "n2 starts (3.5.33)"), ("back", False, "n1 starts (3.5.33)"), ("commit", False, "n1 commits up to 4"),
+            ("crash", False, "n1 crashes"), ("step", False, "n2 reaches its election timeout in term 2"),
+            ("election", False, "n3 becomes candidate in term 3 and votes for itself"), ("commit", True, "n1 commits up to 5"),
+            ("error", False, "n1 commits up to 5"),
+        ]:
+            use(name, shift=is_back)
+            browser.says(words)
+        assert browser.text("#notice") == "These traces have no later error.", "the notice"
+        use("last")
+        use("back", shift=True)
+        assert browser.evaluate("viewer.stage.last - viewer.step") == 1, "the distance from the end"
+        use("first")
+        browser.says("n1 starts (3.5.33)")
+    browser.click("#position")
+    assert abs(browser.evaluate("viewer.step / viewer.stage.last") - 0.5) < 0.05, "a click on the slider does not lead to the middle"
+    browser.demo("follower-repair")
+    browser.press("r")
+    assert re.search("truncates|no contact|rejects", browser.text(".what")), f"this is no error: {browser.text('.what')}"
+
+
+def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
+    browser.demo("leader-dies")
+    browser.search("text", "n3 becomes leader")
+    browser.keep_picture("election")
+    for words in ["n3 counts the vote of n2: 2 granted, 0 rejected", "n2 -> n3 vote granted",
+                  "n2 grants n3 its vote", "n3 -> n2 Vote t3 · last entry 2/5"]:
+        browser.click('[data-name="cause"]')
+        browser.says(words)
+    for _ in range(20):
+        if "election timeout" not in browser.text(".what"):
+            browser.press("w")
+    browser.says("n3 reaches its election timeout in term 2")
+    why = plain(browser.text(".why"))
+    assert re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}"
+    browser.press("w")
+    browser.says("n1 crashes")
+    assert not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}"
+
+
+def test_playing_moves_the_messages_at_the_chosen_speed(browser):
+    browser.demo("leader-dies")
+    browser.search("text", "n3 sends to n2: Vote")
+    browser.press("t")
+    browser.press("[")
+    # Collects where the first message in flight is in each frame, until the moment has passed its arrival.
+    browser.evaluate("""void (window.watching = new Promise((done) => {
+        const places = new Set(), end = viewer.stage.now.time + 3000;
+        const look = () => {
+            places.add(document.querySelector(".flying.vote circle")?.getAttribute("cx"));
+            viewer.stage.now.time >= end ? done(places.size) : requestAnimationFrame(look);
+        };
+        look();
+    }))""")
+    browser.press(" ")
+    places = browser.evaluate("window.watching")
+    assert places > 4, f"a message in flight was at only {places} places"
+    assert browser.evaluate("viewer.speed") == 0.5, "the speed"
+    browser.evaluate("viewer.play(true), viewer.speed = 0")
+    browser.click("#play")
+    assert [browser.text("#play"), browser.evaluate("viewer.isPlaying")] == ["Play", False], "the state after a pause"
+    browser.evaluate("viewer.go(viewer.stage.last - 60)")
+    browser.choose("#speed", "16")
+    browser.click("#play")
+    browser.wait_for("viewer.speed === 16 && !viewer.isPlaying && !viewer.stage.nextStop(viewer.step, 1)")
+
+
+def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
+    browser.demo("leader-dies")
+    browser.search("term", "3")
+    browser.says("n2 -> n1 PreVote t3 · last entry 2/5 (never received)")
+    assert browser.count(".message.lost") > 0 and browser.count(".message.notRecorded") == 0, "the lost messages have no cross"
+    browser.click('#member-switches [data-name="n1"]')
+    assert [browser.texts(".head .name"), browser.texts('.logs [scope="row"]')] == [["n2", "n3"]] * 2, "the members"
+    assert browser.count(".message.lost") == 0, "the messages to a hidden member"
+    # The button keeps the focus although it is drawn again.
+    browser.press("Enter")
+    assert browser.count(".head") == 3, "the members"
+    browser.click('#kind-switches [data-name="vote"]')
+    browser.press("ArrowRight")
+    browser.says("n3 ignores the vote request of n2: it heard from its leader recently")
+    assert browser.count('[data-kind="vote"]') == 0, "the arrows of votes"
+    browser.press("a")
+    browser.press("Home")
+    for _ in range(3):
+        browser.press("ArrowRight")
+    assert browser.evaluate("viewer.step") == 3, "the step after three of any kind"
+    browser.press("a")
+    browser.search("key", "x")
+    browser.says("n1 receives the request: put x")
+    browser.press("End")
+    browser.press("ArrowLeft")
+    browser.says("n1 writes x at revision 2.0")
+    browser.click("#follow")
+    assert browser.text("#follow") == "follow x", "the button"
+    browser.search("request", "42")
+    browser.says("n1 receives the request: put x")
+    browser.search("text", "no such words")
+    assert browser.text("#notice") == "No event matches the text “no such words”.", "the notice"
+
+
+def test_zooming_scales_both_kinds_of_axis(browser):
+    browser.demo("leader-dies")
+    browser.search("text", "n3 -> n2  Vote")
+
+    def distance():
+        # The vote request arrives 3 ms after the pre-vote.
+        return browser.evaluate("""(() => {
+            const y = (words) => [...document.querySelectorAll(".words")].find((text) => text.textContent.includes(words)).getAttribute("y");
+            return Math.round(y("n3 -> n2  Vote") - y("n2 -> n3  pre-vote granted"));
+        })()""")
+    lines = distance()
+    browser.click("#zoom-in")
+    assert distance() == round(lines * 1.3), "the distance along causes"
+    browser.click("#axis")
+    assert distance() == 36, "3 ms in pixels"
+    browser.press("+")
+    browser.press("+")
+    browser.click("#zoom-out")
+    assert distance() == 72, "3 ms in pixels"
+    browser.keep_picture("true-time")
+
+
+def test_the_address_restores_the_page_without_the_network(browser):
+    browser.demo("follower-repair")
+    for key in "eedpt+":
+        browser.press(key)
+    browser.click('#member-switches [data-name="n3"]')
+    page = "[document.documentElement.dataset.theme, document.querySelector('main').innerHTML]"
+    before = browser.evaluate(page)
+    browser.open(link := browser.evaluate("location.href"))
+    assert browser.evaluate(page) == before, f"the link {link} shows another page"
+    browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
+    browser.wait_for("viewer.step === 1")
+    assert browser.count(".head") == 3, "the members after a damaged address"
+    assert "#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), "the page uses the network"
+
+
+def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
+    browser.demo("follower-repair")
+    browser.search("text", "truncates")
+    browser.press("ArrowLeft")
+
+    def style(selector, name):
+        return browser.evaluate(f"getComputedStyle(document.querySelector('{selector}')).{name}")
+    light = style("section", "backgroundColor")
+    assert [style(".committed", "borderStyle"), style(".conflicting", "textDecorationLine")] == ["solid", "line-through"], "signs without colour"
+    browser.click("#theme")
+    assert style("section", "backgroundColor") != light, "the dark page is light"
+    browser.keep_picture("dark")
+    browser.click("#projector")
+    assert style("html", "fontSize") == "19px", "the size for a projector"
+    browser.keep_picture("projector")
+    browser.evaluate("void (window.print = () => { window.printed = true; })")
+    browser.click("#print")
+    browser.call("Emulation.setEmulatedMedia", media="print")
+    printed = [browser.evaluate("window.printed"), style("nav", "display"), style("section", "backgroundColor")]
+    browser.keep_picture("print")
+    browser.call("Emulation.setEmulatedMedia", media="")
+    assert printed == [True, "none", light], "the printed page"
+    browser.press("?")
+    assert "Next election" in browser.text("dialog[open]"), "the list of keys is missing"
+
+
+def test_predictions_are_asked_before_their_answers_and_judged(browser):
+    browser.demo("leader-dies", "--predict")
+    asked = []
+    browser.press("End")
+    while question := browser.text(".question b"):
+        if not asked:
+            assert "grants" not in browser.text("main"), "the page shows the vote before the viewer has predicted it"
+        if len(asked) == 8:
+            browser.keep_picture("predict")
+        browser.click('[data-name="Yes"]') if len(asked) % 2 else browser.press("y")
+        asked.append((question, "Right" in browser.text(".verdict b")))
+        browser.press("End")
+    for question in [("Does n2 grant n1 its pre-vote for term 2?", True), ("Does n3 grant n2 its pre-vote for term 3?", False),
+                     ("n1 learns that entry 5 is on its own disk. Is the entry committed now?", False),
+                     ("n1 learns that entry 4 is on the disk of n2. Is the entry committed now?", True)]:
+        assert question in asked, f"{question} is not among {asked}"
+    browser.demo("leader-dies", "--predict")
+    browser.press("End")
+    browser.press("n")
+    assert "Not this time. n2 grants n1 its pre-vote. 0 of 1" in browser.text(".verdict"), "a wrong prediction counts as right"
+    browser.press("End")
+    browser.click('[data-name="Stop asking"]')
+    browser.press("End")
+    assert browser.evaluate("viewer.stage.last - viewer.step") == 0, "the distance from the end"
+
+
+def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser):
+    browser.demo("leader-dies", "--skip-event", "n3-n2-vote-1")
+    assert all("the first difference" in words for words in browser.texts(".when")), f"it opens at {browser.texts('.when')}"
+    assert [plain(words) for words in browser.texts(".what")] == ["n3 sends to n2: Vote t3 · last entry 2/5",
+                                                                  "n3 -> n2 Vote t3 · last entry 2/5 (never received)"], "the first difference"
+    left, right = browser.evaluate("[...document.querySelectorAll('.stage')].map((stage) => stage.getBoundingClientRect().toJSON())")
+    assert left["right"] <= right["left"] and left["top"] == right["top"], "the futures are not side by side"
+    browser.press("m")
+    browser.keep_picture("what-if")
+    browser.says("n3 commits up to 6")
+    assert [words for words in browser.texts(".head") if words.startswith("n3")] == ["n3leaderterm 3", "n3candidateterm 3"], "n3 at the same time"
+    browser.click("#other")
+    browser.press("e")
+    assert "candidate in term 4" in browser.text(".stage:nth-child(2).leading .what"), "the other future has no second election"
+    browser.press("i")
+    browser.press("ArrowLeft")
+    assert len(set(browser.texts(".said"))) == 1, "the futures differ before their first difference"
+
+
+def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
+    """A server loses its newest revisions in a crash, and later runs without a trace."""
+    traces, values = tempfile.mkdtemp(dir=pictures_folder()), {}
+    server = Server("ours")
+
+    def run(*flags):
+        server.flags = ["--backend-batch-interval=1h", *flags]
+        server.start()
+        for _ in range(2):
+            value = f"v{len(values)}"
+            with server.channel() as channel:
+                reply = channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"k", value=value.encode()).SerializeToString(), timeout=PATIENCE)
+            values[pb.PutResponse.FromString(reply).header.revision] = value
+
+    run(f"--trace-dir={traces}")
+    wait_for(lambda: printed("export", "--from", traces, "--format", "ndjson").count("revision-written") == 2, "the trace of both writes")
+    server.kill()
+    for flags in [f"--trace-dir={traces}"], [], [f"--trace-dir={traces}"]:
+        run(*flags)
+        server.stop()
+    browser.show("restarts", "replay", "--from", traces)
+    views = browser.evaluate("""Array.from({ length: viewer.stage.last + 1 }, (_, step) => (viewer.go(step),
+        [".keys", ".keys .key td:nth-child(2)"].map((part) => document.querySelector(part)?.innerText)))""")
+    seen = set()
+    for step, (text, shown) in enumerate(views):
+        if found := re.search(r"at revision (\d+)", text):
+            revision, gap = int(found[1]), re.search(r"Revisions (\d+) to (\d+) were not recorded", text)
+            known = int(gap[1]) - 1 if gap and revision <= int(gap[2]) else revision
+            assert shown == values.get(known), f"step {step}, at revision {revision}"
+            seen.add(revision)
+    assert sorted(seen) == [1, 2, 3, 4, 5, 7, 8, 9], "the revisions"
+
+
+def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
+    """The trace of n2 begins in the middle, and that of n3 ends before a message arrives."""
+    path = os.path.join(pictures_folder(), "missing.ndjson")
+    events = [(json.loads(line), line) for line in printed("demo", "election", "--format", "ndjson").splitlines(keepends=True)]
+    since, until = (min(event["seq"] for event, _ in events if event["member"] == member and event["event"] == "raft-message-received")
+                    for member in "23")
+    with open(path, "w") as file:
+        file.writelines(line for event, line in events
+                        if {"1": True, "2": event["seq"] >= since, "3": event["seq"] < until}[event["member"]])
+    browser.show("missing", "replay", "--from", path)
+    browser.press("End")
+    browser.keep_picture("missing")
+    assert browser.count(".message.notRecorded") > 0 and browser.count(".message.lost") == 0, "a message that was not recorded is shown as lost"
+    assert browser.texts(".head")[-1] == "n3followerterm 1last known", "the member whose trace has ended"
+    browser.search("text", "grants n1 its pre-vote")
+    assert browser.texts(".head")[0] == "2unknown", "the member whose name and role are missing"
+
+
+def test_a_live_page_follows_new_events_and_sends_its_commands(browser):
+    """A server of the test stands in for the playground, and replies with one history after the other."""
+    pages = [printed("demo", name, "--format", "html").replace('"isLive":0', '"isLive":1') for name in ("election", "leader-dies")]
+    state = {"page": 0, "commands": []}
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def reply(self, text):
+            self.send_response(200 if self.path.endswith("?token=secret") else 403)
+            self.send_header("Content-Type", "text/html; charset=utf-8")
+            self.end_headers()
+            self.wfile.write(text.encode())
+
+        def do_GET(self):
+            page = pages[state["page"]]
+            self.reply(f"[{','.join(DATA.findall(page))}]" if self.path.startswith("/data?") else page)
+
+        def do_POST(self):
+            state["commands"].append(self.rfile.read(int(self.headers["Content-Length"])).decode())
+            self.reply(f"<b>done {len(state['commands'])}")
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        at_end(server.shutdown)
+        browser.open(f"http://127.0.0.1:{server.server_port}/?token=secret")
+        browser.click("#back")
+        assert browser.evaluate("document.getElementById('now').ariaPressed") == "false", "following after a step back"
+        state["page"] = 1
+        browser.click("#now")
+        browser.wait_for("document.title.includes('crashes') && viewer.step === viewer.stage.last")
+        browser.says("n1 commits up to 6")
+        browser.choose("#target", "n3")
+        for number, name in enumerate(["kill", "start", "pause", "slow-disk", "isolate", "cut", "heal"]):
+            browser.click(f"#{name}")
+            browser.wait_for(f"document.getElementById('reply').textContent === '<b>done {number + 1}'")
+        browser.keep_picture("live")
+        server.shutdown()
+    assert state["commands"] == ["kill n3", "start n3", "pause n3", "slow-disk n3 200", "isolate n3", "cut n3 n2", "heal"], "the commands"
+    browser.wait_for("document.getElementById('notice').textContent.includes('does not reply')")
+
+
+def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(browser):
+    path = os.path.join(pictures_folder(), "replay.html")
+    printed("demo", "leader-dies", "--format", "html", "-o", path)
+    browser.load(f"file://{path}", "Boolean(window.viewer)")
+    assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
+    browser.click("#ring-play")
+    browser.wait_for("Boolean(document.querySelector('.flight'))")
+    browser.click("#ring-play")
+    part = '.member[data-name="n1"] .part'
+    for _ in range(40):
+        if browser.text(part) != "down":
+            browser.press("ArrowRight")
+    assert browser.text(part) == "down" and "n1 crash" in browser.text("#told"), browser.text("#told")
+    browser.click("#view")
+    assert "n1 crash" in browser.text(".what"), f"the details say: {browser.text('.what')}"
+
+
+def test_the_published_replays_are_up_to_date():
+    for name, words in (("leader-dies", []), ("follower-repair", ["--predict"])):
+        words = ["demo", name, "--format", "html", *words]
+        path = f"Visualizer/Pictures/{name}.html"
+        assert open(f"{CHECKOUT}/{path}").read() == printed(*words), f"{path} is old; run `visualizer {' '.join(words)} -o {path}`"
+
+
+def test_the_sources_of_the_page_are_short_and_parse_no_text_as_html():
+    for name in os.listdir(folder := f"{CHECKOUT}/Visualizer/Page/ReplayPage"):
+        source = open(f"{folder}/{name}").read()
+        assert source.count("\n") <= 300 and "innerHTML" not in source, f"{name} is too long, or parses text as HTML"

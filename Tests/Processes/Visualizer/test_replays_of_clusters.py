@@ -1,0 +1,91 @@
+"""test_replays_of_clusters.py: replays of real clusters (recorded_clusters.py) in a browser agree with their text pictures.
+
+Set ETCD_PICTURES to a folder to keep the traces, the replays and screenshots.
+"""
+import os
+import re
+import tempfile
+
+import pytest
+import recorded_clusters
+import replay_moments
+from replay_moments import Trace, Viewer, plain
+
+from harness.servers import IS_LONG, JUDGES_TIMES
+from harness.ui.visualizer import pictures_folder, printed
+
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
+
+
+@pytest.fixture
+def browser():
+    with Viewer() as browser:
+        yield browser
+
+
+def open_recording(browser, size, events=0):
+    """Compares the views at the moments that the run was recorded for. Returns the traces, and how long the page took to open."""
+    name = f"{size}-members"
+    folder = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=pictures_folder()), events)
+    browser.show(name, "replay", "--from", folder)
+    opening = browser.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))")
+    trace = Trace(printed("export", "--from", folder), os.path.join(pictures_folder(), "moment.ndjson"))
+    entries = 0
+    for words in ("cut off from", "replaces its log with the snapshot", ": add learner"):
+        browser.search("text", words)
+        assert words in browser.text(".what"), f"the replay has no event `{words}`"
+        entries += trace.compare(browser, browser.evaluate("viewer.step"))
+        browser.keep_picture(f"{name}-{words.split()[-1]}")
+    assert entries > 0, "no entry was compared"
+    return folder, opening
+
+
+def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(browser):
+    folder, _ = open_recording(browser, 3)
+    for words in ("request: get load/0", "request: put load/5"):
+        browser.press("Home")
+        browser.search("text", words)
+        replay_moments.request(browser, "--from", folder, "--color", "never")
+    major = browser.evaluate("viewer.stage.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
+    assert [plain(words) for words in major] == replay_moments.timeline(printed("timeline", "--from", folder, "--width", 500)), "the sentences"
+    browser.press("Home")
+    browser.search("text", "sends watcher")
+    browser.search("text", "sends watcher")
+    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.stage.now.member")}"]')
+    assert browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease") == ["green", "abc", "lease abc: TTL 3600 s"], "the key `color`"
+    assert re.search(r"of color: 2 changes sent, up to revision \d", browser.text(".watcher")), f"the watcher: {browser.text('.watcher')}"
+    browser.keep_picture("three-watcher")
+    for key, value in recorded_clusters.HOSTILE.items():
+        browser.search("key", key.decode()[:12])
+        browser.search("text", "writes " + key.decode()[:8])
+        browser.press("End")
+        shown = browser.texts(".keys .key td")
+        assert shown[0] == key.decode() and value.decode().startswith(shown[1].rstrip("…")) and "<" in shown[1], f"{key} is shown as {shown}"
+        browser.open(browser.evaluate("location.href"))
+        assert browser.evaluate("[window.hacked, document.querySelectorAll('img, main script, svg[onload]').length]") == [None, 0], "markup"
+    browser.click(".keys .key button")
+    assert browser.count(".keys .key") > 8, "a click on the key that is followed does not show the others"
+
+
+@pytest.mark.benchmark
+def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
+    _, opening = open_recording(browser, 5, events=105_000)
+    browser.evaluate(f"window.moments = {12 if IS_LONG or JUDGES_TIMES else 4}")
+    slowest = browser.evaluate("""Math.max(...Array.from({ length: moments }, (_, number) => {
+        const start = performance.now();
+        viewer.settings.isTrueTime = number % 2 === 1;
+        viewer.go((number * 37813) % 100000);
+        document.body.getBoundingClientRect();
+        return performance.now() - start;
+    }))""")
+    assert not JUDGES_TIMES or opening < 3000 and slowest < 100, f"it opens in {opening} ms, a moment takes {slowest} ms"
+    state = "[...document.querySelectorAll('.head .role, .logs .commit')].map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"
+    browser.evaluate("viewer.change({ isTrueTime: false }), viewer.go(99999)")
+    before = browser.evaluate(state), browser.count(".keys .key")
+    browser.press("ArrowRight", shift=True)
+    assert browser.evaluate("document.getElementById('chapter').selectedIndex") == 1, "the chapter"
+    assert (browser.evaluate(state), browser.count(".keys .key")) == before, "the state at the beginning of a chapter"
+    browser.choose("#chapter", browser.texts("#chapter option")[0])
+    browser.search("key", "end")
+    assert browser.evaluate("viewer.step") > 100_000, "a search does not continue in the next chapter"
+    print(f"it opens in {opening:.0f} ms, and the slowest moment takes {slowest:.0f} ms")

@@ -1,0 +1,321 @@
+"""test_true_headlines.py: the first lines of a picture agree with the replies that the client got, and with `status`.
+
+    ETCD_TEST_SEEDS=20 pytest Tests/Processes/Visualizer/test_true_headlines.py -k random -s    more runs, and all their headlines
+
+A busy member writes its trace late, so a picture may be drawn again until it has caught up.
+"""
+import pathlib
+import random
+import re
+import time
+
+import pytest
+from piped_prompt import Prompt, flat
+
+from harness.members import PATIENCE, wait_for
+from harness.servers import wanted_seeds
+from harness.ui.visualizer import printed
+
+pytestmark = [pytest.mark.slow, pytest.mark.etcd]
+
+
+def headline(prompt, kind):
+    return flat(prompt.type(f"draw {kind}").split("\n\n")[0])
+
+
+def expect(prompt, kind, pattern):
+    """Both levels must begin with the pattern. A function makes it anew for each attempt."""
+    for level in ("", " --lecture"):
+        seen = []
+        try:
+            wait_for(lambda: seen.append(headline(prompt, kind + level)) or re.match(pattern() if callable(pattern) else pattern, seen[-1]),
+                     f"`{pattern}`", PATIENCE)
+        except AssertionError as error:
+            raise AssertionError(f"after {prompt.history()}: {error}, but `draw {kind}{level}` says: {seen[-1]}") from error
+    print(f"    {kind}: {seen[-1]}")
+
+
+def roles(prompt):
+    leader = prompt.until("status", r"\n(n\d) +leader")[1]
+    return leader, [name for name in prompt.names if name != leader]
+
+
+def hurried(prompt, command, member):
+    """Whether etcdctl succeeds within a second."""
+    return "has ended with code" not in prompt.type(f"etcdctl {command} --endpoints={member} --command-timeout=1s")
+
+
+def settle(prompt):
+    """Ends all faults, and waits until all members have applied the same entries."""
+    prompt.type("heal")
+    prompt.type("start")
+
+    def is_settled():
+        rows = re.findall(r"(?m)^n\d +(\w+) *(\d* *\d*)", prompt.type("status"))
+        return {role for role, _ in rows} - {"learner"} == {"leader", "follower"} and len({tuple(numbers.split()) for _, numbers in rows}) == 1
+    wait_for(is_settled, "equal logs", 3 * PATIENCE)
+
+
+def written(prompt):
+    """The bytes of all traces."""
+    return sum(file.stat().st_size for file in pathlib.Path(prompt.directory, "trace").glob("*.ndjson"))
+
+
+def expire(prompt, key):
+    """Writes a key with a lease, and waits until it is gone."""
+    def attach():
+        lease = prompt.until("etcdctl lease grant 2", r"lease (\w+) granted")[1]
+        return "OK" in prompt.type(f"etcdctl put {key} up --lease={lease}")
+    wait_for(attach, "a key with a lease", 3 * PATIENCE)
+    time.sleep(2)
+    prompt.until(f"get {key}", "no such key")
+
+
+def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
+    with Prompt("discarded") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        leader, followers = roles(prompt)
+        for name in followers:
+            prompt.type(f"kill {name}")
+        assert not hurried(prompt, "put color red", leader)
+        expect(prompt, "write", "`put color red` ended with an error")
+        # On a busy machine, the leader can step down before the write arrives.
+        is_stored = any(b"red" in data for data in prompt.truth.stored(leader)[0].values())
+        prompt.type(f"kill {leader}")
+        prompt.type(f"start {followers[0]}")
+        prompt.type(f"start {followers[1]}")
+        prompt.until("get color", "color = blue")
+        settle(prompt)
+        if is_stored:
+            expect(prompt, "replication", rf".*{leader} .*kept `put color red`.* discarded it")
+            expect(prompt, "write", "`put color red` ended with an error.* It was discarded")
+
+
+def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
+    with Prompt("unheard") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        _, (follower, other) = roles(prompt)
+        prompt.until(f"isolate {follower}", "heal")
+        assert not hurried(prompt, "put color red", follower)
+        expect(prompt, "write", "`put color red` ended with an error")
+        prompt.type(f"kill {follower}")
+        assert f"{follower} is not running" in prompt.type(f"cut {other} {follower}")
+        assert not hurried(prompt, "put color green", follower)
+        expect(prompt, "write", "`put color green` ended with an error. No member recorded its arrival. The client tried only n., which was down")
+
+
+def test_transactions_leases_long_values_and_new_members_are_named():
+    with Prompt("named", members=1) as prompt:
+        revision = prompt.until(f"put alice {'123456789-' * 5}", r"revision (\d+)")[1]
+        expect(prompt, "write", "`put alice 123456789-123456789-123…` succeeded")
+        for branch in ("put alice 2", "get alice"):
+            assert "FAILURE" in prompt.transaction(f'value("alice") = "{branch[0]}"\n\n{branch}\n\n\n')
+            expect(prompt, "write", rf'The transaction on `alice` returned FAILURE.* value\(alice\) = "{branch[0]}": no')
+        assert "SUCCESS" in prompt.transaction("\nput bob 1\n\n\n")
+        expect(prompt, "replication", r"`txn \(put bob 1\)` was copied")
+        expire(prompt, "session")
+        expect(prompt, "mvcc", "`session` was `up`.*deleted when its lease expired")
+        prompt.until("del alice", "deleted")
+        prompt.until(f"get alice --rev={revision}", "alice = 123")
+        wait_for(lambda: printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces), "the same picture from both folders")
+        prompt.type("add")
+        expect(prompt, "replication", "n2 joined with an empty log.* caught up in")
+
+
+def test_a_lease_is_a_subject_and_its_expiry_is_not_mistaken_for_a_forwarded_write():
+    with Prompt("lease") as prompt:
+        _, (follower, _) = roles(prompt)
+        lease = prompt.until("etcdctl lease grant 600", r"lease (\w+) granted")[1]
+        prompt.until("etcdctl lease grant 2", "granted")
+        prompt.until(f"etcdctl put color red --endpoints={follower}", "OK")
+        prompt.until("etcdctl lease list", "found 1 lease")
+        expect(prompt, "write", "`put color red` succeeded(?!.*when 1 of 3|.*only 1 of 3)")
+        prompt.type(f"etcdctl lease revoke {lease}")
+        expect(prompt, "write", f"`lease revoke {lease}` ")
+
+
+def test_a_read_is_not_drawn_with_a_confirmation_that_came_after_its_client_gave_up():
+    with Prompt("late") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        _, (follower, _) = roles(prompt)
+        prompt.until(f"isolate {follower}", "heal")
+        assert not hurried(prompt, "get color", follower)
+        settle(prompt)
+        time.sleep(1)
+        expect(prompt, "read", "`get color` ended with an error")
+        assert "still leader" not in prompt.type("draw read")
+
+
+def test_an_error_is_drawn_before_the_commit_that_came_later():
+    with Prompt("gave-up") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        leader, (follower, _) = roles(prompt)
+        prompt.type(f"kill {follower}")
+        prompt.until(f"hang-disk {leader}", "heal")
+        assert not hurried(prompt, "put color red", leader)
+        settle(prompt)
+        picture = flat(prompt.type("draw write"))
+        # On a busy machine, another leader may commit the entry, or discard it.
+        assert "so the entry was committed" not in picture or re.search("The client ended with.* recovered.* wrote the entry", picture), picture
+
+
+@pytest.mark.night
+def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
+    with Prompt("keys", 5) as prompt:
+        prompt.until("put first 1", "ok, revision")
+        leader, followers = roles(prompt)
+        prompt.until(f"partition {' '.join(followers[:2])} | {leader} {' '.join(followers[2:])}", "heal")
+        prompt.type("load")
+        wait_for(lambda: written(prompt) > 10e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.until("put second 2", "ok, revision")
+        prompt.type("load stop")
+        picture = prompt.until("draw mvcc", r".*\nsecond +2.*")[0]
+        assert re.search(r"\nfirst +1", picture), picture
+
+
+@pytest.mark.night
+def test_two_faults_that_end_together_are_one_repair():
+    with Prompt("together") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        _, (frozen, successor) = roles(prompt)
+        prompt.until(f"cut {frozen} {successor}", "heal")
+        prompt.until(f"pause {frozen}", "heal")
+        for value in range(3):
+            prompt.until(f"put color {value}", "ok, revision")
+        prompt.type(f"transfer {successor}")
+        settle(prompt)
+        expect(prompt, "replication", rf".*{frozen} .*(missed \d writes|discarded)")
+
+
+@pytest.mark.night
+def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
+    with Prompt("restarted") as prompt:
+        prompt.until("isolate n1", "heal")
+        prompt.type("restart n1")
+        prompt.until("status", r"\nn1 [- ]*starting")
+        prompt.until("heal", "All faults have ended")
+
+
+@pytest.mark.night
+def test_a_restart_of_one_end_does_not_repair_a_link_to_a_frozen_member():
+    with Prompt("one-end") as prompt:
+        _, (frozen, isolated) = roles(prompt)
+        prompt.until(f"pause {frozen}", "heal")
+        prompt.until(f"isolate {isolated}", "heal")
+        time.sleep(1)
+        prompt.type(f"restart {isolated}")
+        assert "repaired" not in prompt.until("draw election", ".*More:")[0]
+
+
+def test_a_member_that_stops_does_not_repair_its_links():
+    with Prompt("stop") as prompt:
+        leader, (follower, _) = roles(prompt)
+        prompt.type(f"kill {follower}")
+        prompt.until(f"isolate {leader}", "heal")
+        prompt.type(f"stop {leader}")
+        assert "repaired" not in prompt.until("draw election", f".*{leader} stopped.*More:")[0]
+
+
+@pytest.mark.parametrize(("command", "sentence"), [("stop {last}", "{last} stepped down"), ("start {leader}", "Only after the repair")])
+def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sentence):
+    with Prompt("alone") as prompt:
+        leader, (follower, last) = roles(prompt)
+        prompt.type(f"kill {follower}")
+        prompt.type(f"stop {leader}")
+        prompt.until("status", rf"{last} +follower.*no leader")
+        prompt.type(command.format(leader=leader, last=last))
+        expect(prompt, "election", ".*" + sentence.format(last=last))
+
+
+@pytest.mark.night
+def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
+    with Prompt("long", 5) as prompt:
+        prompt.until("put color blue", "ok, revision")
+        prompt.type("load")
+        _, (removed, follower, *_) = roles(prompt)
+        prompt.until(f"remove {removed}", "was removed")
+        time.sleep(15)
+        prompt.type(f"restart {follower}")
+        time.sleep(15)
+        assert f"{removed} was down" not in headline(prompt, "replication")
+        prompt.type(f"kill {follower}")
+        assert not hurried(prompt, "put color red", follower)
+        expect(prompt, "write", f"`put color red` ended with an error.*tried only {follower}, which was down")
+
+
+def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
+    with Prompt("outcomes") as prompt:
+        prompt.until("put color blue", "ok, revision")
+        prompt.type("load")
+        _, (follower, _) = roles(prompt)
+        prompt.until(f"pause {follower}", "heal")
+        assert not hurried(prompt, "put color red", follower)
+        size = written(prompt)
+        wait_for(lambda: written(prompt) > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.type("heal")
+        prompt.type("load stop")
+        settle(prompt)
+        has_effect = "red" in prompt.until("get color", " = .*")[0]
+        expect(prompt, "write", "`put color red` ended with an error" + (".*took effect anyway" if has_effect else "(?!.*traces that)"))
+        expect(prompt, "replication", r".*(caught up in|discarded)")
+        for name in roles(prompt)[1]:
+            prompt.type(f"kill {name}")
+        expect(prompt, "election", ".*No leader was elected")
+
+
+def random_request(prompt, choose, key):
+    """Returns the key and the value of a put that has failed."""
+    value, member = str(choose.randrange(10**6)), choose.choice(prompt.names)
+    kind = choose.choice(["put", "put", "put", "get", "txn"])
+    if kind == "get":
+        is_done = hurried(prompt, f"get {key}", member)
+        expect(prompt, "read", f"`get {key}` " + ("(returned|found)" if is_done else "ended with an error"))
+    elif kind == "txn":
+        if result := prompt.transaction(f'version("{key}") > "0"\n\nput {key} {value}\n\n\n', seconds=1)[:7]:
+            expect(prompt, "write", f"The transaction on `{key}` returned {result}")
+    else:
+        is_done = hurried(prompt, f"put {key} {value}", member)
+        expect(prompt, "write", f"`put {key} {value}` " + ("succeeded" if is_done else "ended with an error"))
+        return None if is_done else (key, value)
+    return None
+
+
+def random_run(seed):
+    choose = random.Random(seed)
+    with Prompt(f"headlines-{seed}", choose.choice([3, 3, 5])) as prompt:
+        prompt.until("put a 0", "ok, revision")
+        has_load = choose.random() < 0.3
+        prompt.type("load" if has_load else choose.choice(["add", "transfer", "del a"]))
+        # Each request has a key of its own, because one that has failed can take effect after the next.
+        for key in choose.sample("ab", 2):
+            leader, others = roles(prompt) if not prompt.truth.faults else (choose.choice(prompt.names), prompt.names)
+            other = choose.choice(others)
+            prompt.type(choose.choice([f"kill {leader}", f"kill {other}", f"pause {leader}", f"isolate {leader}", f"cut {leader} {other}"]))
+            failed = random_request(prompt, choose, key)
+        if has_load:
+            for command in ["heal", "start", "load stop"]:
+                prompt.type(command)
+        settle(prompt)
+        if failed:
+            def effect():
+                has_effect = failed[1] in prompt.until(f"get {failed[0]}", " = .*|no such key")[0]
+                return ".*(took effect anyway|traces that w)" if has_effect else "(?!.*took effect anyway)`put"
+            expect(prompt, "write", effect)
+        expect(prompt, "replication", r"(?!.*not caught up).*(caught up|discarded|was copied|traces that were read)")
+        leads = r".*(elected {0}|{0} (was elected|elected|stayed leader|led in the end)|traces that were read)"
+        expect(prompt, "election", lambda: leads.format(roles(prompt)[0]))
+        if choose.random() < 0.3:
+            expire(prompt, "session")
+            expect(prompt, "mvcc", "`session` was .*deleted when its lease (expired|ended)")
+        else:
+            key, value = prompt.until("draw mvcc", r"^`(\w)` .*?is\s+`?(\w+)`?\s+now").groups()
+            prompt.until(f"get {key}", "no such key" if value == "deleted" else f"{key} = {value}\n")
+        print(f"seed {seed}: {prompt.history().replace('status; ', '')}")
+
+
+COUNT, FIRST = wanted_seeds(2, 100)
+
+
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + COUNT))
+def test_headlines_of_random_runs_agree_with_the_replies_and_the_status(seed):
+    random_run(seed)

@@ -1,0 +1,382 @@
+"""test_true_pictures.py: the pictures of real playgrounds are true, and name their reasons.
+
+    ETCD_TEST_SEEDS=100 pytest Tests/Processes/Visualizer/test_true_pictures.py -k random    more than one random run of each size
+
+A picture is compared with what the test has typed, what the client was told, and the logs of the members (playground_truth.py). On a
+busy machine, elections happen that no command has caused, and commands fail. The checks therefore judge only what a
+picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to keep the pictures of the random runs.
+"""
+import functools
+import glob
+import itertools
+import os
+import pathlib
+import random
+import re
+import time
+
+import pytest
+from piped_prompt import Prompt, flat
+from plain_pictures import excesses
+from playground_truth import CLOCK_ERROR
+from replay_facts import Facts, poor_sentences
+
+from harness.members import PATIENCE, wait_for
+from harness.servers import IS_LONG, wanted_seeds, work_directory
+from harness.ui.visualizer import demos, printed
+
+pytestmark = pytest.mark.slow
+
+
+# ---- One check for each mistake that people have found
+
+def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
+    with Prompt("pause") as prompt:
+        prompt.type("load")
+        # On a busy machine, the last election can have another reason than the pause. Such a round does not count.
+        rounds = 0
+        for _ in range(20):
+            old = prompt.until("pause leader", r"^(n\d) does nothing")[1]
+            prompt.until("status", rf"\n(?!{old})n\d +leader")
+            time.sleep(1)
+            prompt.type("heal")
+            picture = prompt.until("draw election --details", r".*Votes for.*")[0]
+            if re.search(rf"^The leader {old} froze.*had not heard from {old} for [\d.]+ m?s", flat(picture)):
+                assert 0 < picture.find("frozen leader") < picture.rfind("RequestVote"), f"the pause should come first:\n{picture}"
+                if (rounds := rounds + 1) == (3 if IS_LONG else 1):
+                    return
+        pytest.fail(f"the pause should be named as the cause:\n{picture}")
+
+
+def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
+    with Prompt("restart") as prompt:
+        prompt.type("load")
+        old = prompt.until("status", r"\n(n\d) +leader")[1]
+        prompt.type(f"kill {old}")
+        term = prompt.until("status", rf"\n(?!{old})n\d +leader +(\d+)")[1]
+        prompt.type("start")
+        picture = prompt.until("draw election --details", r".*Votes for.*")[0]
+        # On a busy machine, another election can follow, and the picture then shows that one.
+        assert " started again" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" started again"), \
+            f"the restart should come last:\n{picture}"
+
+
+def test_the_live_page_does_not_claim_that_a_log_lacks_the_entries_of_forgotten_events():
+    with Prompt("entries") as prompt:
+        prompt.type("load")
+        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 100, "100 writes", 3 * PATIENCE)
+        prompt.type("pause leader")
+        prompt.until("put color blue", "ok, revision")
+        prompt.type("heal")
+        wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 400, "400 writes", 3 * PATIENCE)
+        prompt.type("load stop")
+        judge_replay(prompt.live(), prompt)
+
+
+def test_a_write_is_found_although_some_members_apply_it_much_later():
+    with Prompt("heal", members=5) as prompt:
+        prompt.type("load")
+        leader = prompt.until("status", r"\n(n\d) +leader")[1]
+        minority = [leader, next(name for name in prompt.names if name != leader)]
+        for name in minority:
+            for other in set(prompt.names) - set(minority):
+                prompt.type(f"cut {name} {other}")
+        prompt.until("put color green", "ok, revision")
+
+        def written():
+            return sum(map(os.path.getsize, glob.glob(f"{prompt.directory}/trace/*.ndjson")))
+        size = written()
+        wait_for(lambda: written() > size + 12e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.type("heal")
+        prompt.type("load stop")
+        prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
+        picture = prompt.type("draw write color --details")
+        assert "put color" in picture, f"the write should be drawn:\n{picture}"
+        picture = prompt.type("draw write")
+        assert picture.startswith("`put color"), f"the user's write is the subject, and not one of the load:\n{picture}"
+
+
+def test_an_election_names_a_hanging_disk_that_was_slow_before():
+    with Prompt("disk") as prompt:
+        prompt.type("load")
+        # On a busy machine, the leader can lose an election before it notices its disk.
+        for _ in range(10):
+            old = prompt.until("slow-disk leader 20", r"of (n\d) takes")[1]
+            prompt.until(f"hang-disk {old}", "heal")
+            prompt.until("status", rf"\n{old} [^\n]* lagging ")
+            prompt.until("status", rf"\n(?!{old})n\d +leader")
+            picture = prompt.until("draw election --details", r".*Votes for.*")[0]
+            if re.search(rf"{old} began to hang.*{old} (began to hand over to n.|stepped down), because its disk", flat(picture)):
+                return
+            prompt.type("heal")
+        pytest.fail(f"the disk should be named:\n{picture}")
+
+
+@pytest.mark.etcd
+def test_a_transaction_is_found_by_each_key_and_shows_its_comparisons():
+    with Prompt("txn", members=1) as prompt:
+        revision = prompt.until("put /a 1", r"revision (\d+)")[1]
+        for text, key, lines in [
+            ('mod("/a") = "280"\n\nput /b 1\n\nget /a\n\n', "/a", [f"if mod_revision(/a) = 280: no, it is {revision}", "else: 1 operation"]),
+            ('value("/a") != "2"\ncreate("/c") = "0"\n\nput /d 1\n\n\n', "/d",
+             ['if value(/a) != "2": yes, it is "1"', "if create_revision(/c) = 0: yes, the key does not exist", "then: 1 operation"]),
+            ('version("/a") > "0"\nversion("/e") > "0"\n\nput /f 1\n\n\n', "/e", ["if version(/e) > 0: no, the key does not exist", "else: nothing"]),
+        ]:
+            prompt.transaction(text)
+            prompt.until(f"draw write {key} --details", ".*".join(r"\s+".join(map(re.escape, line.split())) for line in lines))
+            for picture in ("write", "timeline"):
+                drawn = flat(printed(picture, "--details", "--keys", key, *prompt.traces))
+                assert all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}"
+
+
+def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_distinct():
+    prefixes = ["/registry/pods/", "/registry/services/", *(f"/other/{number}/" for number in range(9))]
+    with Prompt("watchers", members=1) as prompt:
+        for prefix in prefixes:
+            prompt.type(f"watch {prefix}*")
+
+        def drawn(*words):
+            return printed(*words, "--details", "--width", "200", *prompt.traces)
+        wait_for(lambda: drawn("timeline", "--all").count("creates watcher") == len(prefixes), "all watchers")
+        prompt.type("data kubernetes")
+        wait_for(lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"), "the last watch event")
+        timeline = drawn("timeline", "--keys", "/registry/pods")
+        (watcher, keys), = re.findall(r"creates watcher (\S+) of (\S+)", timeline)
+        assert keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, f"other watchers:\n{timeline}"
+        table = drawn("mvcc", "--keys", "/registry/pods")
+        assert len(re.findall(r"watch \S+ --prefix", table)) == 1 and "was sent 3 changes" in table, f"one watcher of the pods:\n{table}"
+        facts = Facts(printed("replay", "--keys", "/registry/pods", *prompt.traces))
+        shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
+        assert len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}"
+        events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
+        assert events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), f"the causes of watch events: {events}"
+        assert not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10])
+
+        table = drawn("mvcc")
+        names = set(re.findall(r'(?m)^(\S+) +{"kind', table))
+        stored = re.findall(r"(?m)^(\S+) = ", prompt.type("get /*"))
+        assert "All keys begin with /registry/." in table and len(names) == len(stored), \
+            f"the prefix should be written once:\n{table}"
+        for name in names:
+            fitting = [key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)]
+            assert len(fitting) == 1, f"`{name}` fits {fitting}"
+
+
+def test_a_member_whose_last_events_are_not_written_yet_is_not_called_killed():
+    lines = printed("demo", "election", "--format", "ndjson").splitlines()
+    late = [line for line in lines if '"member":"2"' in line][-12:]
+    path = pathlib.Path(work_directory(), "late.ndjson")
+    path.write_text("".join(f"{line}\n" for line in lines if line not in late))
+    picture = flat(printed("election", "--details", "--from", str(path)))
+    assert "The trace of n2 ends early" in picture and "killed" not in picture, picture[-400:]
+
+
+def test_all_sentences_of_all_demos_explain_something():
+    assert (names := demos())
+    for demo in names:
+        page = printed("demo", demo, "--format", "html")
+        poor = poor_sentences(Facts(page)["steps"])
+        assert not poor, f"{demo} has {len(poor)} poor sentences:\n" + "\n".join(poor[:10])
+        assert "show%20no%20cause" not in page and "show no cause" not in page, "the page remarks on a missing cause"
+
+
+# ---- Random commands
+
+KINDS = ["election", "replication", "write", "read", "mvcc"]
+#: How each fault is named: as an event, and as the reason for another one.
+EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is cut off", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
+REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
+           ("cut", r"(n\d)(?: n\d)* (?:was|were) cut off"), ("slow", r"disk of (n\d) was slowed"), ("hang", r"disk of (n\d) was made to hang")]
+
+def judge_faults(picture, truth):
+    """A picture without times may name only faults that were done at some time."""
+    marks = [("pause", r"(n\d) \(paused\)"), ("crash", r"(n\d) \(down\)"), *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]
+    for kind, pattern in REASONS + marks:
+        for member in set(re.findall(pattern, flat(picture))):
+            assert truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}"
+
+
+def judge_leader(name, term, truth, leaders):
+    # A leader that is killed or paused at once may not have logged its election.
+    assert (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}"
+
+
+def judge_election(prompt):
+    truth, picture = prompt.truth, judge_plain("election --details", prompt)
+    judge_faults(picture, truth)
+    for candidate, term, replies in re.findall(r"Votes for (n\d) in term (\d+): ([^:]*)", flat(picture)):
+        for voter in re.findall(r"(n\d) yes", replies):
+            assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
+        if f"{candidate} in term {term}: {replies}: a majority" in flat(picture):
+            judge_leader(candidate, int(term), truth, truth.leaders())
+
+
+def judge_write(key, prompt):
+    truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
+    reply = prompt.type(f"draw write {key} {path} --details")
+    if "The picture is" not in reply or "This is request" not in pathlib.Path(path).read_text():
+        # The last events of a killed member are lost.
+        is_told = key in [key for key, _ in truth.revisions.values()]
+        assert not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}"
+        return
+    picture = pathlib.Path(path).read_text()
+    judge_faults(picture, truth)
+    if found := re.search(r"this is revision (\d+)", picture):
+        assert truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}"
+    if found := re.search(r"((?:n\d, )*(?:n\d and )?n\d) wrote the entry[^<]*commitIndex advanced", picture):
+        holders = re.findall(r"n\d", found[1])
+        assert 2 * len(holders) > len(truth.names), f"{holders} are no majority"
+        for name in holders:
+            assert any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}"
+
+
+def judge_times(steps, truth):
+    """Each fault is shown when it was typed, and is a reason only while it lasts."""
+    shown = []
+    for step in steps:
+        member, when, what = step["member"], step["wall"], f"`{step['words']}` because `{step['reason']}`"
+        for kind, words in EVENTS.items():
+            if step["words"].startswith(f"{member} {words}"):
+                shown.append((member, kind, when))
+                assert truth.began(member, kind, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}"
+        if step["reason"] and not step["opening"].startswith("It took long"):
+            silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
+            for kind, culprit in named_faults(step["reason"]):
+                since = when - (float(silence[2]) if silence and kind == "crash" else 0)
+                assert truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}"
+                assert not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members"
+    last = {step["member"]: step["wall"] for step in steps}
+    for fault in truth.faults:
+        if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
+            times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
+            assert any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}"
+
+
+@functools.cache
+def named_faults(reason):
+    return [(kind, member) for kind, pattern in REASONS for member in re.findall(pattern, reason)]
+
+
+def judge_replay(facts, prompt):
+    truth, steps = prompt.truth, facts["steps"]
+    begin, leaders, stored = prompt.begin(), truth.leaders(), {name: truth.stored(name)[0] for name in truth.names}
+    for step in steps:
+        step["wall"] = begin + step["time"] / 1e6
+    judge_times(steps, truth)
+    for row in facts["roles"]:
+        name, role, when = row["member"], row["role"], steps[row["from"]]["wall"]
+        if role == "leader":
+            judge_leader(name, row["term"], truth, leaders)
+        elif kind := {"down": "crash", "paused": "pause"}.get(role):
+            assert truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}"
+    has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
+    for row in facts["logs"]:
+        assert not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}"
+        assert row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`"
+    for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
+        # Each member creates the entries of the first term itself, and may apply them before it has stored them.
+        assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}"
+    for row in facts["revisions"]:
+        key, value = truth.revisions.get(row["revision"], (row["key"], None))
+        assert key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}"
+    assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
+
+
+def judge_plain(kind, prompt):
+    """Returns the text of a default picture, after a comparison with the truth."""
+    truth, picture = prompt.truth, prompt.type(f"draw {kind}")
+    words = flat(picture)
+    assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, f"too large:\n{picture}"
+    for fault, pattern in [("crash", r"(n\d) (?:crashed|was down)"), ("pause", r"(n\d) (?:froze\b|was frozen)"), ("cut", r"(n\d) was cut off"),
+                           ("slow", r"disk of (?:the leader )?(n\d) (?:became|was) slow"), ("hang", r"(n\d) (?:began to hang|hung)")]:
+        for member in re.findall(pattern, words):
+            assert truth.had(member, fault), f"no {fault} was done to {member}:\n{picture}"
+    for name, term in re.findall(r"(n\d) led in term (\d+)", words):
+        judge_leader(name, int(term), truth, truth.leaders())
+    for winner, voters in re.findall(r"(n\d) won with \d of \d votes: its own, and \w+ of ([^.]*)", words):
+        for voter in re.findall(r"n\d", voters):
+            assert winner in {vote for _, vote in truth.stored(voter)[1]}, f"{voter} has not stored this vote:\n{picture}"
+    if found := re.search(r"^`put (\S+) (\S+)` succeeded.* ((?:n\d, )*(?:n\d and )?n\d) wrote the entry.* this is revision (\d+)", words):
+        assert truth.revisions.get(int(found[4]), (found[1], found[2])) == (found[1], found[2]), f"{truth.revisions}:\n{picture}"
+        assert any(found[1].encode() in data for data in truth.stored(found[3][-2:])[0].values()), f"not on that disk:\n{picture}"
+    return picture
+
+
+def judge_pictures(prompt, name):
+    truth = prompt.truth
+    for kind in KINDS:
+        judge_plain(kind, prompt)
+    judge_election(prompt)
+    judge_write(max(truth.keys), prompt)
+    for kind in ("read", "replication", "timeline", "mvcc"):
+        judge_faults(prompt.type(f"draw {kind} --details"), truth)
+    judge_replay(prompt.live(), prompt)
+    if folder := os.environ.get("ETCD_PICTURES"):
+        pathlib.Path(folder, f"{name}.txt").write_text(prompt.history())
+        for kind in ("election", f"write {max(truth.keys)}", "read", "replication", "mvcc"):
+            prompt.type(f"draw {kind} {folder}/{name}-{kind.split()[0]}.png")
+
+
+def random_fault(choose, names):
+    one, other = choose.sample(names, 2)
+    member = choose.choice(["leader", "leader", one])
+    return choose.choice([f"kill {member}", f"pause {member}", f"isolate {member}", f"cut {one} {other}", f"partition {one} {other}",
+                          f"slow-disk {member} 200", f"hang-disk {member}"])
+
+
+def random_run(seed, members):
+    """A few faults under load. The pictures are drawn while the faults last, or after they have ended."""
+    choose = random.Random(seed)
+    with Prompt(f"random-{seed}", members) as prompt:
+        try:
+            prompt.type(f"put key1 {choose.randrange(1000)}")
+            prompt.type("load")
+            for _ in range(choose.choice([1, 2, 2, 3])):
+                prompt.type(random_fault(choose, prompt.names))
+                time.sleep(choose.uniform(0, 3))
+            prompt.type(choose.choice([f"put key2 {choose.randrange(1000)}", "del key1"]))
+            if is_early := choose.random() < 0.5:
+                judge_pictures(prompt, seed)
+            prompt.type("heal")
+            prompt.type("start")
+            assert "LOST" not in prompt.type("load stop"), "confirmed writes were lost"
+            if not is_early:
+                judge_pictures(prompt, seed)
+            prompt.type(f"replay {prompt.desk.directory}.html")
+            judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
+        except AssertionError as error:
+            raise AssertionError(f"after {prompt.history()}:\n{error}") from error
+
+
+@pytest.mark.parametrize("members", [3, 5])
+def test_pictures_of_random_faults_claim_nothing_false(members):
+    count, first = wanted_seeds(1, 100)
+    for number in range(first, first + count):
+        # Each size has seeds of its own.
+        random_run(2 * number - (members == 5), members)
+
+
+@pytest.mark.parametrize("members", [1, 3, 7])
+def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
+    count, first = wanted_seeds(1, 100)
+    for seed in range(first, first + count):
+        choose = random.Random(10 * seed + members)
+        with Prompt(f"plain-{seed}", members) as prompt:
+            prompt.until("put color blue", "ok, revision")
+            if members > 1:
+                prompt.type(random_fault(choose, prompt.names))
+                time.sleep(choose.choice([0, 2.5]))
+            prompt.type(f"put {choose.choice(['color', '/config/db/url'])} {choose.randrange(1000)}")
+            prompt.type("heal")
+            prompt.type("start")
+            prompt.until("get color", "color = ")
+            for kind in KINDS:
+                judge_plain(kind, prompt)
+            # The three forms must show the same traces.
+            prompt.type("stop")
+            for kind, level in itertools.product(KINDS, [[], ["--lecture"]]):
+                png = pathlib.Path(work_directory(), "plain.png")
+                printed(kind, *level, *prompt.traces, "-o", png)
+                text = printed(kind, *level, *prompt.traces)
+                found = excesses(text, printed(kind, *level, *prompt.traces, "--format", "svg"), png.read_bytes())
+                assert not found, f"after {prompt.history()}: {found}\n{text}"

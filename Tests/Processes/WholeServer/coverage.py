@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""coverage.py: lists the code of the server that no simulated run reaches.
+
+    python3 Tests/Processes/WholeServer/coverage.py            300 seeds of each simulator; about 10 minutes the first time
+    python3 Tests/Processes/WholeServer/coverage.py 5000       more seeds
+
+A simulator finds no bug in code that it never runs. This script builds `whole-server` with counters, runs both
+simulators and nothing else, and prints a table. It counts REGIONS, the pieces of code between two branches, because a
+line such as `guard isLeader else { return }` can run a million times without ever returning.
+
+The regions that no seed has reached are listed in .build/coverage/unreached.txt. Tests/robustness.md explains the largest
+groups of them.
+"""
+import collections
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+import seeds
+
+FOLDER = os.path.join(seeds.CHECKOUT, ".build/coverage")
+LAYERS = ["Consensus", "Member", "StateMachine", "Storage", "Server", "Net", "Compatibility/GRPCProxy"]
+
+
+def llvm(name, *arguments):
+    """Only the tools that come with Swift can read its counters."""
+    program = os.path.join(os.path.dirname(os.path.realpath(shutil.which("swiftc"))), name)
+    return subprocess.run([program, *arguments], check=True, stdout=subprocess.PIPE).stdout
+
+
+def measure(count):
+    """Returns the regions of each file, as {path: [(line, column, was reached)]}."""
+    program = seeds.build(seeds.CHECKOUT, FOLDER, "--enable-code-coverage")
+    counters, profile = os.path.join(FOLDER, "counters"), os.path.join(FOLDER, "all.profdata")
+    # Each run writes 2 MB of counters. If runs shared a file, the counters of inlined functions would overflow.
+    for first in range(1, count + 1, 50):
+        shutil.rmtree(counters, ignore_errors=True)
+        batch = range(first, min(first + 50, count + 1))
+        for failure in seeds.failures(program, batch, LLVM_PROFILE_FILE=os.path.join(counters, "%p.profraw")):
+            print(failure)
+        llvm("llvm-profdata", "merge", "-o", profile, counters, *([profile] if first > 1 else []))
+    files = json.loads(llvm("llvm-cov", "export", "-skip-functions", "-skip-expansions", f"-instr-profile={profile}", program))
+    return {
+        os.path.relpath(file["filename"], seeds.CHECKOUT): [
+            (line, column, runs > 0) for line, column, runs, is_counted, is_start, is_gap in file["segments"]
+            if is_counted and is_start and not is_gap]
+        for file in files["data"][0]["files"]}
+
+
+def report(regions):
+    reached, total = collections.Counter(), collections.Counter()
+    with open(os.path.join(FOLDER, "unreached.txt"), "w", encoding="utf-8") as listing:
+        for layer in LAYERS:
+            for path in sorted(path for path in regions if path.startswith(f"Sources/{layer}/")):
+                missed = sorted({line for line, _, was_reached in regions[path] if not was_reached})
+                with open(os.path.join(seeds.CHECKOUT, path), encoding="utf-8") as file:
+                    lines = file.read().split("\n")
+                listing.writelines(f"{path}:{line}: {lines[line - 1].strip()}\n" for line in missed)
+                total[layer] += len(regions[path])
+                reached[layer] += sum(was_reached for _, _, was_reached in regions[path])
+    print(f"{'':24}{'regions':>8}{'unreached':>11}{'reached':>9}")
+    for layer in filter(total.get, LAYERS):
+        print(f"{layer:24}{total[layer]:8}{total[layer] - reached[layer]:11}{100 * reached[layer] / total[layer]:7.1f} %")
+    print(f"The unreached code is listed in {os.path.relpath(listing.name)}.")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) > 2 or not all(word.isdigit() and int(word) for word in sys.argv[1:]):
+        sys.exit(__doc__)
+    report(measure(int(sys.argv[1]) if sys.argv[1:] else 300))

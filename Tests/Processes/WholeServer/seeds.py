@@ -1,0 +1,42 @@
+"""seeds.py: builds the simulators and runs them with many seeds, for coverage.py and plant.py."""
+import os
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+CHECKOUT = str(Path(__file__).resolve().parents[3])
+# Without it, the package has no program whole-server.
+os.environ["ETCD_TEST_PROGRAMS"] = "1"
+
+
+class BuildFailure(Exception):
+    """Has the compiler's output."""
+
+
+def build(package, folder, *flags):
+    """Returns the path of the program whole-server."""
+    print(f"Building the simulators in {os.path.relpath(folder)} ...", flush=True)
+    command = ["swift", "build", "-c", "release", "--product", "whole-server", "--package-path", package, "--scratch-path", folder]
+    done = subprocess.run([*command, *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if done.returncode != 0:
+        raise BuildFailure(done.stdout)
+    return os.path.join(folder, "release/whole-server")
+
+
+def failures(program, seeds, **environment):
+    """Runs both simulators with each seed, and yields a line for each run that fails. Stops when the caller does."""
+
+    def run(words):
+        try:
+            done = subprocess.run([program, *words], env=os.environ | environment, stdout=subprocess.PIPE,
+                                  stderr=subprocess.DEVNULL, text=True, errors="replace", timeout=30)
+        except subprocess.TimeoutExpired:
+            return f"`whole-server {' '.join(words)}` does not end within 30 s"
+        if done.returncode != 0:
+            return f"`whole-server {' '.join(words)}`: {done.stdout[:200].strip() or f'signal {-done.returncode}'}"
+
+    pool = ThreadPoolExecutor(len(os.sched_getaffinity(0)))
+    try:
+        yield from filter(None, pool.map(run, [[str(seed), *more] for seed in seeds for more in ([], ["--only-members"])]))
+    finally:
+        pool.shutdown(cancel_futures=True)

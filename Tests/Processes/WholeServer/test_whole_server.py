@@ -1,0 +1,107 @@
+"""test_whole_server.py: complete servers with clients, sockets, threads and files run on a simulated kernel, each run from one seed.
+
+    ETCD_TEST_SEEDS=10000 pytest Tests/Processes/WholeServer      a long search; ETCD_TEST_FIRST_SEED is the first seed
+    .build/release/whole-server 17                      repeats one seed, and prints its faults and logs
+
+Each seed is a process of its own. A run without a violation proves little if its faults missed, so each point that
+Tests/robustness.md lists must have been reached: once in ten runs of a long search, and at least once in a short one.
+"""
+import collections
+import functools
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from harness.servers import CHECKOUT, IS_LONG, IS_QUICK_BUILD, program, wanted_seeds
+
+# Each run has a time limit of its own, because a search can take hours.
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(0)]
+
+COUNT, FIRST = wanted_seeds(300 if IS_LONG else 100, most=10_000)
+TRAFFICS = ["EtcdHighTraffic", "EtcdTrafficDeleteLeases", "KubernetesHighTraffic", "KubernetesLowTraffic"]
+
+
+def run(*arguments):
+    """Returns the lines of the result: how often each event happened, and a digest of all system calls."""
+    words = [str(word) for word in arguments]
+    done = subprocess.run(["nice", "-n2", program("whole-server"), *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=600)
+    if done.returncode != 0:
+        raise AssertionError(f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}")
+    return done.stdout.splitlines()
+
+
+@pytest.fixture(scope="module")
+def first_run():
+    """Runs a seed only once for all tests."""
+    return functools.lru_cache(10)(run)
+
+
+@pytest.mark.essential
+@pytest.mark.both_builds
+def test_the_first_seeds_differ_and_violate_no_rule(first_run):
+    count = 2 if IS_QUICK_BUILD else 10
+    assert len({first_run(seed)[-1] for seed in range(1, count + 1)}) == count
+
+
+def test_a_seed_makes_the_same_system_calls_at_the_same_times_again(first_run):
+    for seed in range(1, 11 if IS_LONG else 6):
+        assert run(seed)[-1] == first_run(seed)[-1], f"seed {seed}"
+
+
+@pytest.fixture(scope="module")
+def search(first_run):
+    """How often each event happened in all seeds together, and the first violations."""
+    counts, violations = collections.Counter(), []
+
+    def attempt(seed):
+        try:
+            return first_run(seed)[:-1] if len(violations) < 10 else []
+        except AssertionError as error:
+            violations.append(str(error))
+            return []
+
+    with ThreadPoolExecutor(2) as pool:
+        for lines in pool.map(attempt, range(FIRST, FIRST + COUNT)):
+            counts.update({name: int(number) for number, name in (line.split(" ", 1) for line in lines)})
+    return counts, violations
+
+
+def test_no_seed_violates_a_rule(search):
+    _, violations = search
+    assert not violations, "\n".join(violations)
+
+
+def test_the_seeds_reach_each_point_of_etcds_list(search):
+    counts, _ = search
+    section = Path(CHECKOUT, "Tests/robustness.md").read_text().partition("\n## Points")[2].partition("\n## ")[0]
+    points = re.findall(r"(?m)^\| `(\w+)` \|", section)
+    assert len(points) == 39
+    minimum = COUNT // 10 if COUNT >= 10_000 else int(COUNT >= 100)
+    assert not {point: counts[point] for point in points if counts[point] < minimum}
+
+
+def test_the_seeds_make_the_thresholds_of_the_source_small(search):
+    counts, _ = search
+    small = {found.groups() for name in counts if (found := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}
+    thresholds = {(path.name, str(int(least) << int(shift or 0))) for path in Path(CHECKOUT, "Sources").rglob("*.swift")
+                  for least, shift in re.findall(r"(?m)^[^/\n]*\bthreshold\(.*atLeast: ([\d_]+)(?: << (\d+))?\)", path.read_text())}
+    assert thresholds
+    # Few seeds use the rarest thresholds, so a short search may miss these.
+    allowed = 0 if COUNT >= 300 else 2 if COUNT >= 100 else len(thresholds)
+    assert len(thresholds - small) <= allowed, sorted(thresholds - small)
+
+
+@pytest.mark.parametrize("traffic", TRAFFICS)
+def test_one_member_survives_a_traffic_of_etcd_with_and_without_power_failures(traffic):
+    for seed in range(1, 4 if IS_LONG else 3):
+        run(seed, "--scenario", traffic)
+        run(seed, "--scenario", traffic, "--power-failures")
+
+
+def test_a_disk_that_ignores_the_syncs_of_the_log_is_noticed():
+    with pytest.raises(AssertionError, match="violation: Simulation-C"):
+        for seed in range(1, 11):
+            run(seed, "--scenario", TRAFFICS[0], "--lying-disks")

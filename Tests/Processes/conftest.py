@@ -1,0 +1,114 @@
+"""conftest.py: what pytest lacks for tests of processes. Tests/README.md explains how to run them.
+
+    after each test     the servers that it started are killed, and its work directory is removed
+    after a failure     the report has the last lines of their logs
+    after each file     a process that still runs is killed, and is an error
+    own_network         the test runs in a second pytest, in new namespaces
+"""
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+pytest.register_assert_rewrite("harness")
+
+from harness import servers  # noqa: E402
+from harness.fixtures import *  # noqa: E402, F403
+
+
+def pytest_configure():
+    if servers.JUDGES_TIMES and (objection := servers.objection_to_measuring()):
+        raise pytest.UsageError(objection)
+    os.environ.update(
+        ETCD_PROGRAMS=servers.BUILT, LC_ALL="C.UTF-8", PYTHONPATH=str(Path(__file__).parent),
+        FONTCONFIG_FILE=f"{servers.CHECKOUT}/Tutorials/scripts/fonts.conf",
+        PATH=os.pathsep.join([os.path.dirname(sys.executable), os.environ["PATH"]]))
+    # Processes inherit this variable, so `leftovers` also finds those whose parent has ended.
+    os.environ["STARTED_BY_PYTEST"] = str(os.getpid())
+
+
+def pytest_report_header():
+    return f"programs: {servers.BUILT}"
+
+
+def pytest_collection_modifyitems(items):
+    slow = {item.path for item in items if item.get_closest_marker("slow")}
+    items.sort(key=lambda item: item.path not in slow)
+    for item in items:
+        if item.get_closest_marker("own_network") and "TEST_HAS_OWN_NETWORK" not in os.environ:
+            move_to_own_network(item)
+
+
+def version_for(test_or_file):
+    """Our servers keep their newest version, unless they meet an older etcd."""
+    return "3.5" if any(mark.name in ("etcd", "releases") for mark in test_or_file.iter_markers()) else ""
+
+
+@pytest.fixture(autouse=True)
+def scope_of_test(request):
+    with servers.scope(version_for(request.node)) as request.node.scope_of_servers:
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    if report.failed and hasattr(item, "scope_of_servers"):
+        report.sections += [(f"log of {server.name}", server.tail(8)) for server in item.scope_of_servers.servers[-5:] if os.path.exists(server.log)]
+    return report
+
+
+@pytest.fixture(autouse=True, scope="module")
+def scope_of_file(request):
+    with servers.scope(version_for(request.node)):
+        yield
+    # A process that has just received a signal may need a moment.
+    deadline = time.monotonic() + 5
+    while (left := leftovers()) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    while survivors := leftovers():
+        for number in survivors:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(number, signal.SIGKILL)
+    assert not left, "these processes were still running, and have been killed"
+
+
+def leftovers():
+    """The command lines of the processes that tests have started and that still run, by their IDs."""
+    found = {}
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            command, environment = command_and_environment(process)
+            if f"STARTED_BY_PYTEST={os.getpid()}".encode() in environment.split(b"\0"):
+                found[int(process.name)] = command.replace(b"\0", b" ").decode(errors="replace")
+    return found
+
+
+def command_and_environment(process):
+    """Looks several times, because both are empty for a moment while a process replaces its program. Zombies and kernel threads have no program."""
+    for _ in range(100):
+        command, environment = (process / "cmdline").read_bytes(), (process / "environ").read_bytes()
+        if environment or not (process / "exe").exists():
+            break
+        if not command:
+            time.sleep(0.005)
+    return command, environment
+
+
+def move_to_own_network(item):
+    unshare = ["unshare", "--net", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"])]
+    name = f"{item.path}::{item.nodeid.partition('::')[2]}"
+    command = [*unshare, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]
+
+    def run():
+        done = subprocess.run(command, env=os.environ | {"TEST_HAS_OWN_NETWORK": "1"}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if done.returncode:
+            pytest.fail(done.stdout, pytrace=False)
+
+    # The second pytest sets up the fixtures.
+    item.setup, item.runtest = lambda: None, run

@@ -1,0 +1,306 @@
+"""servers.py: starts servers that clients cannot tell apart by their identity.
+
+Tests that compare two servers should ignore as few fields as possible, because an ignored field is not tested. The IDs of
+a cluster and its members are hashes of names, peer URLs and a token, so all servers here get the same name, the same
+advertised URLs and the same token. Only the ports on which they listen differ:
+
+    kind        program                                        purpose
+    ours        BUILT/etcd                                     the server to test
+    real        REFERENCE/etcd                                 etcd 3.5.16, the reference
+    old         /usr/bin/etcd, or ETCD_OLD                     etcd 3.4, which a comparison must find to be different
+    newest      $ETCD_DEBIAN/forky/usr/bin/etcd                etcd 3.5.30 or later, to share a cluster with; or ETCD_NEWEST
+    KIND!NAME   that server with a proxy in front of it        the proxy makes the mistake NAME (mutant.py)
+
+Then their IDs and terms are equal, and often even a hash over their whole database. The kinds 3.6 and 3.7 exist if ETCD_RELEASES
+names a folder with the folders 3.6 and 3.7, each with the programs of that etcd.
+
+Our server runs at its newest version, as it does for users. Only in a test with Debian's older etcd, which has the mark `etcd` or `releases`,
+it gets `--cluster-version=3.5`. Put these marks only on the tests that need them, and use `etcd_tools` for a test that only runs its clients.
+A test can set `version` itself, and ETCD_TEST_VERSION names one for all tests.
+
+A server belongs to the `scope` in which it was created: a test, or the file of a fixture. It is killed when that scope ends.
+
+READ NEXT  members.py
+"""
+import atexit
+import contextlib
+import os
+import pathlib
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+
+import grpc
+
+CHECKOUT = str(pathlib.Path(__file__).resolve().parents[3])
+CERTIFICATES_SCRIPT = os.path.join(CHECKOUT, "Tests/Processes/harness/certificates.sh")
+DEBIAN = os.environ.get("ETCD_DEBIAN", os.path.join(CHECKOUT, ".debian"))
+#: The folder with the programs that ours are compared with. To compare with another version of etcd, change this line, and the
+#: one in Tests/Modules/TestSupport/InstalledEtcd.swift.
+REFERENCE = os.path.join(DEBIAN, "trixie", "usr", "bin")
+ETCDCTL, ETCDUTL = os.path.join(REFERENCE, "etcdctl"), os.path.join(REFERENCE, "etcdutl")
+SANITIZE = os.environ.get("ETCD_TEST_SANITIZE", "")
+FIND_PROGRAMS = os.path.join(CHECKOUT, "Tutorials/scripts/programs.sh")
+#: The folder with our programs. ETCD_PROGRAMS chooses another one.
+BUILT = subprocess.check_output([FIND_PROGRAMS], text=True).strip()
+IS_QUICK_BUILD = os.path.basename(BUILT) == "debug"
+#: Whether times are judged. They mean little while other programs keep the machine busy.
+JUDGES_TIMES = bool(os.environ.get("ETCD_BENCH"))
+#: Whether tests run at their full size, as in the night.
+IS_LONG = bool(os.environ.get("ETCD_TEST_LONG"))
+PROGRAMS = {
+    "ours": os.path.join(BUILT, "etcd"),
+    "real": os.path.join(REFERENCE, "etcd"),
+    "old": os.environ.get("ETCD_OLD", "/usr/bin/etcd"),
+    "newest": os.environ.get("ETCD_NEWEST") or os.path.join(DEBIAN, "forky", "usr", "bin", "etcd"),
+}
+RELEASES = os.environ.get("ETCD_RELEASES")
+PROGRAMS.update({version: os.path.join(RELEASES, version, "etcd") for version in ("3.6", "3.7") if RELEASES})
+#: The identity of every server, wherever it listens.
+IDENTITY = [
+    "--name=default",
+    "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+    "--initial-cluster=default=http://127.0.0.1:2380",
+    "--advertise-client-urls=http://127.0.0.1:2379",
+]
+
+
+def program(name):
+    """The path of one of our programs."""
+    return os.path.join(BUILT, name)
+
+
+def objection_to_measuring():
+    """Why the programs under test must not be measured. Empty if they are optimized."""
+    return subprocess.run([FIND_PROGRAMS, "--optimized"], env=os.environ | {"ETCD_PROGRAMS": BUILT}, capture_output=True, text=True).stderr.strip()
+
+
+def wanted_seeds(default, most):
+    """Returns how many seeds to test, and the first one. `most` limits the number, because these tests take
+    seconds per seed."""
+    return min(int(os.environ.get("ETCD_TEST_SEEDS", default)), most), int(os.environ.get("ETCD_TEST_FIRST_SEED", "1"))
+
+
+GRPC_OPTIONS = [
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.max_send_message_length", -1),
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.initial_reconnect_backoff_ms", 20),
+    ("grpc.min_reconnect_backoff_ms", 5000),
+    ("grpc.max_reconnect_backoff_ms", 50),
+    ("grpc.enable_retries", 0),
+]
+RANGE = "/etcdserverpb.KV/Range"
+
+
+class Scope(contextlib.ExitStack):
+    """A work directory, and the servers and ports that are used with it."""
+
+    def __init__(self, version=""):
+        super().__init__()
+        #: The version of our servers. Empty for their default.
+        self.version = os.environ.get("ETCD_TEST_VERSION", version)
+        # In memory if possible, because these tests do not measure the disk.
+        base = os.environ.get("ETCD_TEST_DIR") or ("/dev/shm" if os.access("/dev/shm", os.W_OK) else None)
+        self.directory, self.servers = tempfile.mkdtemp(prefix="etcd-test-", dir=base), []
+        if not os.environ.get("ETCD_TEST_KEEP"):
+            self.callback(shutil.rmtree, self.directory, ignore_errors=True)
+
+
+_scopes = []
+
+
+@contextlib.contextmanager
+def scope(version=""):
+    with Scope(version) as new:
+        _scopes.append(new)
+        new.callback(_scopes.pop)
+        yield new
+
+
+def current_scope():
+    """That of the running test, or of its file while a fixture for the whole file is set up. A script has one until it ends."""
+    if not _scopes:
+        _scopes.append(Scope())
+        atexit.register(_scopes[0].close)
+    return _scopes[-1]
+
+
+def at_end(function, *arguments, **options):
+    """Calls the function when the current scope ends."""
+    current_scope().callback(function, *arguments, **options)
+
+
+def work_directory():
+    return current_scope().directory
+
+
+def free_ports(count):
+    """Free ports below 32768, because Linux gives the others to outgoing connections at any time."""
+    holders = []
+    while len(holders) < count:
+        port = random.SystemRandom().randrange(10_000, 32_768)
+        holder, mark = socket.socket(), socket.socket(socket.AF_UNIX)
+        try:
+            # This name is not a file. It tells other tests that the port is taken, also while its server is stopped.
+            mark.bind(f"\0etcd-test-port-{port}")
+            holder.bind(("127.0.0.1", port))
+            holders.append(holder)
+            at_end(mark.close)
+        except OSError:
+            holder.close()
+            mark.close()
+    ports = [holder.getsockname()[1] for holder in holders]
+    for holder in holders:
+        holder.close()
+    return ports
+
+
+def certificates():
+    """Creates the certificates of certificates.sh, and list.crl, a revocation list that changes while a server uses it."""
+    folder = tempfile.mkdtemp(prefix="certificates-", dir=work_directory())
+    done = subprocess.run(["bash", CERTIFICATES_SCRIPT, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert done.returncode == 0, f"openssl could not create the certificates:\n{done.stdout}"
+    shutil.copy(os.path.join(folder, "empty.der"), os.path.join(folder, "list.crl"))
+    return folder
+
+
+#: A prefix for commands that kills the server when this script ends for any reason. (Python's own way to do that needs a
+#: fork, which does not work with gRPC's threads.)
+KILLED_WITH_SCRIPT = ["setpriv", "--pdeathsig=KILL"]
+
+
+class Server:
+    """A cluster with one member. It can be stopped and started again with the same directory."""
+
+    def __init__(self, kind, directory=None, flags=(), name=None):
+        self.label = kind
+        self.kind, _, self.mistake = kind.partition("!")
+        self.name = name or kind.replace("!", "-")
+        self.program = PROGRAMS[self.kind]
+        assert os.access(self.program, os.X_OK), f"There is no {self.program}. `bash Tests/run.sh all` builds or fetches it."
+        self.directory = directory or tempfile.mkdtemp(prefix=self.name + "-", dir=work_directory())
+        self.flags = list(flags)
+        self.log = os.path.join(work_directory(), f"{self.name}-{os.path.basename(self.directory)}.log")
+        self.client_port, self.peer_port = free_ports(2)
+        self.process = None
+        self.proxy = None
+        #: A command that runs the server, with its arguments, such as valgrind.
+        self.under = []
+        #: The value of --cluster-version for our server. Empty or None to start it without one.
+        self.version = current_scope().version
+        self.port = self.client_port
+        at_end(self.kill)
+        current_scope().servers.append(self)
+
+    def command(self):
+        return self.under + [self.program] + IDENTITY + [
+            f"--data-dir={self.directory}",
+            f"--listen-client-urls=http://127.0.0.1:{self.client_port}",
+            f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
+        ] + self.flags
+
+    def spawn(self):
+        """Starts the process without waiting for it."""
+        environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
+        if self.kind == "ours" and self.version and not any(flag.startswith("--cluster-version") for flag in self.command()):
+            environment["ETCD_CLUSTER_VERSION"] = self.version
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
+        return self
+
+    def start(self, patience=120):
+        """Starts the process, and the proxy if there is one. Returns when the server responds to a linearizable range."""
+        self.spawn()
+        self.wait_until_ready(patience)
+        if self.mistake:
+            self.proxy = subprocess.Popen(
+                KILLED_WITH_SCRIPT + [sys.executable, "-m", "harness.faults.mutant", str(self.client_port), self.mistake],
+                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+                env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+            self.port = int(self.proxy.stdout.readline())
+        return self
+
+    def wait_until_ready(self, patience=120):
+        deadline = time.monotonic() + patience
+        while True:
+            with self.direct_channel() as channel:
+                try:
+                    # A linearizable read of the key 00 with limit 1.
+                    channel.unary_unary(RANGE)(b"\x0a\x01\x00\x18\x01", timeout=5, wait_for_ready=True)
+                    return
+                except grpc.RpcError as error:
+                    last = error
+                    if "user name is empty" in (error.details() or ""):
+                        return  # the server works, but requires authentication
+            if self.process.poll() is not None or time.monotonic() > deadline:
+                raise RuntimeError(f"{self.label} does not serve (status {self.process.poll()}, {last.code()}):\n"
+                                   + self.tail())
+
+    def tail(self, count=15):
+        with open(self.log, errors="replace") as log:
+            return "".join(log.readlines()[-count:])
+
+    @property
+    def pid(self):
+        return self.process.pid
+
+    @property
+    def address(self):
+        return f"127.0.0.1:{self.port}"
+
+    def direct_channel(self):
+        """A channel to the server itself, without the proxy."""
+        return grpc.insecure_channel(f"127.0.0.1:{self.client_port}", GRPC_OPTIONS)
+
+    def channel(self):
+        return grpc.insecure_channel(self.address, GRPC_OPTIONS)
+
+    def stop(self, patience=60):
+        """Stops the server with SIGTERM, and returns its exit status."""
+        if self.proxy:
+            self.proxy.kill()
+            self.proxy.wait()
+            self.proxy = None
+        if not self.process:
+            return None
+        self.process.send_signal(signal.SIGTERM)
+        try:
+            status = self.process.wait(patience)
+        except subprocess.TimeoutExpired:
+            self.kill()
+            raise RuntimeError(f"{self.label} did not end within {patience} s of SIGTERM:\n" + self.tail())
+        self.process = None
+        return status
+
+    def kill(self):
+        """Kills the process, like a crash of the process. (Unlike after a power failure, its writes to files are kept.)"""
+        for process in (self.proxy, self.process):
+            if process and process.poll() is None:
+                process.kill()
+                process.wait()
+        self.proxy = self.process = None
+
+
+class Proxy(Server):
+    """Our `etcd grpc-proxy` in front of some servers."""
+
+    def __init__(self, servers, flags=()):
+        super().__init__("ours", flags=flags, name="proxy")
+        self.endpoints = ",".join(server.address for server in servers)
+
+    def command(self):
+        return [self.program, "grpc-proxy", "start", f"--endpoints={self.endpoints}", f"--listen-addr={self.address}",
+                f"--advertise-client-url={self.address}"] + self.flags
+
+    def wait_until_ready(self, patience=120):
+        deadline = time.monotonic() + patience
+        while "started gRPC proxy" not in self.tail():
+            if self.process.poll() is not None or time.monotonic() > deadline:
+                raise RuntimeError(f"the proxy does not start:\n{self.tail()}")
+            time.sleep(0.01)

@@ -1,0 +1,130 @@
+"""salvage.py: damages data directories, runs `etcdutl salvage`, and reads its report and its result."""
+import hashlib
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from harness.api import METHODS, pb
+from harness.members import PATIENCE
+from harness.servers import RELEASES, Server, program, work_directory
+from harness.storage import boltfile
+
+DOUBTS = 6
+PAGE = 4096
+#: The kinds of etcd whose directories are salvaged.
+WRITERS = ["real", pytest.param("old", marks=pytest.mark.releases), *(["3.6", "3.7"] if RELEASES else [])]
+
+
+def ask(server, name, token=None, /, **fields):
+    method = METHODS[name]
+    with server.direct_channel() as channel:
+        reply = channel.unary_unary(method.path)(method.request(**fields).SerializeToString(), timeout=PATIENCE,
+                                                 metadata=[("token", token)] if token else None)
+    return method.response.FromString(reply)
+
+
+def keys_of(server, token=None):
+    return {pair.key: pair for pair in ask(server, "Range", token, key=b"\0", range_end=b"\0").kvs}
+
+
+def backup(server, name="backup.db", token=None):
+    path = Path(work_directory(), name)
+    with server.direct_channel() as channel:
+        parts = channel.unary_stream(METHODS["Snapshot"].path)(b"", metadata=[("token", token)] if token else None)
+        path.write_bytes(b"".join(pb.SnapshotResponse.FromString(part).blob for part in parts))
+    return path
+
+
+def etcdutl(*words):
+    return subprocess.run([program("etcdutl"), *map(str, words)], capture_output=True, text=True, errors="replace", timeout=10 * PATIENCE,
+                          cwd=work_directory())
+
+
+def restored(server, flags=(), token=None):
+    """A new server with the keys of this one, which are therefore not in its log."""
+    directory = str(Path(work_directory(), "restored.etcd"))
+    assert etcdutl("snapshot", "restore", backup(server, "first.db", token), "--data-dir", directory).returncode == 0
+    server.kill()
+    return Server("ours", directory, flags).start()
+
+
+def copy_of(directory):
+    copy = str(Path(tempfile.mkdtemp(dir=work_directory()), "copy.etcd"))
+    subprocess.run(["cp", "-r", "--sparse=always", directory, copy], check=True)
+    return copy
+
+
+def fingerprints(*paths):
+    files = [file for path in map(Path, paths) for file in [path, *path.rglob("*")] if file.is_file()]
+    return {file: (file.stat().st_mtime_ns, file.stat().st_size, file.name.endswith(".wal") or hashlib.sha1(file.read_bytes()).digest())
+            for file in files}
+
+
+class Salvaged:
+    """One run. It must not change a source, and must not crash."""
+
+    def __init__(self, *sources, flags=()):
+        self.directory = str(Path(tempfile.mkdtemp(dir=work_directory()), "salvaged.etcd"))
+        before = fingerprints(*sources)
+        done = etcdutl("salvage", *sources, "--data-dir", self.directory, "--list-all", *flags)
+        self.code, self.report, self.errors = done.returncode, done.stdout, done.stderr
+        assert self.code in (0, 1, DOUBTS), f"salvage ended with {self.code}: {self.errors[-2000:]}"
+        assert fingerprints(*sources) == before, "a source has changed"
+        assert bool(re.match("Everything up to|.* no known loss", self.report)) == (self.code == 0) or "--history" in flags, self.report
+
+    def __repr__(self):
+        return f"exit code {self.code}\n{self.report[:3000]}{self.errors}"
+
+    @property
+    def revision(self):
+        return int(re.search(r"evision (\d+) is back", self.report)[1])
+
+    def listed(self, *titles):
+        """The keys below the headings that contain one of these words."""
+        paragraphs = [paragraph.splitlines() for paragraph in self.report.split("\n\n") if re.match(r"\d+ keys? (is|are) ", paragraph)]
+        return {line.split()[0].encode() for heading, *lines in paragraphs if any(title in heading for title in titles) for line in lines}
+
+    @property
+    def doubted(self):
+        return self.listed("proven wrong", "lost a change", "probably damaged", "outdated", "another effect", "committed", "free pages")
+
+    def keys(self):
+        """Read from the new database without a server."""
+        content = boltfile.contents(Path(self.directory, "member/snap/db").read_bytes())
+        pairs = [pb.KeyValue.FromString(value) for path, value in sorted(content.items()) if len(path) == 2 and path[0] == b"key"]
+        return {pair.key: pair for pair in pairs if pair.key}
+
+    def accounts(self):
+        content = boltfile.contents(database_of(self.directory).read_bytes())
+        return {path: value for path, value in content.items() if path[0] in (b"auth", b"authUsers", b"authRoles", b"lease")}
+
+
+def database_of(directory):
+    return Path(directory, "member/snap/db")
+
+
+def logs_of(directory):
+    return sorted(Path(directory).glob("member/wal/*.wal"))
+
+
+def overwrite(path, place, data):
+    with open(path, "r+b") as file:
+        file.seek(place)
+        file.write(data)
+
+
+def flip(path, place, bit=0):
+    with open(path, "rb") as file:
+        file.seek(place)
+        old = file.read(1)
+    if old:
+        overwrite(path, place, bytes([old[0] ^ 1 << bit]))
+
+
+def pages_with(path, text):
+    """The offsets of the pages that contain these bytes."""
+    data = path.read_bytes()
+    return [start for start in range(0, len(data), PAGE) if text in data[start:start + PAGE]]

@@ -1,0 +1,131 @@
+"""expensive.py: large stores and large requests, and what they cost a server."""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness.api import METHODS, pb, prefix_end
+
+#: Whether the tests in Tests/Processes/Limits use the sizes of a large installation, which need gigabytes of memory.
+FULL_SIZE = bool(os.environ.get("ETCD_TEST_FULL_SIZE"))
+#: The server that the benchmarks and some of these tests measure. With `real`, they show what etcd does.
+KIND = os.environ.get("ETCD_TEST_KIND", "ours")
+
+
+def call(member, name, request=None, timeout=300, token=None):
+    """Calls a server on a new connection."""
+    method = METHODS[name]
+    with member.direct_channel() as channel:
+        send = channel.unary_unary(method.path, method.request.SerializeToString, method.response.FromString)
+        return send(request or method.request(), timeout=timeout, metadata=token and [("token", token)])
+
+
+def post(server, path, body, timeout=300):
+    """Sends text, or an object as JSON, to the gateway. Returns the body of the response."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.client_port, timeout=timeout)) as connection:
+        connection.request("POST", path, body if isinstance(body, str) else json.dumps(body))
+        return connection.getresponse().read()
+
+
+def framed(message):
+    """A message with the five bytes that gRPC puts before it."""
+    return b"\0" + message.ByteSize().to_bytes(4, "big") + message.SerializeToString()
+
+
+def encoded(text):
+    return base64.b64encode(text).decode()
+
+
+def everything(prefix, **fields):
+    return dict(key=prefix, range_end=prefix_end(prefix), **fields)
+
+
+def put_all(member, pairs, count, batch=100, lease=0, at_once=32):
+    """Puts the keys and values `pairs(0)` to `pairs(count - 1)`, `batch` in each transaction, and `at_once` transactions at a time."""
+    with member.direct_channel() as channel:
+        send, running = channel.unary_unary(METHODS["Txn"].path), []
+        for start in range(0, count, batch):
+            request = pb.TxnRequest()
+            for key, value in map(pairs, range(start, min(start + batch, count))):
+                put = request.success.add().request_put
+                put.key, put.value, put.lease = key, value, lease
+            running.append(send.future(request.SerializeToString(), timeout=120))
+            if len(running) == at_once:
+                running.pop(0).result()
+        for one in running:
+            one.result()
+
+
+def value_of(number):
+    return b"%016d" % (number * 7919 % 1_000_003)
+
+
+def fill(member, prefix, count, batch=100, lease=0):
+    """Puts numbered keys, whose values are in another order."""
+    put_all(member, lambda number: (prefix + b"%08d" % number, value_of(number)), count, batch, lease)
+
+
+def check_keys(member, prefix, count, lease=0):
+    """The member has as many keys as `fill` has written, and the last 1,000 of them are unchanged."""
+    first = max(0, count - 1000)
+    assert call(member, "Range", pb.RangeRequest(**everything(prefix, count_only=True))).count == count, f"the number of keys {prefix}"
+    pairs = call(member, "Range", pb.RangeRequest(**everything(prefix) | {"key": prefix + b"%08d" % first})).kvs
+    expected = [(prefix + b"%08d" % number, value_of(number), lease) for number in range(first, count)]
+    assert [(pair.key, pair.value, pair.lease) for pair in pairs] == expected, f"the keys {prefix} have changed"
+
+
+def add_bystanders(member):
+    """Keys with a lease of their own, which no request may touch."""
+    call(member, "LeaseGrant", pb.LeaseGrantRequest(ID=999, TTL=100_000))
+    fill(member, b"bystander/", 100, lease=999)
+
+
+def check_bystanders(member):
+    check_keys(member, b"bystander/", 100, lease=999)
+
+
+def nested(size, depth=140):
+    """JSON for transactions inside each other, with a put of `size` bytes in the innermost one."""
+    text = json.dumps({"request_put": {"key": "YQ==", "value": encoded(bytes(size))}})
+    for _ in range(depth):
+        text = '{"request_txn":{"success":[%s]}}' % text
+    return '{"success":[%s]}' % text
+
+
+@contextlib.contextmanager
+def repeating(function, pause=0):
+    """Calls a function again and again in another thread, at least once. Yields the growing list of its results.
+    If the function raises an exception, the end of the block raises it, too."""
+    found, over = [], threading.Event()
+
+    def repeat():
+        found.append(function())
+        while not over.wait(pause):
+            found.append(function())
+
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(repeat)
+        try:
+            yield found
+        finally:
+            over.set()
+        running.result()
+
+
+def milliseconds(duration):
+    """Reads `1.2s` or `31.5ms`."""
+    return float(duration[:-2]) if duration.endswith("ms") else 1000 * float(duration[:-1]) if duration[-2] not in "nµ" else 0
+
+
+def anonymous_memory(server):
+    """The bytes in memory that belong to no file."""
+    return int(Path(f"/proc/{server.pid}/status").read_text().partition("RssAnon:")[2].split()[0]) << 10
+
+
+def main_thread_seconds(server):
+    """The CPU time of the thread that runs the member, so far."""
+    return int(Path(f"/proc/{server.pid}/task/{server.pid}/schedstat").read_text().split()[0]) / 1e9

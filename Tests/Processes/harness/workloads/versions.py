@@ -1,0 +1,78 @@
+"""versions.py: the steps of an upgrade or a downgrade, as an operator takes them.
+
+A PROGRAM is a kind of servers.py. `ours` runs without --cluster-version here, and `ours@3.6` with that value.
+"""
+import contextlib
+import json
+import urllib.request
+
+from harness.api import pb
+from harness.members import PATIENCE, Cluster, wait_for
+from harness.workloads.load import SOME
+
+#: Our leader then ends a downgrade without delay.
+QUICK = "--downgrade-check-time=200ms"
+
+
+def choose(member, program):
+    """Sets the version for the next start, and returns the kind."""
+    kind, _, member.version = program.partition("@")
+    member.flags = [QUICK] if kind in ("ours", "3.6", "3.7") else []
+    return kind
+
+
+@contextlib.contextmanager
+def set_up(programs, flags=(), starts=True):
+    with contextlib.closing(Cluster([program.partition("@")[0] for program in programs], flags)) as cluster:
+        for member, program in zip(cluster.members, programs):
+            choose(member, program)
+        yield cluster.start() if starts else cluster
+
+
+def replace(cluster, load, program, members=None):
+    """Another program continues with the directory of each member, one after the other."""
+    for member in members or cluster.members:
+        # etcd 3.5 needs seconds to stop while it has watchers.
+        if member.kind != "newest":
+            member.stop()
+        member.become(choose(member, program)).wait_until_ready()
+        if load:
+            load.wait_for_replies(SOME)
+
+
+def versions(member):
+    with urllib.request.urlopen(f"http://{member.address}/version", timeout=PATIENCE) as reply:
+        return json.load(reply)
+
+
+def has_version(member, version):
+    """Whether the cluster has this version, and the storage, too, if the member reports that."""
+    found = versions(member)
+    return found["etcdcluster"] == found.get("storage", found["etcdcluster"]) == f"{version}.0"
+
+
+def is_downgrading(member):
+    if member.kind == "old":
+        return False
+    with urllib.request.urlopen(f"{member.peer_url}/downgrade/enabled", timeout=PATIENCE) as reply:
+        return reply.read() == b"true"
+
+
+def wait_for_version(cluster, version, downgrading=False):
+    def is_reached():
+        with contextlib.suppress(OSError):
+            return all(has_version(member, version) and is_downgrading(member) == downgrading for member in cluster.running)
+    wait_for(is_reached, f"version {version}{' during' if downgrading else ' without'} a downgrade")
+
+
+def downgrade(cluster, target):
+    """Returns when all members are ready to be replaced."""
+    cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.VALIDATE, version=target))
+    cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.ENABLE, version=target),
+                already="etcdserver: invalid downgrade target version")
+    wait_for_version(cluster, target, downgrading=True)
+
+
+def has_logged(member, text):
+    with open(member.log, errors="replace") as log:
+        return text in log.read()

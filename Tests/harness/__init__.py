@@ -1,1 +1,0 @@
-"""What the tests of processes share. Begin with servers.py."""
