@@ -127,7 +127,7 @@ def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
 def test_the_examples_are_short():
     for name, limit in ("counter", 150), ("election", 150), ("job-service", 200):
         files = [EXAMPLES / name / "Package.swift", *EXAMPLES.glob(f"{name}/Sources/*")]
-        assert sum(file.read_text().count("\n") for file in files) <= limit, f"{name} is too long"
+        assert sum(len(re.findall(r"(?m)^ *(?!//)\S", file.read_text())) for file in files) <= limit, f"{name} has too many lines of code"
 
 
 def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualizer():

@@ -49,7 +49,8 @@ ELSEWHERE = {
     **dict.fromkeys(["downgrade-check-time", "experimental-downgrade-check-time"],
                     ("Tests/Modules/Member/MemberTests/VersionTests.swift", "downgradeCheckMilliseconds")),
     "max-client-memory-bytes": ("Tests/Processes/Limits/test_client_memory.py", "--max-client-memory-bytes="),
-    **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"], ("Tests/Processes/Tools/test_playground.py", "--wal-file-bytes keeps")),
+    **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"],
+                    ("Tests/Processes/Tools/test_playground.py", "def test_an_idle_cluster_takes_little_space")),
     "auto-compaction-mode": ("Tests/Modules/Member/MemberTests/AutoCompactionTests.swift", ".revisions("),
     "snapshot-catchup-entries": ("Tests/Modules/Member/MemberTests/LimitTests.swift", "keptEntries"),
     **dict.fromkeys(["enable-fault-injection", "unsafe-remote-fault-injection"],
@@ -256,4 +257,4 @@ def test_a_flag_without_effect_is_treated_as_its_group_promises(table, group):
 
 
 def test_at_most_15_flags_cause_only_a_warning():
-    assert len([flag for flag, (title, _) in groups(PROGRAMS["ours"]).items() if title == "Accepted"]) <= 15
+    assert 0 < len([flag for flag, (title, _) in groups(PROGRAMS["ours"]).items() if title == "Accepted"]) <= 15

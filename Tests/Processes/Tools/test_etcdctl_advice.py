@@ -83,7 +83,7 @@ def test_an_error_says_what_to_type_instead(shell):
                  "touch db; etcdctl snapshot restore 1.snap --data-dir=none; rm db",
                  "It has no keys. Use the file `db`.*It has no keys. They are in ./db.\n$")
     shell.prints("etcdctl gte a", "Did you mean this\\?\n\tget", status=1)
-    shell.prints("etcdctl get --help", "from <key> up to range_end, but not range_end itself")
+    shell.prints("etcdctl get --help", "range_end.*range_end")  # The usage line names it, and the details explain it.
     shell.prints("etcdctl lease garnt 5", "Did you mean this\\?\n\tgrant", status=1)
     shell.prints("etcdctl get a --prefx", "unknown flag: --prefx\nDid you mean --prefix\\?", status=1)
     shell.prints("etcdctl set a b", "old API, version 2.*etcdctl put KEY VALUE", status=1)

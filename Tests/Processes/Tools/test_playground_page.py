@@ -101,7 +101,7 @@ def press(browser, button, member, reply):
 @pytest.mark.browser
 def test_each_button_has_the_effect_of_its_command(live, browser):
     browser.open(live.address)
-    press(browser, "kill", "n2", "n2 was killed.")
+    press(browser, "kill", "n2", "killed")
     assert not live.desk.processes("n2") and len(live.desk.processes()) == 2, "only the process of n2 should have ended"
     browser.wait_for("document.querySelector('.stage').textContent.includes('down')")
     browser.keep_picture("killed")
@@ -110,9 +110,10 @@ def test_each_button_has_the_effect_of_its_command(live, browser):
         press(browser, button, member, reply)
     wait_for(lambda: "leader " in live.desk.run("status") and "down" not in live.desk.run("status"), "the members to serve again")
     browser.choose("#peer", "n3")
+    healed = live.desk.run("heal").strip()
     for button, command in (("pause", "pause n1"), ("slow-disk", "slow-disk n1 200"), ("isolate", "isolate n1"), ("cut", "cut n1 n3")):
         reply, wanted = live.desk.run(command).strip(), live.faults()
-        press(browser, "heal", "n1", "All faults have ended.")
+        press(browser, "heal", "n1", healed)
         assert wanted and not live.faults(), f"`heal` should end {wanted}"
         press(browser, button, "n1", reply)
         assert live.faults() == wanted, f"the button `{button}` causes {live.faults()}, and the command {wanted}"

@@ -1,5 +1,6 @@
 """course.py: creates the folders of students in the course Tutorials/raft/build-your-own, and examines them."""
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -22,20 +23,23 @@ def student(name, language="python", **files):
 
 def python_student(name, *changes):
     """The solution with changes, as in student_programs.py."""
-    text = (COURSE / "solutions/raft.py").read_text()
+    # Strip the comments, so that adding or rewording one doesn't stop a change from matching.
+    text = re.sub(r"(?m)^ *#.*\n|  # .*", "", (COURSE / "solutions/raft.py").read_text())
     for old, new in zip(changes[::2], changes[1::2]):
         assert text.count(old) == 1, f"{name}: the solution must contain `{old}` once"
         text = text.replace(old, new)
     return student(name, **{"raft.py": text})
 
 
-def run(*command, text=None):
+def run(*command, text=None, check=False):
     """What a command prints on a student's machine. Go gets the flags of the other tests, and finds its library in their cache."""
     go = f"{RELEASE}/usr/lib/go-1.24"
-    return tutorials.run(*command, text=text, PATH=f"{go}/bin:/usr/bin:{os.environ['PATH']}", GOROOT=go, GOCACHE=f"{RELEASE}/go-cache",
-                         CGO_ENABLED="0", **QUICKLY)[1]
+    status, printed = tutorials.run(*command, text=text, PATH=f"{go}/bin:/usr/bin:{os.environ['PATH']}", GOROOT=go, GOCACHE=f"{RELEASE}/go-cache",
+                                    CGO_ENABLED="0", **QUICKLY)
+    assert status == 0 or not check, printed
+    return printed
 
 
-def examine(folder, *options):
+def examine(folder, *options, check=False):
     """The report of the examiner. It waits longer than usual for an answer, because other tests take the processors first."""
-    return run("nice", "-n2", program("examiner"), folder, "--patience", 120, *options)
+    return run("nice", "-n2", program("examiner"), folder, "--patience", 120, *options, check=check)

@@ -1,14 +1,14 @@
 """student_programs.py: the Python solution of the course with a mistake, without a feature, or with another correct design.
 
-Each change is a text of solutions/raft.py and its replacement. Several such pairs can follow each other.
+Each change is a snippet of solutions/raft.py, without its comments, and a replacement. Several such pairs can follow each other.
 """
 
 
 def storing_members(after_write, after_snapshot):
     """The list of members becomes a variable, which these statements keep up to date."""
     return ("        self.votes = set()\n", "        self.votes, self.stored = set(), self.members(self.last())\n",
-            '        """A change counts as soon as it is in the log, committed or not."""\n',
-            "        if index is None:\n            return self.stored\n",
+            "    def members(self, index=None):\n",
+            "    def members(self, index=None):\n        if index is None:\n            return self.stored\n",
             '        self.emit("write", index=index, entries=entries)\n',
             '        self.emit("write", index=index, entries=entries)\n        changes = [entry["command"]["members"] for entry in entries '
             f'if "members" in (entry["command"] or ())]\n        {after_write}\n',
@@ -16,7 +16,7 @@ def storing_members(after_write, after_snapshot):
 
 
 def with_variable(name, value):
-    return "        self.round = 0  #", f"        self.{name} = {value}\n        self.round = 0  #"
+    return "        self.round = 0\n", f"        self.{name} = {value}\n        self.round = 0\n"
 
 
 FROM_THE_LOG = "self.stored = self.members(self.last())"
@@ -49,8 +49,8 @@ MISTAKES = {
     "counts replies of earlier terms": (4, "Simulation-C4", ' or reply["term"] != self.term or', " or"),
     "never goes back after a rejection": (4, "Simulation-C6", 'min(old_next, reply["index"] + 1))', "old_next)"),
     "acknowledges its whole log": (4, "Raft-P2", "self.answer(message, True, matched)", "self.answer(message, True, self.last())"),
-    "refuses waiting puts when it steps down": (4, "Course-K1", "        self.reads = []\n\n",
-                                                "        self.reads = []\n        while self.waiting:\n"
+    "refuses waiting puts when it steps down": (4, "Course-K1", "ok=False)\n        self.reads = []\n\n",
+                                                "ok=False)\n        self.reads = []\n        while self.waiting:\n"
                                                 '            self.emit("reply", id=self.waiting.pop(), ok=False)\n'),
     "restores an old snapshot": (5, "Raft-L4", 'if snapshot["index"] > self.commit:', "if True:"),
     "restarts without the data of its snapshot": (5, "Simulation-K3", 'list(self.snapshot["data"])', "[]"),
@@ -217,8 +217,8 @@ DESIGNS = {
                                          'self.emit("save", term=term, vote=vote)', 'self.emit("save", term=term, vote=vote, commit=self.commit)',
                                          "                self.apply(command)\n",
                                          "                self.apply(command)\n                self.save(self.term, self.vote)\n",
-                                         "        self.reads = []  # pairs of a round and a request\n",
-                                         '        self.reads = []\n        self.commit_up_to(start.get("commit", 0))\n',
+                                         "        self.reads = []\n\n    def step",
+                                         '        self.reads = []\n        self.commit_up_to(start.get("commit", 0))\n\n    def step',
                                          "            self.become_follower()\n\n",
                                          "            self.on_heartbeat(None)\n            self.become_follower()\n\n"),
     "sends only at heartbeats": ('command}])\n        self.on_heartbeat(None)', "command}])", "BATCH = 2", "BATCH = 50"),

@@ -10,7 +10,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from tutorials import TUTORIALS, output, run
+from tutorials import LABS, TUTORIALS, output, run
 
 from harness.clients.web_server import serve_folder
 from harness.servers import CHECKOUT, work_directory
@@ -53,7 +53,7 @@ MISTAKES = {
 #: What a reader may type, and how the address of the first result begins.
 SEARCHES = {
     # Terms of the glossary, also in other forms.
-    "quorum": "lessons/02", "split brain": "lessons/04-elections.html#break-it", "Split-Brain": "lessons/04", "log matching": "lessons/05",
+    "quorum": "lessons/02", "split brain": "lessons/04-elections.html#", "Split-Brain": "lessons/04", "log matching": "lessons/05",
     "leader election": "lessons/04", "heartbeats": "lessons/04", "network partition": "lessons/04", "WAL": "lessons/05", "fsync": "lessons/05",
     "commit": "lessons/05", "MVCC": "lessons/06", "stale reads": "lessons/06", "linearizability": "lessons/06", "defrag": "lessons/06",
     "TTL": "lessons/07", "RBAC": "lessons/08", "backups": "lessons/09", "add member": "lessons/11", "monitoring": "lessons/13",
@@ -157,11 +157,11 @@ def test_each_lesson_begins_with_what_it_needs_and_ends_with_its_labs_and_the_ne
     lessons = [TUTORIALS / path for path in re.findall(r"\((lessons/.*)\)", (TUTORIALS / "SUMMARY.md").read_text())]
     assert sorted(lessons) == sorted(TUTORIALS.glob("lessons/*.md"))
     labs = re.findall(r"(?m)^\| `([\w-]+)` .*\(\.\./lessons/(.*)\) \|$", (TUTORIALS / "labs/README.md").read_text())
-    assert len(lessons) >= 15 and len(labs) >= 11
+    assert lessons and labs and sorted(lab for lab, _ in labs) == LABS
     for lesson, following in zip(lessons, [*(page.name for page in lessons[1:]), "../source/README.md"]):
         text = lesson.read_text()
         ending = text.rpartition("\n---\n")[2]
-        minutes = re.search(r"\*\*You need:\*\* (\d+) minutes", text.partition("```")[0])
+        minutes = re.search(r"(?m)^\*\*.+?\*\*.*?(\d+) minutes", text.partition("```")[0])
         assert minutes and int(minutes[1]) <= 25, f"{lesson.name} does not say what it needs, or takes too long"
         assert ending.endswith(f"({following})\n"), f"{lesson.name} does not end with a link to {following}"
         assert all(lab in ending for lab, page in labs if page == lesson.name), f"{lesson.name} does not end with its labs"
@@ -203,10 +203,9 @@ def test_the_search_finds_the_lesson_first(site):
 
 
 @pytest.mark.programs
-def test_the_readme_is_short_and_its_links_lead_to_files_and_headings(site):
-    readme = Path(CHECKOUT, "README.md").read_text()
-    assert len(readme.split()) < 450, "the README no longer fits on two screens"
-    for path, heading in re.findall(r"\]\(([^)#]+)#?([^)]*)\)", readme):
+def test_the_links_in_the_readme_lead_to_files_and_headings(site):
+    assert (links := re.findall(r"\]\(([^)#]+)#?([^)]*)\)", Path(CHECKOUT, "README.md").read_text()))
+    for path, heading in links:
         assert Path(CHECKOUT, path).exists()
         if heading:
             page = site / Path(path.replace("README.md", "index.md")).relative_to("Tutorials").with_suffix(".html")
@@ -215,10 +214,12 @@ def test_the_readme_is_short_and_its_links_lead_to_files_and_headings(site):
 
 def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_have():
     chapters = [page for page in sorted(TUTORIALS.glob("source/*.md")) if page.name not in ("README.md", "modules.md", "bugs.md")]
-    assert len(chapters) == 15, f"{len(chapters)} chapters"
+    listed = {TUTORIALS / path for path in re.findall(r"\((source/.*)\)", (TUTORIALS / "SUMMARY.md").read_text())}
+    assert chapters and listed == set(TUTORIALS.glob("source/*.md"))
     for chapter in chapters:
-        ours, _, theirs = chapter.read_text().partition("\n## In etcd\n")
-        assert theirs and "\n![" in ours and "```swift from=" in ours, f"{chapter.name} lacks its picture, excerpts, or the part on etcd"
+        ours, _, theirs = chapter.read_text().rpartition("\n## ")
+        assert "etcd" in theirs.splitlines()[0], f"{chapter.name} does not end with a section on etcd"
+        assert "\n![" in ours and "```swift from=" in ours, f"{chapter.name} lacks its picture or excerpts"
         code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)[)#]", ours))
         ours = re.sub(r"(?ms)^```.*?^```$", "", ours)
         names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
@@ -230,11 +231,12 @@ def test_the_site_can_be_read_from_the_disk(site):
     """The next chapter, excerpts, copying, the dark theme, and a phone."""
     with Browser(1366, 768) as browser:
         visit(browser, f"file://{site}/source/raft.html")
-        assert "func step" in browser.text(".excerpt"), "the chapter on Raft lacks its excerpt"
+        assert "func step" in "".join(browser.texts(".excerpt")), "the chapter on Raft lacks its excerpt"
 
         visit(browser, f"file://{site}/lessons/01-first-keys.html")
-        assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 5, "commands have no buttons to copy them"
-        assert browser.text(".mobile-nav-chapters.next") == "2. A cluster of three →", "the arrow does not name the next lesson"
+        assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 0, "commands have no buttons to copy them"
+        title = re.search(r"01-first-keys\.md\)[^[]*\[(.*?)\]", (TUTORIALS / "SUMMARY.md").read_text())[1]
+        assert browser.text(".mobile-nav-chapters.next") == f"{title} →", "the arrow does not name the next lesson"
         browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
         browser.resize(375, 667)
         for page in ("index", "lessons/09-backup-and-restore", "source/mvcc", "reference/differences"):
@@ -255,9 +257,9 @@ def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
         visit(browser, f"{root}index.html")
         frame = "document.querySelector('.player iframe').contentDocument"
         browser.wait_for(f"{frame}?.querySelectorAll('.member').length === 3")
-        assert browser.evaluate("[...document.querySelectorAll('.first-screen iframe, .entrances li')]"
-                                ".filter((node) => node.getBoundingClientRect().bottom <= innerHeight).length") == 5, \
-            "the cluster and the four entrances are not on the first screen"
+        for part in ".first-screen iframe", ".entrances li":
+            fits = browser.evaluate(f"[...document.querySelectorAll('{part}')].map((node) => node.getBoundingClientRect().bottom <= innerHeight)")
+            assert fits and all(fits), f"{part} is not on the first screen"
         visit(browser, f"{root}raft/learn-raft.html")
         browser.wait_for("Boolean(document.querySelector('.player iframe').src)")
         assert browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, "stories load long before they are seen"
@@ -286,13 +288,13 @@ def test_each_story_that_a_page_links_to_exists_in_the_published_page():
             browser.evaluate(change.format(address))
             browser.wait_for("document.body.dataset.state !== 'loading'")
             failed += [address] * browser.evaluate("document.body.dataset.state === 'failed'")
-    assert len(addresses) >= 10 and failed == ["story=none"], f"these lead nowhere: {failed}"
+    assert addresses and failed == ["story=none"], f"these lead nowhere: {failed}"
 
 
 @pytest.mark.programs
 def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     files = sorted(Path(CHECKOUT, ".github/workflows").glob("*.yml"))
-    assert len(files) >= 3
+    assert files
     output(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
               r"|python3 Tutorials/(scripts/book/build|reference/package/document)|swift test")

@@ -3,6 +3,7 @@
 With ETCD_BENCH=1, they get the full examination. ETCD_REWRITE_GOLDENS=1 draws the pictures of the goals again.
 """
 import os
+import re
 
 import pytest
 from course import COURSE, examine, python_student, run, student
@@ -19,7 +20,7 @@ RANDOM_RUNS = 200 if JUDGES_TIMES else 8 if IS_LONG else 2
 
 def assert_passes(folder, stages):
     for stage in stages:
-        assert "passed its goal" in examine(folder, "--brief", "--stage", stage, "--runs", RANDOM_RUNS)
+        examine(folder, "--brief", "--stage", stage, "--runs", RANDOM_RUNS, check=True)
 
 
 def some_stages(usual, long):
@@ -32,7 +33,7 @@ def some_stages(usual, long):
     pytest.param("swift", "Raft.swift", some_stages([9], [9]), id="swift", marks=pytest.mark.compilers)])
 def test_a_solution_is_short_and_passes(language, file, stages):
     text = (COURSE / "solutions" / file).read_text()
-    assert text.count("\n") <= 500
+    assert len(re.findall(r"(?m)^ *(?!#|//)\S", text)) <= 500, "too many lines of code"
     assert_passes(student("solution", language, **{file: text}), stages)
 
 

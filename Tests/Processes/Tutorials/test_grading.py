@@ -167,7 +167,9 @@ def rows():
     with socket.create_server(("127.0.0.1", 0)) as server:
         variables = f"\nFOLDER={inbox()} COURSE={COURSE} PORT={server.getsockname()[1]}\n"
         forge("burglar", {"raft/run-raft": BURGLAR.replace("\n", variables, 1)})
-        return grade("--stages", 2, "--runs", 2)
+        graded = grade("--stages", 2, "--runs", 2)
+    assert len(graded) == len(os.listdir(inbox())), "a file has no row"
+    return graded
 
 
 def test_right_wrong_and_half_done_work_gets_its_marks_and_feedback(rows):
@@ -194,8 +196,8 @@ def test_a_forgery_changes_only_what_is_called_self_reported(rows):
 
 def test_an_unreadable_file_costs_only_its_own_row(rows):
     problems = {name: row["problem"] for name, row in rows.items() if row["problem"]}
-    assert len(problems) == 13
-    assert all(name.startswith("bad-") and problem.startswith("unreadable: ") for name, problem in problems.items()), problems
+    assert problems and set(problems) == {name for name in rows if name.startswith("bad-")}
+    assert all(problem.startswith("unreadable: ") for problem in problems.values()), problems
 
 
 def test_a_program_reaches_nothing_outside_its_sandbox(rows):
@@ -244,9 +246,10 @@ def test_each_language_compiles_in_the_sandbox():
 @pytest.mark.night
 def test_the_solution_passes_the_whole_examination_in_the_sandbox():
     """The time that this prints is the basis of the estimate in grading.md."""
-    hand_in(python_student("finished"), *addresses_from_hints())
+    assert (addresses := list(addresses_from_hints()))
+    hand_in(python_student("finished"), *addresses)
     row = grade()["finished"]
-    assert marks_in(row) == [9, 8, 0], row["feedback"]
+    assert marks_in(row) == [9, len(addresses), 0], row["feedback"]
 
 
 def addresses_from_hints():

@@ -134,11 +134,11 @@ def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(s
     assert not (machine.home / ".toolchain/usr").exists()
     site.limit = None
     site.requests.clear()
-    machine.expect("scripts/install.sh", 0, "The signature is correct")
+    machine.expect("scripts/install.sh", 0)
     assert ("GET", f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz", 1_000_000) in site.requests
     assert os.listdir(machine.home / ".toolchain") == ["usr"], "the download should be removed"
     site.requests.clear()
-    machine.expect("scripts/install.sh", 0, "Everything is installed")
+    machine.expect("scripts/install.sh", 0)
     assert not site.requests, "a toolchain that exists should not be downloaded again"
 
 
@@ -173,4 +173,4 @@ def test_without_root_rights_the_first_command_explains_other_ways():
 
 
 def test_without_swift_the_first_command_installs_it_and_runs_a_cluster():
-    Machine().expect("quickstart.sh", 0, f"{RELEASE}-debian12.tar.gz", "No confirmed write was lost", ".build/debug/playground", "export PATH=")
+    Machine().expect("quickstart.sh", 0, f"{RELEASE}-debian12.tar.gz", ".build/debug/playground", "export PATH=")

@@ -52,7 +52,7 @@ SMALL_PAGES = {
     "a file without a name": ("```yaml file=a.yml\na: 1\n```", "does not say that this file is `a.yml`"),
     "a broken link": ("[a](no-file.md)", "leads nowhere"),
     "a missing heading": (f"[a]({CHECKOUT}/README.md#no-such-heading)", "has no heading #no-such-heading"),
-    "a heading": (f"# It's *here* (now)\n[a]({CHECKOUT}/README.md#try-it) [b](#its-here-now)", None),
+    "a heading": ("# It's *here* (now)\n[a](other.md#try-it) [b](#its-here-now)", None),
     "an unknown demo": ("`visualizer demo election`, `demo no-such-demo`", "has no demo no-such-demo"),
     "a symbol": (f"[`Raft.noSuchSymbol`]({CHECKOUT}/README.md)", "does not contain `noSuchSymbol`"),
     "an old picture": ("```sh run\nmkdir Pictures; echo a >Pictures/no-such.svg\n```", "out of date"),
@@ -79,6 +79,7 @@ def a_process_sleeps():
 def test_a_small_page_fails_only_for_its_mistake_and_leaves_no_process(name):
     text, reason = SMALL_PAGES[name]
     write("page/x/a.yml", "a: 1\n")
+    write("other.md", "## Try it\n")
     status, printed = run(RUNNER, write("page.md", f"{BEGINNING}{text}\n"))
     assert (status == 0) == (reason is None) and (reason or "") in printed, printed
     assert not a_process_sleeps()
@@ -126,7 +127,7 @@ def fenced(commands, output=""):
 
 def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_terminal_does_not():
     begin = f"ETCD_PROGRAMS={BUILT}; source {TUTORIALS}/scripts/begin.sh"
-    ending = "Ending what an earlier page has left running. Its files remain. (In a second terminal for one page, add --same-page.)"
+    ending = "<text>--same-page<text>"
     page = [
         BEGINNING,
         fenced("etcd &> log &\nready log\necho 'while :; do etcdctl put old 1; sleep 0.1; done' > client\nbash client &> client.log &"),

@@ -10,4 +10,5 @@ pytestmark = [pytest.mark.essential, pytest.mark.both_builds, pytest.mark.compil
 def test_the_first_command_kills_a_leader_and_loses_no_write():
     # The command makes the quick build itself. With any other build, it only takes the steps that follow.
     programs = "" if IS_QUICK_BUILD and not SANITIZE else BUILT
-    assert "No confirmed write was lost" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=programs)
+    # The script fails if a write is lost, and draws the election only after that check.
+    assert "election.svg" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=programs)

@@ -32,9 +32,13 @@ def test_a_recipe_works_on_a_node_of_kubeadm(recipe):
 
 
 def test_each_recipe_has_its_parts_and_is_listed_and_uses_no_helper_of_the_book():
+    # The backup recipe is the template: the others need the same headings, and the same bold labels at the top and bottom.
+    template = (TUTORIALS / "recipes/backup.md").read_text()
+    purpose, prerequisites, *_, untested = re.findall(r"(?m)^\*\*.+?\*\*", template)
+    assert (headings := re.findall(r"\n## .*\n", template))
     for recipe in set(RECIPES) - {"recipes/README.md"}:
         text = (TUTORIALS / recipe).read_text()
-        for part in "**Use this**", " minutes", "\n## Steps\n", "\n## Check\n", "\n## Go back\n", "**Not run by the tests:**":
+        for part in purpose, prerequisites, " minutes", *headings, untested:
             assert part in text, f"{recipe} lacks {part.strip()}"
         assert not re.search(r"(?m)repeat_until|^ready |TUTORIALS", text), f"{recipe} uses begin.sh"
         assert f"({recipe})" in (TUTORIALS / "SUMMARY.md").read_text()

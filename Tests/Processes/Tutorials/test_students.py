@@ -143,7 +143,10 @@ def test_a_template_reads_and_writes_all_inputs_and_fails_only_because_it_elects
     folder = student("template", language)
     if language in ECHOES:
         name, echo = ECHOES[language]
-        (folder / name).write_text(re.sub(r"(#|//) Continue here\.", echo, (folder / name).read_text()))
+        # The last indented comment marks where the student's code goes.
+        text = (folder / name).read_text()
+        *_, marker = re.finditer(r"(?m)^[ \t]+((?:#|//) .*)", text)
+        (folder / name).write_text(text[:marker.start(1)] + echo + text[marker.end(1):])
         answers = run("nice", "-n2", folder / "run-raft", text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs))
         assert answers.startswith("{"), answers[:2000]
         expected = [{"role": "follower", "term": 0, "effects": [] if message["type"] == "start" else [message]} for message in inputs]
@@ -162,4 +165,5 @@ def test_the_handout_has_the_templates_but_no_solution_and_no_broken_link():
         for link in re.findall(r"\]\((?!http)([^)#\s]+)", page.read_text()):
             assert (page.parent / link).exists(), f"{page.name} links to {link}"
     assert not any("def on_appendReply" in file.read_text() for file in folder.rglob("*.py")), "it contains the solution"
-    assert "Exam questions" not in (folder / "Tutorials/labs/six-weeks.md").read_text()
+    exam_heading = re.search(r"<!-- not in the handout -->\s+(.*)", (TUTORIALS / "labs/six-weeks.md").read_text())[1]
+    assert exam_heading not in (folder / "Tutorials/labs/six-weeks.md").read_text()

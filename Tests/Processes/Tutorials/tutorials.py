@@ -34,7 +34,7 @@ def output(*command, **options):
 
 def check_page(page, **variables):
     """Runs the commands of a page, and checks its links. Then it changes each recorded output, which the comparison must notice."""
-    assert "blocks as shown" in output(TUTORIALS / "scripts/run", "--mutate", TUTORIALS / page, **variables)
+    assert Path(page).name in output(TUTORIALS / "scripts/run", "--mutate", TUTORIALS / page, **variables)
 
 
 def check_lab(name):

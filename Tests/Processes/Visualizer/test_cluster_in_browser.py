@@ -47,6 +47,16 @@ def outputs(film):
     return ["\n".join(output["text"] for output in line["outputs"]) for line in film["lines"][1:]]
 
 
+def steps_of(browser, story):
+    return browser.evaluate(f"site.stories.find(({{ name }}) => name === '{story}').steps")
+
+
+def shows(browser, selector, caption):
+    """Whether an element shows this caption, ignoring spaces, punctuation and markup such as [words|target]."""
+    wanted, shown = (re.sub(r"\|[^\]]*\]|\W", "", text) for text in (caption, browser.text(selector)))
+    return wanted in shown
+
+
 def test_the_claim_of_each_caption_is_true(browser):
     lengths = browser.evaluate("site.stories.map(({ name, steps }) => [name, steps.length])")
     assert len(browser.texts("#contents li a")) == len(lengths) + 1, "the list of stories, and the challenges"
@@ -63,48 +73,54 @@ def test_a_story_that_contradicts_its_caption_shows_a_problem(browser):
     browser.visit("story=one-server&step=2")
     browser.click("#next")
     browser.wait_for("document.body.dataset.state === 'failed'")
-    assert "step 3 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem")
+    assert "step 3 " in browser.text("#problem").lower(), browser.text("#problem")
 
 
 def test_the_members_answer_a_question_and_a_teacher_can_skip_it(browser):
     browser.visit("story=who-may-lead&step=2")
-    for answer, words in [('[data-name="n3"] .body', "The answer is “n2”"), (".answers :nth-child(2)", "✓ “n2” is right"), ("#next", "")]:
+    step = steps_of(browser, "who-may-lead")[2]
+    for answer, is_right in [('[data-name="n3"] .body', False), (".answers :nth-child(2)", True), ("#next", False)]:
         browser.click("#next")
         browser.settle()
-        assert "Which member wins?" in browser.text("#caption") and browser.role("n2") == "follower" and browser.text("#next") == "Skip"
+        assert shows(browser, "#caption", step["ask"]["say"]) and browser.role("n2") == "follower"
         browser.click(answer)
         browser.settle()
-        assert (browser.text(".feedback"), browser.role("n2")) == (words, "leader")
-        assert browser.texts("#caption mark") == ["n2 wins"] and browser.texts(".marks .is-change"), "what is pointed at, and what has changed"
+        assert browser.role("n2") == "leader" and shows(browser, "#caption", step["say"])
+        assert ("n2" in browser.text(".feedback")) == (answer != "#next") and bool(browser.texts(".feedback.is-right")) == is_right
+        assert browser.texts("#caption mark") and browser.texts(".marks .is-change"), "what is pointed at, and what has changed"
         browser.click("#back")
         browser.settle()
 
 
 def test_the_reader_chooses_when_the_power_fails(browser):
-    browser.visit("story=log&step=13")
-    for moment, words in [(100, "z is lost"), (300, "The client got OK")]:
+    [(number, step)] = [(number, step) for number, step in enumerate(steps_of(browser, "log"), 1) if "outcomes" in step]
+    acknowledged, _, lost = step["outcomes"]
+    browser.visit(f"story=log&step={number}")
+    for moment, outcome in [(100, lost), (300, acknowledged)]:
         for button in ("#back", "#next"):
             browser.click(button)
             browser.settle()
         browser.evaluate(f"document.querySelector('.answers input').value = {moment}")
         browser.click(".answers button")
         browser.settle()
-        assert words in browser.text("#caption"), moment
+        assert shows(browser, "#caption", outcome["say"]), moment
 
 
 def test_a_story_is_printed_with_one_step_on_each_page(browser):
     browser.visit("story=log-repair")
     browser.click("#to-slides")
     browser.wait_for("document.querySelector('#slides .strong:enabled')?.textContent")
-    assert len(browser.texts(".slide:has(.member):has(.marks rect)")) == 5 and "Does it accept" in browser.text(".slide footer")
+    steps = steps_of(browser, "log-repair")
+    assert len(browser.texts(".slide:has(.member):has(.marks rect)")) == len(steps)
+    assert shows(browser, ".slide footer", next(step["ask"]["say"] for step in steps if "ask" in step))
     document = base64.b64decode(browser.call("Page.printToPDF", preferCSSPageSize=True)["data"])
-    assert len(re.findall(rb"/Type /Page\b", document)) == 5
+    assert len(re.findall(rb"/Type /Page\b", document)) == len(steps)
 
 
 def test_figure_8_needs_the_rule_that_it_explains(browser):
     browser.evaluate("site.stories.find(({ name }) => name === 'figure-8').steps[0].setup.without = 'commit-own-term'")
     browser.visit("story=figure-8&step=4")
-    assert "step 4 of this story does not happen" in browser.text("#problem").lower(), browser.text("#problem")
+    assert "step 4 " in browser.text("#problem").lower(), browser.text("#problem")
 
 
 def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(browser):
@@ -123,15 +139,17 @@ def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(
     browser.click("#progress :last-child")
     browser.settle()
     browser.load_at(browser.evaluate("location.hash")[1:])
-    assert browser.text("#caption") == example.split("say: ")[-1].strip(), "the step that the link opens"
+    assert shows(browser, "#caption", example.split("say: ")[-1]), "the step that the link opens"
     claims = re.findall(r"(?m)^\| `.*?` \| `(.*?)` \|", instructions)
-    assert len(claims) == 10 and play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
+    rows = re.findall(r"\|-[-|]+\n((?:\|.*\n)+)", instructions)[-1].splitlines()
+    assert len(claims) == len(rows), "a row in the table of claims has no example"
+    assert play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
     for right, wrong, words in [
             ("unsaved", "committed", "“logs n3 x=1 committed” is false. Found: n3 has 2/4 empty committed, 2/5 x=1 unsaved"),
             ("until: printed OK", "until: is n2 leader", "still false after eight seconds. Found: n2 is follower in term 2"),
             ("slow-disk n3 2000", "kil n1", "no command `kil`"), ("|reply", "|answer", "cannot point at “answer”"),
             ("Yes, if", "Yes", "A choice looks like"), ("printed", "alert", "no claim “alert”"), ("do:", "da:", "must begin with")]:
-        assert words in play(example.replace(right, wrong)) and "Edit the story" in browser.text("#problem a"), browser.text("#problem")
+        assert words in play(example.replace(right, wrong)) and browser.text('#problem a[href*="#editor"]'), browser.text("#problem")
 
 
 def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser):
@@ -172,7 +190,7 @@ WATCHER = """(() => {
 def test_the_sandbox_opens_with_a_leader_and_each_sentence_can_be_read(browser):
     browser.resize(1366, 768)
     browser.visit("sandbox")
-    assert browser.role("n1") == "leader" and browser.text("#told").startswith("n1 leads"), browser.text("#told")
+    assert browser.role("n1") == "leader" and "n1" in browser.text("#told"), browser.text("#told")
     browser.use_menu("n1", "kill")
     *sentences, last = browser.evaluate(WATCHER)
     assert sum("candidate" in sentence["text"] for sentence in sentences) == 1 and "commits" in last["text"], f"{sentences} {last}"
@@ -362,22 +380,22 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
 
 def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser):
     browser.visit("challenges")
-    tasks = browser.evaluate("site.challenges.filter(({ rule }) => rule).map(({ name, hints }) => [name, hints.length])")
-    for name, count in tasks:
+    tasks = browser.evaluate("site.challenges.filter(({ rule }) => rule).map(({ name, hints }) => [name, hints])")
+    for name, hints in tasks:
         browser.visit(f"challenge={name}")
         browser.click("#hint")
-        for number in range(count):
+        for hint in hints:
             browser.wait(1500)
-            assert f"Hint {number + 1} of" in browser.text("#goal"), f"{name}: {browser.text('#goal')}"
+            assert shows(browser, "#goal", hint["say"]), f"{name}: {browser.text('#goal')}"
             browser.click("#follow-hint")
             browser.settle()
         browser.wait(3000)
-        assert "You have lost a confirmed write" in browser.text("#goal"), f"{name}: {browser.text('#goal')}"
+        assert browser.text(".is-won #goal"), f"{name}: {browser.text('#goal')}"
         end = browser.evaluate("site.sandbox.time")
         browser.click("#with-rule")
         browser.wait_for("!site.sandbox.run.setup.without && document.body.dataset.state === 'ready'")
         browser.wait(end + 2000)
-        assert "The rule is on" in browser.text("#goal") and len(browser.texts("#output .is-typed")) == count, f"{name}: {browser.text('#goal')}"
+        assert not browser.text(".is-won #goal") and len(browser.texts("#output .is-typed")) == len(hints), f"{name}: {browser.text('#goal')}"
 
 
 def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chosen(browser):
@@ -558,6 +576,6 @@ def test_the_copy_in_the_repository_works_offline(chromium):
     assert os.path.getsize(PUBLISHED) <= 3_500_000, "the page in the repository has more than 3.5 MB"
     browser = chromium.begin(PUBLISHED, "story=election&embed")
     first = browser.evaluate("performance.now()")
-    browser.tell("election", 7)
+    browser.tell("election", len(steps_of(browser, "election")))
     assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), "the page uses the network"
     assert not JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms"

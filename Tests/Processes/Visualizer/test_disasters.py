@@ -144,7 +144,7 @@ def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     text = visualizer(*command("compare-logs"), "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":'):])[0]
     titles = [future["title"] for future in contents["futures"]]
-    assert titles == ["Without the rule compare-logs", "With the rule compare-logs"], f"the futures are {titles}"
+    assert ["without" in title.lower() for title in titles if "compare-logs" in title] == [True, False], f"the futures are {titles}"
     assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["futures"]), f"{contents}"[:600]
     trace = visualizer(*command("compare-logs"), "--format", "ndjson")
     events = [json.loads(line) for line in trace.stdout.splitlines()]

@@ -227,7 +227,7 @@ def test_the_picture_has_all_members_and_a_log_cannot_add_markup():
 def test_each_recorded_incident_gets_its_true_cause(captures):
     """All recorded clusters: as they are, and in one of the other formats with cut and foreign lines."""
     names = sorted(os.listdir(captures))
-    assert len(names) == 58, names
+    assert set(CAUSES) - set(os.listdir(LAB)) < set(names), "each cause needs its capture, and some captures must be healthy"
     for number, name in enumerate(names):
         form = list(FORMATS)[number % len(FORMATS)]
         changed = copy(f"{captures}/{name}", lambda place, lines, form=form: noisy(place, FORMATS[form](place, lines)))

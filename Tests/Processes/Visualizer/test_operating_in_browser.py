@@ -111,6 +111,10 @@ def test_members_that_are_all_wiped_found_an_empty_cluster_also_if_one_starts_la
     assert film["reusesIndexes"], "the entries of the new log would get the labels of the old one"
 
 
+def state(browser):
+    return browser.evaluate("site.sandbox.challenge.verdict.state")
+
+
 def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     def enter(click, wait):
         browser.click(click)
@@ -123,14 +127,14 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     browser.type("n4")
     browser.press("Enter")
     enter("#play", 1600)
-    assert browser.text("#goal").startswith("That went wrong") and "2 of 4 work, 3 needed" in browser.text("#ledger"), browser.text("#goal")
+    assert state(browser) == "failed" and "2 of 4 work, 3 needed" in browser.text("#ledger"), browser.text("#goal")
     browser.click("#with-rule")
     browser.settle()
     enter("#hint", 600)
     enter("#follow-hint", 600)
     assert browser.text(".alarm") == "disk hangs" and "hang" not in browser.evaluate("site.sandbox.link")
     enter("#follow-hint", 600)
-    assert browser.text("#goal").startswith("Hint 3 of 5") and browser.role("n4") == "not started", browser.text("#goal")
+    assert browser.evaluate("site.sandbox.challenge.progress") == 2 and browser.role("n4") == "not started", browser.text("#goal")
 
 
 def task_of(browser, name, seed):
@@ -155,7 +159,8 @@ def verdict(browser, name, seed, lines):
 def test_the_hints_solve_each_kind_of_fault(browser, name):
     for seed in range(1, 7 if IS_LONG else 3):
         lines = [part for hint in task_of(browser, name, seed)["hints"] for part in (hint["after"] - 700, hint["enter"])]
-        assert verdict(browser, name, seed, lines).startswith("Solved"), f"seed {seed}: {browser.text('#goal, #output')}"
+        words = verdict(browser, name, seed, lines)
+        assert state(browser) == "solved", f"seed {seed}: {words} {browser.text('#output')}"
 
 
 @pytest.mark.parametrize("name, lines, words", [
@@ -219,7 +224,7 @@ def test_random_solutions_win_if_they_are_right(browser, name, solutions):
             for harmless in generator.sample(["put x 2", "put z 1", "del y", "get *", "endpoint health", "member list", "defrag", "kil n1"], 2):
                 lines.insert(generator.randrange(len(lines) + 1), harmless)
             words = verdict(browser, name, seed, [*lines, "put probe 1"])
-            assert words.startswith("Solved") == is_right, f"seed {seed}, {lines}: {words} {browser.text('#output')}"
+            assert (state(browser) == "solved") == is_right, f"seed {seed}, {lines}: {words} {browser.text('#output')}"
             # A real request must agree with what the judge says about clients.
             replies = browser.evaluate("site.sandbox.scene.calls.at(-1).outputs.map(({ text }) => text)")
             if is_right or "Clients cannot write" in words:
