@@ -8,7 +8,7 @@
 //     shortcuts     up to four steps, replaced by the arrival of one message that was lost
 //     pauses        the pause of a member while time passes
 //
-// READ NEXT  Storytelling.swift
+// READ NEXT  SavedSteps.swift
 
 import Identifiers
 import RaftMessages

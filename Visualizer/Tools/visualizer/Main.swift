@@ -218,6 +218,10 @@ enum Visualizer {
             if !StandardStream.output.write(bytes) { ThisProcess.exit(1) }
             return
         }
+        try write(bytes, to: path)
+    }
+
+    static func write(_ bytes: ByteView, to path: String) throws(Failure) {
         do {
             var how = OpenMode.replacing
             how.permissions = .shared

@@ -50,6 +50,9 @@ struct Options {
     var skippedEvent: String?
     var listsEvents = false
     private var missingRule: String?
+    /// The files that `--without-rule` replays its steps from and saves them to.
+    var stepsInput: String?
+    var stepsOutput: String?
     var redacts = false
     var picture: PictureKind?
     var title: String?
@@ -116,6 +119,8 @@ struct Options {
             guard skippedEvent == nil else { throw UsageError("--skip-event can be given only once") }
             skippedEvent = value
         case "--without-rule": missingRule = value
+        case "--steps": stepsInput = value
+        case "--save-steps": stepsOutput = value
         case "--endpoints": endpoints += value.split(separator: ",").map(String.init)
         case "--key": (key, credentials[option]) = (value, value)
         case "--cacert", "--cert", "--user": credentials[option] = value
@@ -176,7 +181,8 @@ struct Options {
                 throw UsageError("--without-rule finds its own run; leave out `\(names[1])`")
             }
             command = .withoutRule(missingRule ?? "")
-            allowed.formUnion(["--without-rule", "--seed", format == .html ? "--predict" : "--width"])
+            allowed.formUnion(["--without-rule", format == .html ? "--predict" : "--width"])
+            allowed.formUnion(stepsInput == nil ? ["--seed", "--save-steps"] : ["--steps"])
         case "demo":
             guard names.count == 2 else { throw UsageError("demo needs a scenario; `demo --list` lists them") }
             command = .demo(names[1])
@@ -260,7 +266,8 @@ struct Options {
           visualizer demo SCENARIO --list-events    list its messages and crashes
           visualizer demo SCENARIO --skip-event E   what if this message is lost, or this crash does not happen?
           visualizer demo --list-rules              list the rules that keep the data safe
-          visualizer demo --without-rule RULE       find a short run that goes wrong without it, and draw it
+          visualizer demo --without-rule RULE       find a short run that goes wrong without it, and draw it;
+                                                    --save-steps FILE keeps it, --steps FILE replays it
           visualizer export --from SOURCE... --format ndjson|tla [--redact]
                                                     merge traces into one history, causes before effects;
                                                     --redact replaces keys and values with numbers

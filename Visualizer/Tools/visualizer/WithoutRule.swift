@@ -1,14 +1,15 @@
 // WithoutRule.swift: `demo --list-rules` and `demo --without-rule`, which show why a rule exists.
 //
-// The command searches for a disaster each time that it runs (Disasters.swift). Text and pictures show its steps. A
-// replay shows everything that the members recorded during these steps, in both futures, and a trace the one without
-// the rule.
+// The command searches for a disaster (Disasters.swift), or loads a saved one with `--steps`. Text and diagrams show
+// its steps. An HTML replay shows everything the members recorded, with and without the rule, while an exported trace
+// has only the run without it.
 //
 // READ NEXT  DisasterPicture.swift
 
 import Bytes
 import Diagrams
 import Disasters
+import Disk
 import Files
 import Identifiers
 import Simulation
@@ -23,9 +24,10 @@ extension Visualizer {
         guard let rule = SafetyRule.all.first(where: { $0.name == name }) else {
             throw Failure(reason: "unknown rule `\(name)`; `visualizer demo --list-rules` lists all", code: 2)
         }
-        guard let disaster = Disaster.search(without: rule, seed: options.seed) else {
-            throw Failure(reason: "with seed \(options.seed), no run deceives the client; try another --seed")
-        }
+        let disaster =
+            if let path = options.stepsInput { try loadDisaster(rule, from: path) } else {
+                try findDisaster(rule, options)
+            }
         func future(keepingRule: Bool) -> PictureRequest {
             let title = "\(keepingRule ? "With" : "Without") the rule \(name)"
             return PictureRequest(history(of: disaster.trace(keepingRule: keepingRule), named: name), title: title)
@@ -41,6 +43,27 @@ extension Visualizer {
             try write(picture.view, options)
         case let format: try export(future(keepingRule: false).history, format, options)
         }
+    }
+
+    private static func findDisaster(_ rule: SafetyRule, _ options: Options) throws(Failure) -> Disaster {
+        guard let disaster = Disaster.search(without: rule, seed: options.seed) else {
+            throw Failure(reason: "with seed \(options.seed), no run deceives the client; try another --seed")
+        }
+        if let path = options.stepsOutput {
+            var steps = ByteBuffer()
+            steps.append(disaster.savedSteps)
+            try write(steps.view, to: path)
+        }
+        return disaster
+    }
+
+    private static func loadDisaster(_ rule: SafetyRule, from path: String) throws(Failure) -> Disaster {
+        let steps: ByteSlice
+        do { steps = try FileSystem().contents(of: path, limit: 4096) } catch { throw Failure(reason: "\(error)") }
+        guard let disaster = Disaster(rule, savedSteps: steps.view.lossyText) else {
+            throw Failure(reason: "\(path) has no run that fails without `\(rule.name)`; find one with --save-steps")
+        }
+        return disaster
     }
 }
 
