@@ -1,57 +1,120 @@
 #!/usr/bin/env bash
-# Tests/run.sh: installs what the tests need, builds everything, and starts pytest.
+# Tests/run.sh: installs what the tests need, builds the project and runs pytest.
 #
-#     bash Tests/run.sh               the essential tests: modules, simulators, clusters with kills, pictures, the main lessons
-#     bash Tests/run.sh all           these and all others: compatibility, browsers, Kubernetes, labs, the release
-#     bash Tests/run.sh rest          only the others, and the few essential ones that run with both builds
-#     bash Tests/run.sh night HOURS   more seeds, the fuzzer, sanitizers, and benchmarks that are judged (Tests/long.sh)
+#     bash Tests/run.sh               the essential tests, with the debug build
+#     bash Tests/run.sh ci            what CI runs next, with the release build: faults, etcd, recipes, labs, a browser
+#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools or book
+#     bash Tests/run.sh refresh       regenerates the checked-in golden files, diagrams, excerpts and reference pages
+#     bash Tests/run.sh night HOURS   more seeds, the fuzzer, sanitizers and timed benchmarks (Tests/long.sh)
 #
-# The first form uses the quick build, like Tutorials/quickstart.sh. All others use the optimized one, which we ship.
-# More arguments are for pytest: `bash Tests/run.sh all -k lease`. The results are also in .build/tests/SIZE.xml.
+# Further arguments go to pytest, as in `bash Tests/run.sh all -k lease`. Results and timings are saved in .build/tests.
 #
 # ENVIRONMENT  ETCD_TEST_SANITIZE=X   builds in .build/X with the sanitizer X, which is `thread` or `address`
-#              ETCD_TEST_SLOWER=N     multiplies all time limits
+#              ETCD_TEST_SLOWER=N     multiplies all timeouts
 # READ NEXT    README.md
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export LC_ALL=C.UTF-8 PATH=$PWD/.toolchain/usr/bin:$PATH ETCD_TEST_PROGRAMS=1
 
-size=essential configuration=release
-case ${1:-} in
-    '' | -* | Tests/*) marks=essential configuration=debug ;;
-    all) size=all marks='not night'; shift ;;
-    rest) size=rest marks='(both_builds or not essential) and not night'; shift ;;
-    night) exec bash Tests/long.sh "${@:2}" ;;
-    *) sed -n 4,10p Tests/run.sh >&2; exit 2 ;;
-esac
+# The parts of the pre-release check, and the directories in Tests/Processes that each one runs.
+declare -A parts=(
+    [modules]='Project WholeServer Fuzzing Client'
+    [server]='API Cluster Compatibility Limits Net Server Storage'
+    [tools]='Tools Visualizer Benchmarks Release'
+    [book]='Tutorials'
+)
+paths=(Tests/Processes)
+
 begin() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
+usage() { sed -n 4,10p Tests/run.sh >&2; exit 2; }
 
-begin install
-if [[ $size == essential ]]; then bash Tests/install.sh; else bash Tests/install.sh all; fi
+install() {
+    begin install
+    bash Tests/install.sh "$@"
+}
 
-begin build
-flags=(-c "$configuration" --build-tests)
-if [[ -n ${ETCD_TEST_SANITIZE:-} ]]; then
-    # The default linker fails with the sections that AddressSanitizer adds. The toolchain's own linker, lld, works.
-    flags+=("--sanitize=$ETCD_TEST_SANITIZE" --scratch-path ".build/$ETCD_TEST_SANITIZE" -Xswiftc -use-ld=lld)
-    # Leak detection needs permissions that containers usually do not have.
-    export ASAN_OPTIONS=detect_leaks=0
-fi
-swift build "${flags[@]}" 2>&1 | grep --line-buffered -v '^remark: Incremental compilation has been disabled'
-ETCD_PROGRAMS=$(swift build "${flags[@]}" --show-bin-path)
-export ETCD_PROGRAMS
+# build CONFIGURATION [FLAG...]: builds the package and points the tests at its binaries.
+build() {
+    begin "build ($1)"
+    local flags=(-c "$@")
+    if [[ -n ${ETCD_TEST_SANITIZE:-} ]]; then
+        # The default linker fails with the sections that AddressSanitizer adds. The toolchain's own linker, lld, works.
+        flags+=("--sanitize=$ETCD_TEST_SANITIZE" --scratch-path ".build/$ETCD_TEST_SANITIZE" -Xswiftc -use-ld=lld)
+        # Leak detection needs permissions that containers usually do not have.
+        export ASAN_OPTIONS=detect_leaks=0
+    fi
+    swift build "${flags[@]}" 2>&1 | grep --line-buffered -v '^remark: Incremental compilation has been disabled'
+    ETCD_PROGRAMS=$(swift build "${flags[@]}" --show-bin-path)
+    export ETCD_PROGRAMS
+}
 
-# A server reports a race and continues, and its test would not notice. The reports therefore go to files.
-races=$PWD/.build/tests/race
-rm -f "$races".*
-if [[ ${ETCD_TEST_SANITIZE:-} == thread ]]; then
-    bash Tests/Processes/ThreadSanitizer/proof.sh .build/thread/mutex
-    export LD_PRELOAD=$PWD/.build/thread/mutex/mutex.so TSAN_OPTIONS=log_path=$races
-fi
+# run_tests MARKS [ARGUMENT...]: runs the tests that match a pytest mark expression.
+run_tests() {
+    begin test
+    # A server that detects a data race keeps running, so its test wouldn't notice. Collect the reports in files instead.
+    local races=$PWD/.build/tests/race
+    rm -f "$races".*
+    if [[ ${ETCD_TEST_SANITIZE:-} == thread ]]; then
+        bash Tests/Processes/ThreadSanitizer/proof.sh .build/thread/mutex
+        export LD_PRELOAD=$PWD/.build/thread/mutex/mutex.so TSAN_OPTIONS=log_path=$races
+    fi
 
-begin test
-# Many tests mostly wait, so there are more workers than cores.
-workers=$(($(nproc) < 4 ? 2 * $(nproc) : 8))
-[[ $* == *Tests/* ]] || set -- Tests/Processes "$@"
-.venv/bin/pytest -m "$marks" -n "$workers" -ra --timeout=$((2400 * ${ETCD_TEST_SLOWER:-1})) --junitxml=".build/tests/$size.xml" "$@"
-if grep -s SUMMARY "$races".*; then exit 1; fi
+    # Many tests spend most of their time waiting, so we use more workers than cores.
+    local workers=$(($(nproc) < 4 ? 2 * $(nproc) + 1 : 8))
+    [[ $* == *Tests/* ]] || set -- "$@" "${paths[@]}"
+    .venv/bin/pytest -n "$workers" -ra --durations=10 --timeout=$((2400 * ${ETCD_TEST_SLOWER:-1})) --junitxml=".build/tests/$tier.xml" -m "$@"
+    if grep -s SUMMARY "$races".*; then exit 1; fi
+}
+
+case ${1:-} in
+    '' | -* | Tests/*) tier=essential ;;
+    *) tier=$1; shift ;;
+esac
+
+case $tier in
+    essential)
+        install
+        build debug --build-tests
+        run_tests 'essential or generated' "$@"
+        ;;
+    ci)
+        # Reuse the debug build's Swift tests, since compiling them again would add almost half to the release build.
+        install
+        build debug --build-tests
+        export ETCD_SWIFT_TESTS=$ETCD_PROGRAMS
+
+        # Installing mostly waits for downloads, so it can overlap with the compiler. So can the browser page, which would
+        # otherwise hold up several test workers.
+        (bash Tests/install.sh all && Visualizer/Page/Browser/build --quick) &
+        trap wait EXIT
+        build release
+        wait $!
+        run_tests '(both_builds or not (essential or generated)) and not (prerelease or night)' "$@"
+        ;;
+    all)
+        if [[ ${1:-} =~ ^[a-z]+$ ]]; then
+            [[ -v parts[$1] ]] || usage
+            tier=all-$1 paths=()
+            for directory in ${parts[$1]}; do paths+=("Tests/Processes/$directory"); done
+            shift
+        fi
+        install all
+        build release --build-tests
+        run_tests 'not night' "$@"
+        ;;
+    refresh)
+        # Generated Swift comes first, because the rest of the package may not compile without it.
+        install
+        export ETCD_REFRESH=1
+        build debug --product MessageGenerator
+        run_tests generated -n 0 Tests/Processes/Project/test_generated.py -k swift_code
+
+        # Some pages have several generated sections, so the tests that write them must take turns.
+        build debug --build-tests
+        run_tests generated -n 0 "$@"
+        echo 'Review the changes with `git diff` before you commit them.'
+        ;;
+    night) exec bash Tests/long.sh "$@" ;;
+    *) usage ;;
+esac
+begin passed

@@ -115,6 +115,7 @@ def originals():
 
 
 @pytest.mark.parametrize("version", ["3.5", pytest.param("3.4", marks=pytest.mark.releases)])
+@pytest.mark.prerelease
 def test_clients_with_tls_get_the_same_from_our_server_as_from_etcd(originals, version):
     sides = [Side(kind, ORIGINALS[version], originals) for kind in ("real", "ours")]
     our_server, wrong = sides[1].server, []

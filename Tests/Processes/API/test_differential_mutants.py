@@ -5,7 +5,7 @@ from harness.checkers import comparison
 from harness.checkers.comparison import Coverage, Difference, Run
 from harness.faults.mutant import MISTAKES
 
-pytestmark = [pytest.mark.etcd, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.etcd, pytest.mark.slow]
 
 
 def test_the_proxy_itself_causes_no_difference():

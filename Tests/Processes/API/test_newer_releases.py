@@ -3,9 +3,8 @@
 No package has these versions, so the tests cannot run them. The recordings in newer_releases/ contain the output of each line of
 commands.txt, and the names of all flags and metrics. This command records them again, with the programs in FOLDER/3.6 and FOLDER/3.7:
 
-    ETCD_REWRITE_GOLDENS=1 ETCD_RELEASES=FOLDER pytest Tests/Processes/API/test_newer_releases.py
+    ETCD_REFRESH=1 ETCD_RELEASES=FOLDER pytest Tests/Processes/API/test_newer_releases.py
 """
-import os
 import re
 from pathlib import Path
 
@@ -13,12 +12,12 @@ import pytest
 
 from harness.checkers import differences
 from harness.clients.shell import PATIENT, Shell, script
+from harness.generated import IS_REFRESHING
 from harness.members import STEADY, Cluster, wait_for
 from harness.servers import PROGRAMS, Server
 from harness.workloads.versions import wait_for_version
 
 FOLDER = Path(__file__).with_name("newer_releases")
-REWRITES = bool(os.environ.get("ETCD_REWRITE_GOLDENS"))
 #: What differs between two runs, or between the libraries that draw tables: a pattern and its replacement.
 MASKS = [
     (r'(?m)^\{"level".*\n', ""), (r"(?m)^[-+┌├└][-+─┬┼┴┐┤┘]*\n", ""), (r" *[|│] *", "|"), (r"took [0-9.]+[mµ]?s", "took DURATION"),
@@ -76,7 +75,7 @@ class Side:
 @pytest.mark.parametrize("version", ["3.6", "3.7"])
 def test_commands_print_what_etcd_has_printed(version):
     recording = FOLDER / f"{version}-outputs.txt"
-    if REWRITES:
+    if IS_REFRESHING:
         recording.write_text(Side(version, version).outputs())
     assert Side("ours", version).outputs() == recording.read_text()
 
@@ -84,7 +83,7 @@ def test_commands_print_what_etcd_has_printed(version):
 @pytest.mark.parametrize("version", ["3.6", "3.7"])
 def test_no_flag_default_or_metric_is_missing(version):
     recording = FOLDER / f"{version}-names.txt"
-    if REWRITES:
+    if IS_REFRESHING:
         recording.write_text("".join(f"{name}\n" for name in sorted(Side(version, version).names())))
     assert set(recording.read_text().splitlines()) - Side("ours", version).names() == set()
 

@@ -19,7 +19,7 @@ from harness.clients import patroni
 from harness.members import PATIENCE, wait_for
 from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, Server, at_end, free_ports, program, work_directory
 
-pytestmark = [pytest.mark.programs, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.slow]
 
 
 def test_each_part_of_etcd3gw_works(cluster):

@@ -25,7 +25,7 @@ from harness.servers import JUDGES_TIMES, at_end, work_directory
 from harness.workloads.bench import MARKS, Side, in_turn, instructions, judge, key, put, sized
 from harness.workloads.expensive import KIND, call, everything
 
-pytestmark = [*MARKS, pytest.mark.etcd, pytest.mark.programs, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.etcd, pytest.mark.programs, pytest.mark.slow]
 
 KINDS = "real", KIND
 KEYS, MANY = sized(100_000, 1_600), sized(1_000_000, 10_000)

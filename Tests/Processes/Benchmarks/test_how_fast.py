@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from how_fast import Sizes, measure, publish, recorded
 
+from harness.generated import check_generated, check_generated_directory
 from harness.servers import CHECKOUT
 from harness.workloads.bench import MARKS
 
@@ -24,12 +25,17 @@ def publish_copy(folder, results):
     return published(folder)
 
 
+@pytest.mark.generated
 def test_the_page_its_plots_and_the_readme_show_the_recorded_results(tmp_path):
-    assert publish_copy(tmp_path, recorded()) == published(CHECKOUT), "run how_fast.py without arguments"
+    files = publish_copy(tmp_path, recorded())
+    check_generated("README.md", files.pop("README.md"))
+    check_generated("Tutorials/reference/how-fast.md", files.pop("how-fast.md"))
+    check_generated_directory("Tutorials/reference/how-fast", files)
 
 
 @pytest.mark.releases
 @pytest.mark.compilers
+@pytest.mark.prerelease
 def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
     points = measure("small", Sizes(nodes=(), clients=(1, 10), keys=(1_000, 3_000), milliseconds=100))
     conditions = points.pop("small") | {"busy": 0}

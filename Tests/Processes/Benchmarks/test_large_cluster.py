@@ -4,7 +4,7 @@ from large_cluster import LargeCluster, phases
 
 from harness.workloads.bench import MARKS
 
-pytestmark = [*MARKS, pytest.mark.compilers]
+pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.compilers]
 
 
 def test_all_phases_make_their_requests_and_pods_leave_little_padding():

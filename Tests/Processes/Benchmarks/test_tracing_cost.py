@@ -15,7 +15,7 @@ import pytest
 from harness.servers import scope
 from harness.workloads.bench import MARKS, Side, folder_on_disk, instructions, judge, put, sized
 
-pytestmark = [*MARKS, pytest.mark.programs]
+pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.programs]
 
 VARIANTS = ["off", "on"] + (["without"] if os.environ.get("ETCD_UNTRACED") else [])
 PUTS = [put(number) for number in range(16)]

@@ -29,7 +29,7 @@ from harness.servers import CHECKOUT, JUDGES_TIMES, SANITIZE, at_end, certificat
 from harness.servers import program as our_program
 
 # The first tests compile both products.
-pytestmark = [pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.prerelease, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
 
 TOP = Path(CHECKOUT)
 EXAMPLES, TRIALS = TOP / "Tutorials/reference/package", TOP / "Tests/Processes/Client/trials"
@@ -296,7 +296,6 @@ def test_the_client_follows_the_member_list_and_reads_serializably_without_a_lea
 
 
 @pytest.mark.benchmark
-@pytest.mark.night
 @with_both_servers
 def test_no_lease_of_ten_seconds_is_lost_while_the_leader_is_frozen(kind):
     program, cluster = built(TRIALS), Cluster([kind] * 3).start()
@@ -424,11 +423,9 @@ def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
     print(trial.finish())
 
 
-def test_docc_has_no_warnings_and_the_public_api_is_the_recorded_one():
-    built(TRIALS)
-    usual = {"ETCD_IS_BUILT": "1"} if MODE == "debug" and not SANITIZE else {}
+def test_docc_has_no_warnings_and_writes_every_article():
     for _ in range(2):
-        run("nice", "-n2", EXAMPLES / "document", f"{work_directory()}/site", **usual)
+        run("nice", "-n2", EXAMPLES / "document", f"{work_directory()}/site")
     site = serve_folder(f"{work_directory()}/site")
     for module, article in ("EtcdClient", "firststeps"), ("EtcdClient", "services"), ("Raft", "replicating"):
         for page in "", f"{article}/":

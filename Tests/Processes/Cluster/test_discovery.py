@@ -22,7 +22,7 @@ import pytest
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDCTL, KILLED_WITH_SCRIPT, PROGRAMS, at_end, program, work_directory
 
-pytestmark = [pytest.mark.own_network, pytest.mark.programs, pytest.mark.etcd]
+pytestmark = [pytest.mark.prerelease, pytest.mark.own_network, pytest.mark.programs, pytest.mark.etcd]
 
 #: A read that an election cannot disturb.
 PATIENT_READ = ["get", "large", "--consistency=s", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s"]

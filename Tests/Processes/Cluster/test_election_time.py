@@ -13,7 +13,7 @@ from harness.api import METHODS, pb
 from harness.members import PATIENCE, Cluster
 from harness.servers import IS_LONG, JUDGES_TIMES
 
-pytestmark = [pytest.mark.benchmark, pytest.mark.etcd]
+pytestmark = [pytest.mark.prerelease, pytest.mark.benchmark, pytest.mark.etcd]
 
 KILLS = 20 if JUDGES_TIMES or IS_LONG else 2
 

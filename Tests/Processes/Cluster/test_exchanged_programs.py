@@ -6,7 +6,7 @@ from harness.members import wait_for
 from harness.workloads.load import cluster_under_load
 from harness.workloads.versions import versions
 
-pytestmark = [pytest.mark.releases, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
+pytestmark = [pytest.mark.prerelease, pytest.mark.releases, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
 
 def exchange(cluster, load, members, kind):

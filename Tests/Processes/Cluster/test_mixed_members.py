@@ -26,6 +26,7 @@ def test_our_members_join_and_lead_a_cluster_of_etcd():
 
 
 @pytest.mark.releases
+@pytest.mark.prerelease
 def test_our_members_join_etcd_3_4_and_propose_only_what_it_understands():
     with cluster_under_load(["old"] * 3) as (cluster, load):
         join(cluster, load)
@@ -40,6 +41,7 @@ def test_our_members_join_etcd_3_4_and_propose_only_what_it_understands():
 
 
 @pytest.mark.etcd
+@pytest.mark.prerelease
 def test_no_request_fails_during_a_takeover_and_the_way_back():
     """All members of etcd are replaced by ours, one after the other, and then ours by those of etcd."""
     with cluster_under_load(["real"] * 3) as (cluster, load):

@@ -14,7 +14,7 @@ from harness.faults.network import Network
 from harness.members import Cluster
 from harness.workloads.load import SOME, cluster_under_load
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
 
 @pytest.mark.etcd

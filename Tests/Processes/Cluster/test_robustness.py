@@ -8,10 +8,10 @@ pytestmark = [pytest.mark.etcd, pytest.mark.releases, pytest.mark.slow, pytest.m
 
 
 @pytest.mark.parametrize("mix, kinds, needs_snapshot", [
-    pytest.param(traffic.ETCD_HIGH, ["ours", "real", "newest"], False, id="etcd_high_traffic"),
-    pytest.param(traffic.ETCD_DELETE_LEASES, ["ours", "ours", "old"], False, id="etcd_delete_leases"),
+    pytest.param(traffic.ETCD_HIGH, ["ours", "real", "newest"], False, id="etcd_high_traffic", marks=pytest.mark.prerelease),
+    pytest.param(traffic.ETCD_DELETE_LEASES, ["ours", "ours", "old"], False, id="etcd_delete_leases", marks=pytest.mark.prerelease),
     pytest.param(traffic.KUBERNETES_HIGH, ["ours", "ours", "newest"], True, id="kubernetes_high_traffic"),
-    pytest.param(traffic.KUBERNETES_LOW, ["ours", "old", "real"], False, id="kubernetes_low_traffic"),
+    pytest.param(traffic.KUBERNETES_LOW, ["ours", "old", "real"], False, id="kubernetes_low_traffic", marks=pytest.mark.prerelease),
 ])
 def test_reads_and_watches_agree_with_one_history_despite_faults(mix, kinds, needs_snapshot):
     """The first member is ours, and the last is an etcd. Each of them crashes while it leads. Then ours is isolated while it leads,

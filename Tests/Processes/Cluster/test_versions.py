@@ -69,6 +69,7 @@ def test_status_hash_and_version_page_have_the_fields_of_the_announced_version(k
 
 
 @pytest.mark.releases
+@pytest.mark.prerelease
 def test_a_round_trip_from_3_5_to_3_7_loses_nothing():
     """Under load from etcd 3.5.30 up to 3.7 and back, with a cancelled downgrade. Then a new member of 3.5.30 joins."""
     with set_up(["newest"] * 3) as cluster:

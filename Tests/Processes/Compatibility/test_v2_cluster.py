@@ -10,6 +10,8 @@ import pytest
 from harness.clients.v2 import ask, send, v3
 from harness.members import PATIENCE, Cluster, wait_for
 
+pytestmark = pytest.mark.prerelease
+
 CLIENTS = 18
 #: What a client sees if its member is killed.
 LOST = (OSError, http.client.HTTPException, json.JSONDecodeError)

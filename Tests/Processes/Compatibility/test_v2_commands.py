@@ -15,7 +15,7 @@ from harness.clients.v2 import OLD_ETCDCTL, ask
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import Server, certificates, free_ports, program, work_directory
 
-pytestmark = pytest.mark.releases
+pytestmark = [pytest.mark.prerelease, pytest.mark.releases]
 
 TOOLS = {"ours": program("etcdctl"), "old": OLD_ETCDCTL}
 NOBODY = "http://127.0.0.1:2"

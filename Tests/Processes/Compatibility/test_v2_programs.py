@@ -18,7 +18,7 @@ from harness.clients import patroni
 from harness.members import STEADY, Cluster, wait_for
 from harness.servers import KILLED_WITH_SCRIPT, at_end, program, work_directory
 
-pytestmark = [pytest.mark.programs, pytest.mark.own_network, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.own_network, pytest.mark.slow]
 
 ADDRESS = "10.9.9.9"
 

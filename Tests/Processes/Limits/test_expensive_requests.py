@@ -42,6 +42,8 @@ from harness.workloads.expensive import (
     repeating,
 )
 
+pytestmark = pytest.mark.prerelease
+
 SCALE = 1 if FULL_SIZE else 10
 #: How long another client's put may take, in seconds. Entries are applied in order, so it has to wait for an expensive write.
 BESIDE_A_READ, BESIDE_A_WRITE = 1, 5

@@ -16,6 +16,8 @@ from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import at_end, work_directory
 from harness.workloads.expensive import everything, fill, repeating
 
+pytestmark = pytest.mark.prerelease
+
 KEPT, ABANDONED, LARGE = 1, 2, 3
 KEYS = 20_000
 GET = [pb.RequestOp(request_range=pb.RangeRequest(key=b"data/secret", serializable=True))]

@@ -71,6 +71,7 @@ def lower_modules():
 
 
 @pytest.mark.parametrize("configuration", ["debug", "release"])
+@pytest.mark.prerelease
 def test_a_new_private_field_reaches_the_modules_that_depend_on_it_indirectly(lower_modules, configuration):
     write("Sources/tiny/main.swift", "import EtcdClient\nprint(Outer().last, MemoryLayout<Outer>.size)")
     assert output_of_tiny_program(configuration) == "7 16"

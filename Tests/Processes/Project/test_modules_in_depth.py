@@ -1,10 +1,9 @@
 """test_modules_in_depth.py: the Swift tests that test_modules.py leaves out, because they need other programs or many seeds."""
 import os
-import re
 
 import pytest
 
-from harness.swift_tests import MODULES, files_that_mention, run_swift_tests
+from harness.swift_tests import MODULES, files_that_mention, run_swift_files, run_swift_tests
 
 pytestmark = pytest.mark.slow
 
@@ -16,10 +15,10 @@ def files_that_need_programs(module):
 @pytest.mark.releases
 @pytest.mark.parametrize("module", list(filter(files_that_need_programs, MODULES)))
 def test_the_swift_tests_with_other_programs_pass(module):
-    files = "|".join(map(re.escape, files_that_need_programs(module)))
-    assert " skipped" not in run_swift_tests(rf"^{module}\..*/({files}):", ETCD_OTHER_PROGRAMS="1")
+    assert " skipped" not in run_swift_files(module, files_that_need_programs(module), ETCD_OTHER_PROGRAMS="1")
 
 
+@pytest.mark.prerelease
 def test_simulated_clusters_keep_their_guarantees_with_a_thousand_seeds():
     seeds = os.environ.get("ETCD_TEST_SEEDS", "1000")
     run_swift_tests(r"^SimulationTests\.(RandomFaultTests/(rules|versions)\(|DamagedLogTests)", ETCD_TEST_SEEDS=seeds)

@@ -3,7 +3,7 @@
 Tutorials/operations/Dockerfile makes an image from the archive. Its base is on a registry, which tests do not need:
 buildah gets one under the same name that contains only a static busybox. The commands then run in this image as guides
 write them, after `docker run` or `docker exec`. The labs of the archive need Python, so one of them runs outside the
-image, and at night in the larger one of Tutorials/labs/Dockerfile.
+image, and in the larger one of Tutorials/labs/Dockerfile.
 
 A release is tried with the scripts that GitHub's workflow calls. A folder takes the place of the registry, a script that of the
 program `gh`, and an empty image that of the one for the other kind of processor. The archive stays in .build/archive.
@@ -27,7 +27,7 @@ from harness.clients.web_server import serve_folder
 from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
 
-pytestmark = [pytest.mark.programs, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.slow]
 
 
 def output(*command, **options):
@@ -196,7 +196,6 @@ def test_a_lab_works_with_the_programs_of_the_archive_which_has_no_solutions(unp
     assert "mvcc-and-watch: solved" in output("bash", "-ec", LAB_SESSION, cwd=work_directory(), env=environment)
 
 
-@pytest.mark.night
 def test_lessons_and_a_lab_run_in_the_image_for_the_classroom(archive, tmp_path):
     """The base consists of Debian's essential packages and apt, like the one on the registry. This needs a mirror of Debian."""
     buildah = GitHub(tmp_path).buildah

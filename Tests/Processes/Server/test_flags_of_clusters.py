@@ -91,6 +91,7 @@ def clusters():
                                      "--experimental-early-election=false", "--raft-read-timeout=9s", "--raft-write-timeout=6s"], [])
 
 
+@pytest.mark.prerelease
 def test_the_first_election_can_wait_for_a_whole_timeout(clusters):
     """--initial-election-tick-advance"""
     other, usual = clusters

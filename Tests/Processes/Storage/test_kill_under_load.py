@@ -252,6 +252,7 @@ def test_kill_9_loses_no_acknowledged_write_and_watchers_neither_skip_nor_repeat
 
 
 @pytest.mark.parametrize("plant", ["lost writes", "repeated events", "skipped events"])
+@pytest.mark.prerelease
 def test_the_rules_detect_a_mistake_that_is_planted_in_a_run_with_etcd(plant):
     with pytest.raises(AssertionError, match=r"K[1-6]: "):
         Trial("real", plant).go(rounds=4)

@@ -42,8 +42,8 @@ def compare(lines, part, *sides):
 
 
 @pytest.mark.parametrize("version, part", [
-    pytest.param("3.5", "keys", marks=pytest.mark.essential), ("3.5", "users"),
-    pytest.param("3.4", "keys", marks=pytest.mark.releases), pytest.param("3.4", "users", marks=pytest.mark.releases)])
+    pytest.param("3.5", "keys", marks=pytest.mark.essential), pytest.param("3.5", "users", marks=pytest.mark.prerelease),
+    *(pytest.param("3.4", part, marks=[pytest.mark.releases, pytest.mark.prerelease]) for part in ("keys", "users"))])
 def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(version, part):
     # JSON has all fields of a response, and etcdctl derives the other formats from the same fields.
     lines = script(SCRIPT, version, FORMATS if IS_LONG else ["", " -w json"])
@@ -51,6 +51,7 @@ def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(versi
 
 
 @pytest.mark.parametrize("part", ["keys", "users"])
+@pytest.mark.prerelease
 def test_our_etcdctl_prints_the_same_as_the_original(part):
     # A line in which ours may differ can change data, so the original executes it on both servers.
     lines = [line._replace(text=line.text.replace("etcdctl ", f"{ETCDCTL} ")) if differences.own_skips(line.text) else line

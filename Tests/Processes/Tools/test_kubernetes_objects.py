@@ -18,7 +18,7 @@ from harness import servers
 from harness.clients.control_plane import ControlPlane
 from harness.members import wait_for
 
-pytestmark = pytest.mark.kubernetes
+pytestmark = [pytest.mark.prerelease, pytest.mark.kubernetes]
 OBJECTS = pathlib.Path(__file__).with_name("kubernetes_objects.yaml")
 SECRET = b"k" * 32
 #: The pieces of texts that YAML must quote, escape or break.

@@ -204,6 +204,7 @@ SHAPES = {
 
 
 @pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.prerelease
 def test_a_hostile_value_needs_little_time_and_memory(store, shape):
     key = "/registry/things/default/a"
     for version in "xy":

@@ -22,7 +22,7 @@ from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, DEBIAN, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
 from harness.ui.playground import Desk, Terminal
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 OPERATIONS = Path(CHECKOUT, "Tutorials/operations")
 PATIENCE = 300

@@ -40,12 +40,10 @@ def leader(desk, line):
     return wait_for(find, "a leader")
 
 
-def test_the_tutorial_lists_all_commands_and_its_examples_work(desk):
+def test_each_command_has_help_and_the_tutorials_examples_work(desk):
     with open(os.path.join(CHECKOUT, "Tutorials/raft/playground.md"), encoding="utf-8") as file:
         text = file.read()
     commands = desk.run("help").split("\n\n")[-1]
-    wanted = "".join(f"    {line}\n" for line in commands.splitlines())
-    assert text.endswith(f"\n\n{wanted}"), f"Tutorials/raft/playground.md should end with this list:\n{wanted}"
     for line in commands.splitlines():
         if line.startswith("  "):
             assert "example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}"

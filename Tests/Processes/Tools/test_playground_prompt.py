@@ -9,7 +9,7 @@ from harness.members import wait_for
 from harness.servers import work_directory
 from harness.ui.playground import Desk, Terminal
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 
 @pytest.fixture

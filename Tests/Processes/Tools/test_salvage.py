@@ -163,6 +163,7 @@ def refuses(kind, directory, error):
 
 @pytest.mark.parametrize("report", REPORTS)
 @pytest.mark.etcd
+@pytest.mark.prerelease
 def test_what_etcd_refuses_comes_back(written, report):
     kind, directory, truth, old = written
     damage, error = REPORTS[report]

@@ -21,7 +21,7 @@ from harness.servers import Server, wanted_seeds, work_directory
 from harness.storage.salvage import PAGE, WRITERS, Salvaged, database_of, flip, logs_of, overwrite
 
 # The pages of etcd's files differ from run to run, so a seed does not repeat a failure exactly.
-pytestmark = [pytest.mark.etcd, pytest.mark.night]
+pytestmark = [pytest.mark.etcd, pytest.mark.prerelease]
 
 
 class History:

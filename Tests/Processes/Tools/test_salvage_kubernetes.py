@@ -8,7 +8,7 @@ from harness.members import wait_for
 from harness.servers import Server
 from harness.storage.salvage import PAGE, Salvaged, ask, backup, database_of, flip, logs_of, overwrite, pages_with
 
-pytestmark = [pytest.mark.kubernetes, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.kubernetes, pytest.mark.slow]
 PATIENCE = 300
 
 

@@ -119,10 +119,6 @@ def test_an_excerpt_is_one_whole_declaration_with_its_comment():
         assert extent(SWIFT.split("\n"), label) == (first - 1, last - 1), label
 
 
-def test_no_excerpt_is_stale():
-    output(BOOK / "excerpts.py", "--check")
-
-
 def test_a_stale_excerpt_is_found_and_refreshed(small_book):
     page, program = small_book / "README.md", small_book / "scripts/book/excerpts.py"
     page.write_text("```swift from=A.swift name=A.size\n```\n")
@@ -277,6 +273,7 @@ def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
 
 
 @pytest.mark.browser
+@pytest.mark.prerelease
 def test_each_story_that_a_page_links_to_exists_in_the_published_page():
     addresses = sorted({address for page in TUTORIALS.rglob("*.md") for address in re.findall(r"/cluster\.html#([^)]+)\)", page.read_text())})
     with Browser(800, 600) as browser:

@@ -1,8 +1,7 @@
 """test_correct_students.py: the examiner of the course accepts correct programs, whatever their design.
 
-With ETCD_BENCH=1, they get the full examination. ETCD_REWRITE_GOLDENS=1 draws the pictures of the goals again.
+With ETCD_BENCH=1, they get the full examination.
 """
-import os
 import re
 
 import pytest
@@ -10,6 +9,7 @@ from course import COURSE, examine, python_student, run, student
 from student_programs import BEGINNER, DESIGNS
 
 from harness.clients.go import go
+from harness.generated import check_generated
 from harness.servers import CHECKOUT, IS_LONG, JUDGES_TIMES, program, work_directory
 
 pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
@@ -31,6 +31,7 @@ def some_stages(usual, long):
 @pytest.mark.parametrize("language, file, stages", [
     pytest.param("python", "raft.py", some_stages([1, 4, 9], ALL_STAGES), id="python"),
     pytest.param("swift", "Raft.swift", some_stages([9], [9]), id="swift", marks=pytest.mark.compilers)])
+@pytest.mark.prerelease
 def test_a_solution_is_short_and_passes(language, file, stages):
     text = (COURSE / "solutions" / file).read_text()
     assert len(re.findall(r"(?m)^ *(?!#|//)\S", text)) <= 500, "too many lines of code"
@@ -42,6 +43,7 @@ def test_a_beginner_passes_with_only_what_the_first_stages_ask_for():
 
 
 @pytest.mark.parametrize("design", DESIGNS)
+@pytest.mark.prerelease
 def test_another_design_passes(design):
     assert_passes(python_student(design, *DESIGNS[design]), some_stages([7], [7]))
 
@@ -51,6 +53,7 @@ def assert_adapter_passes(adapter):
 
 
 @pytest.mark.compilers
+@pytest.mark.prerelease
 def test_the_raft_of_etcd_passes():
     go("build", "-o", f"{work_directory()}/etcd-raft", ".", folder=f"{CHECKOUT}/Tests/Processes/Tutorials/EtcdStudent")
     assert_adapter_passes(f"{work_directory()}/etcd-raft")
@@ -60,16 +63,14 @@ def test_the_raft_of_this_server_passes():
     assert_adapter_passes(program("own-student"))
 
 
+@pytest.mark.generated
 def test_the_solution_reaches_the_goals_in_the_pictures():
     folder = python_student("goals")
     logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
     kinds = ["election", "replication --indexes 1-3", "election", logs, logs, events, "election", f"{events} --members n1,n2", "election --keys a"]
     for stage, kind in zip(ALL_STAGES, kinds, strict=True):
-        assert "passed seed 0" in examine(folder, "--stage", stage, "--seed", 0)
+        examine(folder, "--stage", stage, "--seed", 0, check=True)
         picture = run(program("visualizer"), *kind.split(), "--details", "--from", folder / "last-run/trace.ndjson", "--format", "svg",
-                      "--title", f"The goal of stage {stage}")
+                      "--title", f"The goal of stage {stage}", check=True)
         assert "no majority" not in picture, f"the picture of stage {stage} doubts a correct election"
-        path = COURSE / f"pictures/{stage}.svg"
-        if os.environ.get("ETCD_REWRITE_GOLDENS"):
-            path.write_text(picture)
-        assert path.read_text() == picture, f"{path} is out of date. ETCD_REWRITE_GOLDENS=1 draws it again"
+        check_generated(COURSE / f"pictures/{stage}.svg", picture)

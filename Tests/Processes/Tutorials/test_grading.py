@@ -21,7 +21,7 @@ from harness.members import wait_for
 from harness.servers import CHECKOUT, work_directory
 from harness.ui.cluster_page import ClusterPage
 
-pytestmark = [pytest.mark.programs, pytest.mark.browser, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.browser, pytest.mark.slow]
 
 LABS = TUTORIALS / "labs/labs"
 PAGE = os.environ.get("ETCD_PAGE", f"{CHECKOUT}/Visualizer/Pictures/cluster.html")
@@ -230,7 +230,6 @@ def test_without_a_sandbox_nothing_is_graded():
     assert sorted(os.listdir(work_directory())) == ["inbox", "tools"]
 
 
-@pytest.mark.night
 @pytest.mark.compilers
 def test_each_language_compiles_in_the_sandbox():
     for language in "go", "java", "rust", "swift":
@@ -243,7 +242,6 @@ def test_each_language_compiles_in_the_sandbox():
             assert "there is no leader" in row["feedback"], row["feedback"]
 
 
-@pytest.mark.night
 def test_the_solution_passes_the_whole_examination_in_the_sandbox():
     """The time that this prints is the basis of the estimate in grading.md."""
     assert (addresses := list(addresses_from_hints()))

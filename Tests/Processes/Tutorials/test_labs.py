@@ -3,22 +3,31 @@ import re
 from pathlib import Path
 
 import pytest
-from tutorials import EXAM_LABS, KUBERNETES_LABS, LABS, RECOVERY_LABS, TUTORIALS, check_lab, run
+from tutorials import LABS, TUTORIALS, output, run
 
 from harness.servers import at_end, work_directory
 
 pytestmark = pytest.mark.slow
+
+KUBERNETES_LABS = ["encrypt-secrets", "exam-address", "exam-restore", "join-control-plane"]
+# A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a private network.
+each_lab = pytest.mark.parametrize(
+    "lab", [pytest.param(name, marks=pytest.mark.kubernetes if name in KUBERNETES_LABS else pytest.mark.own_network) for name in LABS])
 
 
 def labs(*arguments, program=TUTORIALS / "labs/labs", folder="."):
     return run(program, *arguments, folder=Path(work_directory(), folder))[1]
 
 
-# A lab chooses its ports itself, and could take one that another test has reserved.
-@pytest.mark.own_network
-@pytest.mark.parametrize("lab", [name for name in LABS if name not in RECOVERY_LABS + EXAM_LABS + KUBERNETES_LABS])
-def test_a_lab_accepts_solutions_and_names_mistakes(lab):
-    check_lab(lab)
+@each_lab
+def test_a_lab_accepts_its_solution(lab):
+    assert "solution.sh" in output(TUTORIALS / "labs/labs", "test", "--solution", lab)
+
+
+@pytest.mark.prerelease
+@each_lab
+def test_a_lab_accepts_other_solutions_and_names_each_mistake(lab):
+    assert "mistakes/" in output(TUTORIALS / "labs/labs", "test", lab)
 
 
 @pytest.fixture

@@ -11,6 +11,8 @@ from tutorials import TUTORIALS, run
 from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, free_ports, work_directory
 
+pytestmark = pytest.mark.prerelease
+
 RUNNER = TUTORIALS / "scripts/run"
 BEGINNING = "```sh run\nsource Tutorials/scripts/begin.sh\n```\n"
 

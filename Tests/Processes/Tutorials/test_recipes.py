@@ -21,6 +21,7 @@ def test_a_recipe_works_with_this_server(recipe):
 
 @pytest.mark.releases
 @pytest.mark.parametrize("recipe", FOR_SYSTEMD)
+@pytest.mark.prerelease
 def test_a_recipe_works_with_etcd(recipe):
     check_page(recipe, ETCD_PROGRAMS=os.path.dirname(PROGRAMS["newest"]))
 

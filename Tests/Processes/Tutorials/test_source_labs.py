@@ -44,13 +44,14 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
 
 
 @pytest.mark.compilers
-@pytest.mark.parametrize("name", [name if name == "split" else pytest.param(name, marks=pytest.mark.night) for name in SOURCE_LABS])
+@pytest.mark.prerelease
+@pytest.mark.slow
+@pytest.mark.parametrize("name", SOURCE_LABS)
 def test_an_exercise_accepts_solutions_and_names_the_promise_that_a_mistake_breaks(name, build):
-    """`split` has the smallest package."""
     assert name in output(LABS, "test", name, LABS_BUILD=build)
 
 
-@pytest.mark.night
+@pytest.mark.prerelease
 @pytest.mark.compilers
 def test_the_picture_shows_the_election_that_has_failed_and_not_an_earlier_one(build):
     lab = started("vote")
@@ -61,7 +62,7 @@ def test_the_picture_shows_the_election_that_has_failed_and_not_an_earlier_one(b
     assert "n2 crashed" in printed.partition("--episode")[0]
 
 
-@pytest.mark.night
+@pytest.mark.prerelease
 @pytest.mark.compilers
 @pytest.mark.own_network
 def test_a_real_cluster_runs_the_students_code(build):

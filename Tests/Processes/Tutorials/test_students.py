@@ -16,7 +16,7 @@ from tutorials import TUTORIALS
 from harness.members import wait_for
 from harness.servers import program, work_directory
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 # What the program does at its first timeout, the rule, and words that the advice must contain.
 ACCIDENTS = {

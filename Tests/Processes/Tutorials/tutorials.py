@@ -3,6 +3,7 @@ import os
 import subprocess
 from pathlib import Path
 
+from harness.generated import IS_REFRESHING
 from harness.servers import BUILT, CHECKOUT
 
 TUTORIALS = Path(CHECKOUT, "Tutorials")
@@ -10,12 +11,6 @@ TUTORIALS = Path(CHECKOUT, "Tutorials")
 PAGES = sorted(str(page.relative_to(TUTORIALS)) for pattern in ("*.md", "*/*.md") for page in TUTORIALS.glob(pattern))
 LABS = sorted(file.parent.name for file in TUTORIALS.glob("labs/*/lab.py"))
 SOURCE_LABS = sorted(file.stem for file in TUTORIALS.glob("labs/source/exercises/*.py"))
-
-# The pages and labs that take long have files of their own, which workers run at the same time.
-KUBERNETES_LESSON = "lessons/12-kubernetes.md"
-RECOVERY_LABS = ["backup-and-restore", "lost-disk", "lost-quorum", "rolling-upgrade"]
-EXAM_LABS = ["exam-address", "exam-restore"]
-KUBERNETES_LABS = ["encrypt-secrets", "join-control-plane"]
 
 
 def run(*command, folder=CHECKOUT, text=None, **variables):
@@ -33,11 +28,5 @@ def output(*command, **options):
 
 
 def check_page(page, **variables):
-    """Runs the commands of a page, and checks its links. Then it changes each recorded output, which the comparison must notice."""
-    assert Path(page).name in output(TUTORIALS / "scripts/run", "--mutate", TUTORIALS / page, **variables)
-
-
-def check_lab(name):
-    """The solutions pass, the untouched start fails, and each typical mistake fails with its own name and picture."""
-    printed = output(TUTORIALS / "labs/labs", "test", name)
-    assert "solution.sh" in printed and "mistakes/" in printed
+    """Runs a page's commands and checks its output, diagrams and links. During a refresh, updates the output and diagrams instead."""
+    assert Path(page).name in output(TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", TUTORIALS / page, **variables)

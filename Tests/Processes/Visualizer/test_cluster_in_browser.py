@@ -57,6 +57,7 @@ def shows(browser, selector, caption):
     return wanted in shown
 
 
+@pytest.mark.prerelease
 def test_the_claim_of_each_caption_is_true(browser):
     lengths = browser.evaluate("site.stories.map(({ name, steps }) => [name, steps.length])")
     assert len(browser.texts("#contents li a")) == len(lengths) + 1, "the list of stories, and the challenges"
@@ -92,6 +93,7 @@ def test_the_members_answer_a_question_and_a_teacher_can_skip_it(browser):
         browser.settle()
 
 
+@pytest.mark.prerelease
 def test_the_reader_chooses_when_the_power_fails(browser):
     [(number, step)] = [(number, step) for number, step in enumerate(steps_of(browser, "log"), 1) if "outcomes" in step]
     acknowledged, _, lost = step["outcomes"]
@@ -106,6 +108,7 @@ def test_the_reader_chooses_when_the_power_fails(browser):
         assert shows(browser, "#caption", outcome["say"]), moment
 
 
+@pytest.mark.prerelease
 def test_a_story_is_printed_with_one_step_on_each_page(browser):
     browser.visit("story=log-repair")
     browser.click("#to-slides")
@@ -123,6 +126,7 @@ def test_figure_8_needs_the_rule_that_it_explains(browser):
     assert "step 4 " in browser.text("#problem").lower(), browser.text("#problem")
 
 
+@pytest.mark.prerelease
 def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(browser):
     instructions = open(f"{CHECKOUT}/Tutorials/labs/your-own-story.md").read()
     example = re.search(r"(?s)```text\n(.*?)```", instructions)[1]
@@ -218,6 +222,7 @@ def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
     assert browser.texts(".cell.is-fresh text")[:1] == ["x=1"], "the entry after taking over"
 
 
+@pytest.mark.prerelease
 def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(browser):
     browser.visit("sandbox&do=0:timeout+n1&at=1000")
     for button in ("write", "read"):
@@ -319,6 +324,7 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
     assert watched == "PUT\nab\n1\nDELETE\nab\n"
 
 
+@pytest.mark.prerelease
 def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
     film = browser.run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual")
@@ -348,6 +354,7 @@ def test_the_sentence_below_the_ring_tells_the_last_actions(browser):
         assert words in browser.text("#told"), f"after {lines}: {browser.text('#told')}"
 
 
+@pytest.mark.prerelease
 def test_a_reader_can_leave_a_run_of_six_hours_before_it_is_repeated(browser):
     browser.evaluate("location.hash = 'sandbox&members=7&at=21600000'")
     browser.wait_for("site.player.simulator.waiting.length > 0")
@@ -378,6 +385,7 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
     browser.settle()
 
 
+@pytest.mark.prerelease
 def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser):
     browser.visit("challenges")
     tasks = browser.evaluate("site.challenges.filter(({ rule }) => rule).map(({ name, hints }) => [name, hints])")
@@ -407,6 +415,7 @@ def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chos
         setTimeout(() => done(location.hash), 300); })""") == "#challenges"
 
 
+@pytest.mark.prerelease
 def test_random_commands_lose_a_write_only_without_a_rule(browser):
     generator, confirmed = random.Random(1), 0
     commands = ["put x {n} --endpoints={a}"] * 4 + ["timeout {a}"] * 3 + ["heal", "start"] * 2 + [
@@ -429,6 +438,7 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
         "no loss is found without a rule"
 
 
+@pytest.mark.prerelease
 def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
     actions = [[4000, "kill leader"], [7000, "start"], [8000, "isolate leader"]]
     for style in ("etcd", "paper"):
@@ -439,6 +449,7 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
 
 
 @pytest.mark.benchmark
+@pytest.mark.prerelease
 def test_neither_memory_nor_film_grows_while_a_member_campaigns_forever(browser):
     wanted = json.dumps({"setup": {"members": 3, "seed": 1, "style": "paper"}, "actions": [[3000, "load 2"], [8000, "isolate follower"]]})
     # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
@@ -462,6 +473,7 @@ COLLISIONS = """(() => {
 })()"""
 
 
+@pytest.mark.prerelease
 def test_one_to_seven_members_fit_a_phone_a_laptop_and_a_projector(browser):
     puts = "".join(f"&do=1000:put+key{number}+value" for number in range(6))
     wrong = []
@@ -473,6 +485,7 @@ def test_one_to_seven_members_fit_a_phone_a_laptop_and_a_projector(browser):
     assert not wrong, "; ".join(wrong)
 
 
+@pytest.mark.prerelease
 def test_a_phone_on_its_side_has_legible_labels(browser):
     browser.resize(844, 390)
     for address in ("story=write&step=6", "story=figure-8&step=4", "sandbox&do=0:timeout+n1&do=1000:put+x+1&at=2000"):
@@ -536,6 +549,7 @@ fetch("/", { method: "POST", body: document.getElementById("problem").textConten
 </script>"""
 
 
+@pytest.mark.prerelease
 def test_firefox_plays_all_stories(page):
     reports, is_reported = [], threading.Event()
 

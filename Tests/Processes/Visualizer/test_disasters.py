@@ -1,9 +1,9 @@
 """test_disasters.py: each rule has a small disaster without it and none with it, and the page about the rules shows them.
 
-    ETCD_REWRITE_GOLDENS=1 pytest Tests/Processes/Visualizer/test_disasters.py    writes the generated parts of the page, and its pictures
+The search is slow, so the page's diagrams are drawn from saved steps. If a change to Raft breaks them, `Tests/run.sh refresh` searches again.
 
 In Tutorials/raft/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is generated. The text
-around it names steps, so read it again when a picture changes. Tutorials/scripts/run checks the page's lines of code and its links.
+around it refers to step numbers, so reread it whenever a .steps file changes.
 """
 import functools
 import html
@@ -16,16 +16,14 @@ import subprocess
 
 import pytest
 
-from harness.servers import CHECKOUT, IS_LONG, JUDGES_TIMES
-from harness.ui.visualizer import VISUALIZER, visualizer
-
-pytestmark = pytest.mark.slow
+from harness.generated import ADVICE, IS_REFRESHING, check_generated, check_generated_directory
+from harness.servers import CHECKOUT, JUDGES_TIMES
+from harness.ui.visualizer import VISUALIZER, printed, visualizer
 
 PAGE = pathlib.Path(CHECKOUT, "Tutorials/raft/why-each-rule-exists.md")
 PICTURES = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
 GENERATED = re.compile(r"(?ms)^(<!-- rule ([\w-]+), seed (\d+) -->\n).*?^(<!-- end -->)")
 SECONDS, STEPS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1)), 40
-REWRITES = bool(os.environ.get("ETCD_REWRITE_GOLDENS"))
 #: The seed of each rule on the page.
 SEEDS = {found[2]: found[3] for found in GENERATED.finditer(PAGE.read_text())}
 
@@ -36,20 +34,25 @@ def rules():
     return dict(line.split(None, 1) for line in visualizer("demo", "--list-rules").stdout.splitlines())
 
 
+def search(rule, steps):
+    """Finds a disaster, saves its steps to this file and returns its text."""
+    return printed("demo", "--without-rule", rule, "--seed", SEEDS[rule], "--save-steps", steps, "--width", 500)
+
+
+@functools.cache
 def command(rule):
-    return ["demo", "--without-rule", rule] + ([] if SEEDS[rule] == "1" else ["--seed", SEEDS[rule]])
-
-
-def search(rule, *options):
-    return subprocess.check_output(["nice", "-n", "2", VISUALIZER, *command(rule), *options], text=True)
+    """The arguments that replay a rule's saved steps."""
+    steps = PAGE.with_suffix("") / f"{rule}.steps"
+    words = ["demo", "--without-rule", rule, "--steps", steps]
+    if subprocess.run([VISUALIZER, *words], capture_output=True).returncode != 0:
+        assert IS_REFRESHING, f"{steps.name} no longer leads to a disaster. {ADVICE}"
+        search(rule, steps)
+    return words
 
 
 @functools.cache
 def story(rule):
-    """The text of a disaster, and the seconds of CPU time that it took."""
-    before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    text = search(rule, "--width", "500")
-    return text, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+    return printed(*command(rule), "--width", 500)
 
 
 def futures(text):
@@ -93,12 +96,8 @@ def confirmations(steps):
     return sum("gets OK" in reply for _, replies in steps for reply in replies)
 
 
-@pytest.mark.benchmark
-@pytest.mark.parametrize("rule", SEEDS)
-def test_the_same_steps_deceive_the_client_only_without_the_rule(rule):
-    text, seconds = story(rule)
+def check_story(rule, text):
     flawed, correct = futures(text)
-    assert seconds <= SECONDS or not JUDGES_TIMES, f"the search without {rule} took {seconds:.1f} s"
     assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
     assert deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}"
     assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
@@ -109,35 +108,48 @@ def test_the_same_steps_deceive_the_client_only_without_the_rule(rule):
     assert flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}"
 
 
+@pytest.mark.parametrize("rule", SEEDS)
+def test_the_saved_steps_deceive_the_client_only_without_the_rule(rule):
+    check_story(rule, story(rule))
+
+
+@pytest.mark.benchmark
+@pytest.mark.parametrize("rule", [pytest.param(rule, marks=() if rule == "compare-logs" else pytest.mark.prerelease) for rule in SEEDS])
+def test_a_search_finds_a_disaster_that_can_be_replayed(rule, tmp_path):
+    before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    text = search(rule, tmp_path / "steps")
+    seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+    assert seconds <= SECONDS or not JUDGES_TIMES, f"the search without {rule} took {seconds:.1f} s"
+    check_story(rule, text)
+    assert printed("demo", "--without-rule", rule, "--steps", tmp_path / "steps", "--width", 500) == text
+
+
+@pytest.mark.parametrize("old, new", [("members 2", "members 0"), ("n1", "n3"), ("put", "get"), ("end", ""), ("end", "gibberish\nend")])
+def test_malformed_or_harmless_steps_are_an_error(old, new, tmp_path):
+    *words, steps = command("majority")
+    (tmp_path / "edited").write_text(steps.read_text().replace(old, new))
+    assert "--save-steps" in visualizer(*words, tmp_path / "edited", status=1).stderr
+
+
 def generated(found):
-    rule, words = found[2], " ".join(command(found[2]))
-    belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule)[0])
+    rule = found[2]
+    steps = command(rule)[-1].relative_to(f"{CHECKOUT}/Tutorials")
+    belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule))
     return (f"{found[1]}**{rules()[rule]}**\n\n![{belief} {truth}](../../Visualizer/Pictures/Disasters/{rule}.svg)\n\n"
-            f"```sh\nvisualizer {words} --format html -o replay.html\n```\n{found[4]}")
+            f'```sh\nvisualizer demo --without-rule {rule} --format html -o replay.html \\\n  --steps "$TUTORIALS/{steps}"\n```\n{found[4]}')
 
 
-def compare(path, wanted):
-    if REWRITES:
-        path.write_text(wanted)
-    is_current = path.read_text() == wanted
-    assert is_current, f"{path.name} is out of date; ETCD_REWRITE_GOLDENS=1 writes it again"
-
-
-def test_the_page_tells_what_the_search_finds_today():
-    compare(PAGE, GENERATED.sub(generated, PAGE.read_text()))
-    assert {path.name for path in PICTURES.iterdir()} <= {f"{rule}.svg" for rule in rules()}, "a picture has no rule"
+@pytest.mark.generated
+def test_the_page_and_its_diagrams_show_the_saved_steps():
+    check_generated(PAGE, GENERATED.sub(generated, PAGE.read_text()))
+    check_generated_directory(PICTURES, {f"{rule}.svg": printed(*command(rule), "--format", "svg") for rule in SEEDS})
 
 
 @pytest.mark.parametrize("rule", SEEDS)
-def test_the_picture_shows_what_the_search_finds_today(rule):
-    """Drawing repeats the search, so only the night draws all pictures again. Each one must have the steps of today's story."""
-    path = PICTURES / f"{rule}.svg"
-    if IS_LONG or REWRITES or rule in list(SEEDS)[:2]:
-        compare(path, search(rule, "--format", "svg"))
-    words = html.unescape(" ".join(re.findall(r">([^<]*)</text>", path.read_text())))
-    flawed, correct = futures(story(rule)[0])
-    missing = [line for sentence, replies in flawed + correct for line in (sentence, *replies) if line not in words]
-    assert flawed and not missing, f"{path.name} is out of date; ETCD_REWRITE_GOLDENS=1 writes it again"
+def test_a_diagram_has_each_step_of_its_story(rule):
+    words = html.unescape(" ".join(re.findall(r">([^<]*)</text>", (PICTURES / f"{rule}.svg").read_text())))
+    flawed, correct = futures(story(rule))
+    assert flawed and not [line for sentence, replies in flawed + correct for line in (sentence, *replies) if line not in words]
 
 
 def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
@@ -149,5 +161,5 @@ def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     trace = visualizer(*command("compare-logs"), "--format", "ndjson")
     events = [json.loads(line) for line in trace.stdout.splitlines()]
     losers = [f"n{event['member']}" for event in events if event["event"] == "entries-truncated"]
-    assert losers and losers == re.findall(r"(n\d) loses x", story("compare-logs")[0].split("\nWITH THE")[0]), f"{losers} delete entries"
+    assert losers and losers == re.findall(r"(n\d) loses x", story("compare-logs").split("\nWITH THE")[0]), f"{losers} delete entries"
     assert not trace.stderr, f"the trace has problems: {trace.stderr}"

@@ -15,7 +15,7 @@ import pytest
 from harness.servers import ETCDUTL, IS_LONG, Server, program, work_directory
 from harness.ui.cluster_page import SIZES, ClusterPage, built_page
 
-pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
 
 WRITES = ["put x 1", "fill a 700", "fill b 2000", "del x", "put y 2"]
 

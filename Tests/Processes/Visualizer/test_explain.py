@@ -266,6 +266,7 @@ def parts_of(capture):
     return sorted({tuple(map(str, part)) for part in parts if part}), [log.stem for log in logs]
 
 
+@pytest.mark.prerelease
 def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
     """Nor does a part lead to certainty about an innocent member, to a false all-clear, or to two findings. If a part names the cause, so
     does each part that contains it. The night judges all parts of each capture, and other runs half of them."""

@@ -17,6 +17,8 @@ import pytest
 from harness.servers import CHECKOUT, SANITIZE, wanted_seeds, work_directory
 from harness.ui.visualizer import VISUALIZER, visualizer
 
+pytestmark = pytest.mark.prerelease
+
 DEMOS = ["leader-dies", "replication", "follower-repair", "snapshot", "add-and-remove", "read-index", "slow-disk"]
 PICTURES = ["election", "replication", "write", "read", "mvcc", "timeline"]
 COMMANDS = [*(f"{picture} --details --format dot --from" for picture in PICTURES),

@@ -19,6 +19,8 @@ from harness.ui.browser import Browser
 from harness.ui.playground import Desk
 from harness.ui.visualizer import visualizer
 
+pytestmark = pytest.mark.prerelease
+
 FILES = pathlib.Path(CHECKOUT, "Tutorials/lessons/inside-kubernetes")
 TRACE = str(FILES / "conflict.ndjson")
 #: A lane, and the end of the name of the user with which that program calls the API server.

@@ -12,7 +12,7 @@ import pytest
 from harness.servers import ETCDCTL, IS_LONG, Server, work_directory
 from harness.ui.cluster_page import ClusterPage, built_page
 
-pytestmark = [pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.compilers, pytest.mark.timeout(3600)]
 
 NAMES = ["n1", "n2", "n3"]
 LIST = ",".join(f"{name}=http://10.0.0.{name[1]}:2380" for name in NAMES)

@@ -10,8 +10,12 @@ import os
 import random
 import subprocess
 
+import pytest
+
 from harness.servers import CHECKOUT, wanted_seeds
 from harness.ui.visualizer import VISUALIZER, demos, visualizer
+
+pytestmark = pytest.mark.prerelease
 
 #: The pictures that every trace has.
 OF_CLUSTER = ["election", "replication", "timeline"]

@@ -373,13 +373,6 @@ def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(brows
     assert "n1 crash" in browser.text(".what"), f"the details say: {browser.text('.what')}"
 
 
-def test_the_published_replays_are_up_to_date():
-    for name, words in (("leader-dies", []), ("follower-repair", ["--predict"])):
-        words = ["demo", name, "--format", "html", *words]
-        path = f"Visualizer/Pictures/{name}.html"
-        assert open(f"{CHECKOUT}/{path}").read() == printed(*words), f"{path} is old; run `visualizer {' '.join(words)} -o {path}`"
-
-
 def test_the_sources_of_the_page_are_short_and_parse_no_text_as_html():
     for name in os.listdir(folder := f"{CHECKOUT}/Visualizer/Page/ReplayPage"):
         source = open(f"{folder}/{name}").read()

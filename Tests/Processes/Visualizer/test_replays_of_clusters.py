@@ -14,7 +14,7 @@ from replay_moments import Trace, Viewer, plain
 from harness.servers import IS_LONG, JUDGES_TIMES
 from harness.ui.visualizer import pictures_folder, printed
 
-pytestmark = [pytest.mark.browser, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.slow]
 
 
 @pytest.fixture

@@ -5,7 +5,11 @@ With ETCD_EVERY_EVENT=1, each event of each demo is skipped once.
 import json
 import os
 
+import pytest
+
 from harness.ui.visualizer import demos, visualizer
+
+pytestmark = pytest.mark.prerelease
 
 
 def events_of(demo):

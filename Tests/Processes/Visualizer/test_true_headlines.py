@@ -16,7 +16,7 @@ from harness.members import PATIENCE, wait_for
 from harness.servers import wanted_seeds
 from harness.ui.visualizer import printed
 
-pytestmark = [pytest.mark.slow, pytest.mark.etcd]
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow, pytest.mark.etcd]
 
 
 def headline(prompt, kind):
@@ -159,7 +159,6 @@ def test_an_error_is_drawn_before_the_commit_that_came_later():
         assert "so the entry was committed" not in picture or re.search("The client ended with.* recovered.* wrote the entry", picture), picture
 
 
-@pytest.mark.night
 def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
     with Prompt("keys", 5) as prompt:
         prompt.until("put first 1", "ok, revision")
@@ -173,7 +172,6 @@ def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
         assert re.search(r"\nfirst +1", picture), picture
 
 
-@pytest.mark.night
 def test_two_faults_that_end_together_are_one_repair():
     with Prompt("together") as prompt:
         prompt.until("put color blue", "ok, revision")
@@ -187,7 +185,6 @@ def test_two_faults_that_end_together_are_one_repair():
         expect(prompt, "replication", rf".*{frozen} .*(missed \d writes|discarded)")
 
 
-@pytest.mark.night
 def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
     with Prompt("restarted") as prompt:
         prompt.until("isolate n1", "heal")
@@ -196,7 +193,6 @@ def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
         prompt.until("heal", "All faults have ended")
 
 
-@pytest.mark.night
 def test_a_restart_of_one_end_does_not_repair_a_link_to_a_frozen_member():
     with Prompt("one-end") as prompt:
         _, (frozen, isolated) = roles(prompt)
@@ -227,7 +223,6 @@ def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sente
         expect(prompt, "election", ".*" + sentence.format(last=last))
 
 
-@pytest.mark.night
 def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
     with Prompt("long", 5) as prompt:
         prompt.until("put color blue", "ok, revision")

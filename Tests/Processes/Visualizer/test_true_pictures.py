@@ -349,6 +349,7 @@ def random_run(seed, members):
 
 
 @pytest.mark.parametrize("members", [3, 5])
+@pytest.mark.prerelease
 def test_pictures_of_random_faults_claim_nothing_false(members):
     count, first = wanted_seeds(1, 100)
     for number in range(first, first + count):
@@ -357,6 +358,7 @@ def test_pictures_of_random_faults_claim_nothing_false(members):
 
 
 @pytest.mark.parametrize("members", [1, 3, 7])
+@pytest.mark.prerelease
 def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
     count, first = wanted_seeds(1, 100)
     for seed in range(first, first + count):

@@ -36,14 +36,20 @@ def run(*arguments):
 @pytest.fixture(scope="module")
 def first_run():
     """Runs a seed only once for all tests."""
-    return functools.lru_cache(10)(run)
+    return functools.lru_cache(30)(run)
 
 
 @pytest.mark.essential
 @pytest.mark.both_builds
 def test_the_first_seeds_differ_and_violate_no_rule(first_run):
-    count = 2 if IS_QUICK_BUILD else 10
+    count = 2 if IS_QUICK_BUILD else 30
     assert len({first_run(seed)[-1] for seed in range(1, count + 1)}) == count
+
+
+def test_the_member_simulator_violates_no_rule():
+    """Simulates only the members, without sockets or threads, so each seed is much cheaper."""
+    for seed in range(FIRST, FIRST + 200):
+        run(seed, "--only-members")
 
 
 def test_a_seed_makes_the_same_system_calls_at_the_same_times_again(first_run):
@@ -69,11 +75,13 @@ def search(first_run):
     return counts, violations
 
 
+@pytest.mark.prerelease
 def test_no_seed_violates_a_rule(search):
     _, violations = search
     assert not violations, "\n".join(violations)
 
 
+@pytest.mark.prerelease
 def test_the_seeds_reach_each_point_of_etcds_list(search):
     counts, _ = search
     points = set(re.findall(r"(?m)^\| `([A-Z]\w+)` \|", Path(CHECKOUT, "Tests/robustness.md").read_text()))
@@ -84,6 +92,7 @@ def test_the_seeds_reach_each_point_of_etcds_list(search):
     assert not {point: counts[point] for point in points if counts[point] < minimum}
 
 
+@pytest.mark.prerelease
 def test_the_seeds_make_the_thresholds_of_the_source_small(search):
     counts, _ = search
     small = {found.groups() for name in counts if (found := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}

@@ -209,10 +209,12 @@ class Exercise:
         return 0
 
 
-def try_cases(name, directory):
+def try_cases(name, directory, only_solution):
     """Yields each case with what is wrong, or None."""
     lab = labs.start(name, "student", directory)
     for case, files, words in lab.module.cases():
+        if only_solution and words != "solved":
+            continue
         package.write(files, directory)
         solved, result, explanation, picture = labs.judge(lab)
         is_expected = solved == (words == "solved") and words in f"{result} {explanation}"

@@ -1,0 +1,68 @@
+"""test_generated.py: generated code, reference pages and example diagrams match their sources (harness/generated.py).
+
+Generators that need more setup are tested next to their subject. `pytest Tests/Processes -m generated --collect-only` lists them all.
+"""
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness.generated import ADVICE, IS_REFRESHING, check_generated, check_generated_directory, texts_in
+from harness.servers import CHECKOUT, program
+from harness.swift_tests import MODULES, files_that_mention, run_swift_files
+from harness.ui.visualizer import printed
+
+pytestmark = pytest.mark.generated
+
+#: The visualizer command that prints each file.
+VISUALIZER_OUTPUTS = {
+    "Tutorials/reference/error-messages.md": "explain --list",
+    "Visualizer/Pictures/leader-dies.svg": "demo leader-dies --format svg",
+    "Visualizer/Pictures/leader-dies.html": "demo leader-dies --format html",
+    "Visualizer/Pictures/follower-repair.svg": "demo follower-repair --format svg",
+    "Visualizer/Pictures/follower-repair.html": "demo follower-repair --format html --predict",
+}
+
+
+def output(*command):
+    return subprocess.check_output(command, cwd=CHECKOUT, text=True)
+
+
+@pytest.mark.parametrize("module", ["Wire/RaftMessages", "Wire/EtcdAPI", "Base/Trace"])
+def test_swift_code_matches_the_proto_files(module, tmp_path):
+    source, descriptors, generated = Path(CHECKOUT, "Sources", module), tmp_path / "descriptors", tmp_path / "Generated"
+    protos = sorted(file.name for file in source.glob("Protos/*.proto"))
+    generated.mkdir()
+    output("protoc", "-I", "Sources/Wire/Protobuf/Protos", "-I", source / "Protos", "--include_source_info", "-o", descriptors, *protos)
+    output(program("MessageGenerator"), source.name, descriptors, generated)
+    check_generated_directory(source / "Generated", texts_in(generated))
+
+
+@pytest.mark.parametrize("path", VISUALIZER_OUTPUTS)
+def test_a_file_matches_the_visualizers_output(path):
+    check_generated(path, printed(*VISUALIZER_OUTPUTS[path].split()))
+
+
+@pytest.mark.parametrize("script", ["api-reference", "book/excerpts.py"])
+def test_the_book_matches_the_source(script):
+    assert subprocess.call([f"{CHECKOUT}/Tutorials/scripts/{script}", *([] if IS_REFRESHING else ["--check"])]) == 0, ADVICE
+
+
+def test_the_playground_page_ends_with_the_command_list():
+    page = Path(CHECKOUT, "Tutorials/raft/playground.md")
+    prose = page.read_text().rpartition("\n\n")[0]
+    commands = output(program("playground"), "help").rpartition("\n\n")[2]
+    assert page.read_text().startswith(f"{prose}\n\n    "), "the page's last paragraph must be the indented command list"
+    check_generated(page, f"{prose}\n\n" + "".join(f"    {line}\n" for line in commands.splitlines()))
+
+
+@pytest.mark.parametrize("product", ["EtcdClient", "Raft"])
+def test_the_public_api_is_the_recorded_one(product):
+    check_generated(f"Tutorials/reference/package/{product}.api", output("Tutorials/reference/package/document", "--api", product))
+
+
+# Outside a refresh, test_modules.py already runs these Swift tests.
+if IS_REFRESHING:
+    @pytest.mark.parametrize("module", [module for module in MODULES if files_that_mention("expectGolden", module)])
+    def test_swift_tests_rewrite_their_golden_files(module):
+        run_swift_files(module, files_that_mention("expectGolden", module))
