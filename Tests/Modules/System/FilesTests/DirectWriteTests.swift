@@ -3,6 +3,7 @@
 import Bytes
 import Disk
 import Files
+import TestSupport
 import Testing
 
 @Suite("Direct writes")

@@ -6,6 +6,7 @@ import Disk
 import Files
 import RandomGenerator
 import Simulation
+import TestSupport
 import Testing
 
 @Suite("Behavior of every disk")

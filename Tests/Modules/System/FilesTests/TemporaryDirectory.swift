@@ -4,6 +4,7 @@ import Disk
 import Files
 import Glibc
 import Synchronization
+import TestSupport
 
 /// An empty directory on the real disk. It is removed with its content when the last reference to it is released.
 final class TemporaryDirectory: Sendable {

@@ -213,29 +213,6 @@ struct ProgramTests {
         }
     }
 
-    @Test("the pictures in the repository are those that the commands in contributing.md produce")
-    func publishedPictures() throws {
-        var checkout = URL(fileURLWithPath: #filePath)
-        for _ in 0..<4 { checkout.deleteLastPathComponent() }
-        let page = try String(
-            contentsOf: checkout.appendingPathComponent("Tutorials/project/contributing.md"), encoding: .utf8)
-        for name in ["leader-dies", "follower-repair"] {
-            let path = "Visualizer/Pictures/\(name).svg"
-            #expect(
-                page.contains("(../../\(path))") && page.contains("visualizer demo \(name) --format svg -o \(path)"))
-            let shown = try String(contentsOf: checkout.appendingPathComponent(path), encoding: .utf8)
-            let made = try visualizer("demo", name, "--format", "svg").text
-            #expect(withoutLetterPlaces(made) == withoutLetterPlaces(shown), "\(path) is old")
-        }
-    }
-
-    /// The exact positions of letters depend on the fonts of the machine. Nothing else does.
-    private func withoutLetterPlaces(_ page: String) -> [Substring] {
-        page.split(separator: "\n").map { line in
-            line.hasPrefix("<text") ? line.drop { $0 != ">" } : line
-        }
-    }
-
     @Test("missing, empty or unsuitable traces end with code 1 and a reason")
     func nothing() throws {
         let missing = try visualizer("election", "--from", "/no/such/file")

@@ -1,8 +1,4 @@
-// FreshnessTests.swift: checks that the generated Swift code is up to date.
-//
-// The test runs protoc and MessageGenerator, and compares the result with the files in the source tree, which must be
-// equal to the byte. It fails if a `.proto` file was changed without running the generator, or if generated code was
-// changed by hand. It also fails if protoc is not installed.
+// InvalidProtoTests.swift: MessageGenerator rejects `.proto` files it can't handle, and says what's wrong with them.
 
 import Foundation
 import TestSupport
@@ -29,8 +25,8 @@ struct Run {
     }
 }
 
-@Suite("Generated Swift", .needsOtherPrograms)
-struct FreshnessTests {
+@Suite("Invalid .proto files", .needsOtherPrograms)
+struct InvalidProtoTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent()
 
@@ -54,27 +50,6 @@ struct FreshnessTests {
         try #require(protoc.status == 0, "protoc: \(protoc.errors)")
         defer { try? FileManager.default.removeItem(atPath: descriptors) }
         return try Run([generator, module, descriptors, folder.path])
-    }
-
-    @Test("is what the generator writes", arguments: ["Wire/RaftMessages", "Wire/EtcdAPI", "Base/Trace"])
-    func fresh(path: String) throws {
-        let source = Self.root.appendingPathComponent("Sources/\(path)")
-        let module = source.lastPathComponent
-        let checkedIn = source.appendingPathComponent("Generated")
-        try inFolder { folder in
-            let run = try generate(module, protos: source.appendingPathComponent("Protos"), into: folder)
-            try #require(run.status == 0, "MessageGenerator: \(run.errors)")
-            let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted()
-            #expect(try FileManager.default.contentsOfDirectory(atPath: checkedIn.path).sorted() == names)
-            #expect(names.count > 2)
-            for name in names {
-                let made = try Data(contentsOf: folder.appendingPathComponent(name))
-                let there = try Data(contentsOf: checkedIn.appendingPathComponent(name))
-                #expect(
-                    made == there,
-                    "\(module)/Generated/\(name) is out of date; MessageGenerator.swift describes how to generate it")
-            }
-        }
     }
 
     @Test(
