@@ -516,7 +516,7 @@ let tests: [Target] = [
         name: "StateMachineTests",
         dependencies: [
             "Alarms", "Auth", "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "Leases", "MVCC", "Membership",
-            "Protobuf", "RaftMessages", "StateMachine", "Trace", "Work",
+            "Protobuf", "RaftMessages", "StateMachine", "TestSupport", "Trace", "Work",
         ], path: "Tests/Modules/StateMachine/StateMachineTests"),
     .testTarget(
         name: "SalvageTests",
@@ -599,7 +599,7 @@ let tests: [Target] = [
         path: "Tests/Modules/Commands/CommandTreeTests"),
     .testTarget(
         name: "OfflineDataTests",
-        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage"],
+        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage", "TestSupport"],
         path: "Tests/Modules/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(
         name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Modules/Visualizer/GraphvizTests"),
@@ -618,7 +618,7 @@ let tests: [Target] = [
     .testTarget(
         name: "SandboxTests", dependencies: ["RandomGenerator", "Sandbox", "TestSupport"],
         path: "Tests/Modules/Visualizer/SandboxTests"),
-    .testTarget(name: "ArchitectureTests", path: "Tests/Modules/Architecture"),
+    .testTarget(name: "ArchitectureTests", dependencies: ["TestSupport"], path: "Tests/Modules/Architecture"),
     .testTarget(
         name: "MessageGeneratorTests", dependencies: ["TestSupport"], path: "Tests/Modules/Tools/MessageGeneratorTests"),
     .testTarget(

@@ -6,6 +6,7 @@
 // READ NEXT  PackageRules.swift: the rules for Package.swift.
 
 import Foundation
+import TestSupport
 
 struct Module: Hashable {
     let name: String
@@ -69,19 +70,16 @@ struct PackageTarget: Hashable {
 
 /// The checkout that contains these tests.
 enum Checkout {
-    static let top = URL(fileURLWithPath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-
     static func text(_ path: String) throws -> String {
-        try String(contentsOf: top.appendingPathComponent(path), encoding: .utf8)
+        try String(contentsOf: checkout.appendingPathComponent(path), encoding: .utf8)
     }
 
-    static func topLevel() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: top.path) }
+    static func topLevel() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: checkout.path) }
 
     /// All files in a folder and its subfolders, sorted, relative to the root folder. Skips names that begin with a
     /// dot.
     static func files(below folder: String, endings: Set<String>) -> [String] {
-        let base = top.appendingPathComponent(folder)
+        let base = checkout.appendingPathComponent(folder)
         let walk = FileManager.default.enumerator(atPath: base.path)
         var found: [String] = []
         while let path = walk?.nextObject() as? String {
@@ -106,7 +104,7 @@ enum Checkout {
         let scratch = FileManager.default.temporaryDirectory.appendingPathComponent("dump-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: scratch) }
         let result = try run([
-            "swift", "package", "--package-path", top.path, "--scratch-path", scratch.path, "dump-package",
+            "swift", "package", "--package-path", checkout.path, "--scratch-path", scratch.path, "dump-package",
         ])
         guard result.status == 0, let json = result.output.firstIndex(of: "{"),
             let package = try JSONSerialization.jsonObject(with: Data(result.output[json...].utf8)) as? [String: Any],
@@ -138,7 +136,7 @@ enum Checkout {
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         process.arguments = command
-        process.currentDirectoryURL = top
+        process.currentDirectoryURL = checkout
         process.standardInput = FileHandle.nullDevice
         process.standardOutput = try FileHandle(forWritingTo: files[0])
         process.standardError = try FileHandle(forWritingTo: files[1])

@@ -17,12 +17,6 @@ package struct InstalledEtcd: Hashable, Sendable, CustomStringConvertible {
     /// An older version, from Debian 12. It has no `etcdutl`.
     package static let old = InstalledEtcd(version: "3.4.23", folder: "/usr/bin")
 
-    private static let checkout: URL = {
-        var checkout = URL(fileURLWithPath: #filePath)
-        for _ in 0..<3 { checkout.deleteLastPathComponent() }
-        return checkout
-    }()
-
     package var server: String { folder + "/etcd" }
     package var etcdctl: String { folder + "/etcdctl" }
     package var etcdutl: String { folder + "/etcdutl" }

@@ -1,10 +1,11 @@
-// TestSupport.swift: what a test needs from its surroundings: other programs, the optimizer, or our own programs.
+// TestSupport.swift: the conditions and paths that all Swift tests share.
 //
-// `swift test` leaves out the tests that need one of the first two, so that it passes in a new clone, and in minutes.
+// A plain `swift test` skips tests that need third-party tools or a release build, so it passes in a fresh clone and
+// finishes in minutes. The pure layers' tests use this module on macOS too, so it can't depend on the System layer.
 //
 // READ NEXT  test_modules.py and test_modules_in_depth.py, which run them.
 
-internal import Foundation
+package import Foundation
 package import Testing
 
 extension Trait where Self == ConditionTrait {
@@ -17,6 +18,9 @@ extension Trait where Self == ConditionTrait {
     /// It takes more than three seconds in the quick build. `Tests/run.sh all` and `swift test -c release` run it.
     package static var needsOptimizer: Self { .enabled(if: isOptimized, "runs in the optimized build") }
 }
+
+/// The repository's root directory.
+package let checkout = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../..").standardized
 
 package let isOptimized = !_isDebugAssertConfiguration()
 

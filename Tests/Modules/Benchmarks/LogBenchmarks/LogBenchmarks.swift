@@ -42,9 +42,6 @@ struct LogBenchmarks {
 
     private func folder() throws -> String {
         // On the disk that contains the checkout. /tmp may be in memory.
-        let place = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        var checkout = place
-        for _ in 0..<3 { checkout.deleteLastPathComponent() }
         let path = checkout.appendingPathComponent(".build/bench-\(UUID().uuidString)").path
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         return path

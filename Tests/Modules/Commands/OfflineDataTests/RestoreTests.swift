@@ -9,6 +9,7 @@ import Foundation
 import Identifiers
 import OfflineData
 import Salvage
+import TestSupport
 import Testing
 
 /// A directory that exists as long as this object.
@@ -28,7 +29,7 @@ private final class Folder {
 private let here = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
 private func golden(_ name: String) -> String {
-    here.appendingPathComponent("../../Storage/Golden/Bolt/\(name).db").standardized.path
+    checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt/\(name).db").path
 }
 
 @Suite struct RestoreTests {

@@ -21,10 +21,10 @@ enum Settings {
     /// The folder of the public scripts: ETCD_RAFT_SCRIPTS, or `shared/raft-scripts` in a parent folder.
     static let conformanceFolder: URL? = {
         if let path = environment["ETCD_RAFT_SCRIPTS"] { return existing(URL(filePath: path)) }
-        var up = folder
-        for _ in 0..<8 {
-            up = up.deletingLastPathComponent()
-            if let found = existing(up.appending(path: "shared/raft-scripts")) { return found }
+        var parent = checkout
+        for _ in 0..<6 {
+            if let found = existing(parent.appending(path: "shared/raft-scripts")) { return found }
+            parent.deleteLastPathComponent()
         }
         return nil
     }()

@@ -1,6 +1,7 @@
 // SourceTests.swift: checks the reading order of the module and the names of its rules.
 
 import Foundation
+import TestSupport
 import Testing
 
 @Suite("The source of Raft")
@@ -8,7 +9,7 @@ struct SourceTests {
     private let files: [String: String]
 
     init() throws {
-        let folder = Settings.folder.appending(path: "../../../Sources/Consensus/Raft").standardized
+        let folder = checkout.appending(path: "Sources/Consensus/Raft")
         let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).filter { $0.hasSuffix(".swift") }
         files = try Dictionary(
             uniqueKeysWithValues: names.map { name in

@@ -9,6 +9,7 @@ import Membership
 import MemoryShell
 import Protobuf
 import RaftMessages
+import TestSupport
 import Testing
 
 @Suite("Membership changes")
@@ -45,8 +46,7 @@ struct MemberChangeTests {
 
     @Test("three members respond to each request as a real cluster does (member_changes.txt)")
     func sameResponses() throws {
-        let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appendingPathComponent("../../Cluster/member_changes.txt")
+        let file = checkout.appending(path: "Tests/Processes/Cluster/member_changes.txt")
         let (group, leader, follower) = try Self.connected()
         let other = try #require(group.shells.values.first { $0 !== leader && $0 !== follower })
         let shells = ["leader": leader, "follower": follower, "other": other]

@@ -6,13 +6,13 @@ import Identifiers
 import Peers
 import RaftMessages
 import RandomGenerator
+import TestSupport
 import Testing
 
 /// Recorded files of these tests, and of those of the module RaftMessages.
 enum Golden {
     static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
-    static let messages = folder.deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        .appendingPathComponent("Wire/RaftMessagesTests/Golden")
+    static let messages = checkout.appending(path: "Tests/Modules/Wire/RaftMessagesTests/Golden")
 
     static func bytes(_ url: URL) throws -> ByteSlice { ByteSlice([UInt8](try Data(contentsOf: url))) }
 }

@@ -35,12 +35,6 @@ final class Folder {
 }
 
 enum Program {
-    private static let checkout: URL = {
-        var checkout = URL(fileURLWithPath: #filePath)
-        for _ in 0..<4 { checkout.deleteLastPathComponent() }
-        return checkout
-    }()
-
     static let ours = builtProgram("etcd")
     static let real = InstalledEtcd.reference.server
     static let old = InstalledEtcd.old.server

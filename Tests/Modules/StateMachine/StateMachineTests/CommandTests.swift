@@ -7,6 +7,7 @@ import Identifiers
 import Protobuf
 import RaftMessages
 import StateMachine
+import TestSupport
 import Testing
 
 @Suite("Commands")
@@ -17,8 +18,7 @@ struct CommandTests {
 
     @Test("entries of 3.4.23, 3.5.1 and 3.6.14 have the same kind and number as the decoded messages")
     func recorded() throws {
-        let golden = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent().appendingPathComponent("Wire/EtcdAPITests/Golden/entries.json")
+        let golden = checkout.appending(path: "Tests/Modules/Wire/EtcdAPITests/Golden/entries.json")
         let entries = try JSONDecoder().decode([GoldenEntry].self, from: Data(contentsOf: golden))
         #expect(entries.count == 126)
         for golden in entries {

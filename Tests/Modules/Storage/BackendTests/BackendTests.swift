@@ -7,6 +7,7 @@ import Foundation
 import Identifiers
 import JSON
 import RaftMessages
+import TestSupport
 import Testing
 import Work
 
@@ -30,8 +31,8 @@ final class MemoryFile {
     }
 
     static func golden(_ name: String) throws -> ByteSlice {
-        let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        return ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent("Golden/Bolt/" + name))))
+        let folder = checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt")
+        return ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))
     }
 }
 

@@ -13,9 +13,6 @@ import Testing
 import Work
 
 enum RealSoftware {
-    static let checkout = URL(fileURLWithPath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-
     /// Runs a program until it exits, and returns its output.
     static func run(_ program: String, _ arguments: [String]) throws -> (
         status: Int32, output: ByteSlice, errors: String
@@ -147,7 +144,7 @@ struct RealSoftwareTests {
     func server() throws {
         let folder = try Folder()
         defer { withExtendedLifetime(folder) {} }
-        let golden = RealSoftware.checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")
+        let golden = checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")
         let member = folder.url.appendingPathComponent("member")
         try FileManager.default.copyItem(at: golden, to: member)
         let database = member.appendingPathComponent("snap/db")

@@ -8,6 +8,7 @@ import Bytes
 import Foundation
 import JSON
 import Simulation
+import TestSupport
 import Testing
 
 /// A file that consists only of its mapping. Every write is durable immediately.
@@ -97,8 +98,7 @@ extension Tree {
 /// Files that etcd wrote, in a folder next to this one.
 enum Golden {
     static let versions = ["3.4.23", "3.5.1", "3.6.14"]
-    static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .appendingPathComponent("Golden/Bolt")
+    static let folder = checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt")
 
     static func bytes(_ name: String) throws -> ByteSlice {
         ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))

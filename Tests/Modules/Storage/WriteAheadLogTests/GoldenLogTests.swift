@@ -8,7 +8,7 @@ import Identifiers
 import Protobuf
 import RaftMessages
 import Simulation
-import TestConditions
+import TestSupport
 import Testing
 import WriteAheadLog
 

@@ -16,12 +16,10 @@ struct TutorialTests {
         var output: String
     }
 
+    static let page = checkout.appending(path: "Tutorials/reference/trace-format.md")
+
     /// The pairs of code blocks after `<!-- test -->`.
     static let examples: [Example] = {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent(
-            "../../../../Tutorials/reference/trace-format.md"
-        )
-        .standardized
         guard let text = try? String(contentsOf: page, encoding: .utf8) else { return [] }
         return text.components(separatedBy: "<!-- test -->\n").dropFirst().map { part in
             let blocks = part.components(separatedBy: "```")
@@ -77,11 +75,7 @@ struct TutorialTests {
 
     @Test("the line shown on the page is the same as in the file")
     func shownLine() throws {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent(
-            "../../../../Tutorials/reference/trace-format.md"
-        )
-        .standardized
-        let text = try String(contentsOf: page, encoding: .utf8)
+        let text = try String(contentsOf: Self.page, encoding: .utf8)
         let block = try #require(
             text.components(separatedBy: "```json\n").dropFirst().first?.components(separatedBy: "```").first)
         let line = ByteSlice(utf8: block)

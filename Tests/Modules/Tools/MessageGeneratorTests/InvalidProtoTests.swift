@@ -27,9 +27,6 @@ struct Run {
 
 @Suite("Invalid .proto files", .needsOtherPrograms)
 struct InvalidProtoTests {
-    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().deletingLastPathComponent()
-
     private let generator = builtProgram("MessageGenerator")
 
     /// Calls `body` with a temporary folder, which is deleted afterwards.
@@ -44,7 +41,7 @@ struct InvalidProtoTests {
         let names = try FileManager.default.contentsOfDirectory(atPath: protos.path)
             .filter { $0.hasSuffix(".proto") }.sorted()
         let descriptors = folder.appendingPathComponent("descriptors").path
-        let options = Self.root.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
+        let options = checkout.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
         let protoc = try Run(
             ["protoc", "-I", options, "-I", protos.path, "--include_source_info", "-o", descriptors] + names)
         try #require(protoc.status == 0, "protoc: \(protoc.errors)")

@@ -211,9 +211,7 @@ struct ProofTests {
             })
     }
 
-    private static let visualizer = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        .appendingPathComponent("Visualizer")
+    private static let visualizer = checkout.appending(path: "Visualizer")
 
     @Test("kinds of events are recognized in all spellings")
     func readsSources() {

@@ -4,16 +4,10 @@ import Bytes
 import EtcdAPI
 import Foundation
 import Protobuf
+import TestSupport
 
-/// Folders of the repository.
-enum Checkout {
-    /// The top folder, four levels above this file.
-    static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().deletingLastPathComponent()
-
-    static func golden(_ name: String) throws -> Data {
-        try Data(contentsOf: root.appendingPathComponent("Tests/Wire/EtcdAPITests/Golden/\(name)"))
-    }
+private func golden(_ name: String) throws -> Data {
+    try Data(contentsOf: checkout.appending(path: "Tests/Modules/Wire/EtcdAPITests/Golden/\(name)"))
 }
 
 /// A file with recorded calls.
@@ -36,7 +30,7 @@ struct GoldenRPC: Decodable {
     var streams: [Stream]
     var errors: [Failure]
 
-    static func read() throws -> GoldenRPC { try JSONDecoder().decode(self, from: Checkout.golden("rpc.json")) }
+    static func read() throws -> GoldenRPC { try JSONDecoder().decode(self, from: golden("rpc.json")) }
 }
 
 /// An entry of a recorded log.
@@ -46,7 +40,7 @@ struct GoldenEntry: Decodable {
     var kind, hex, text: String
 
     static func read() throws -> [GoldenEntry] {
-        try JSONDecoder().decode([GoldenEntry].self, from: Checkout.golden("entries.json"))
+        try JSONDecoder().decode([GoldenEntry].self, from: golden("entries.json"))
     }
 }
 
@@ -58,7 +52,7 @@ struct GoldenRequest: Decodable {
     var reply: String
 
     static func read() throws -> [GoldenRequest] {
-        try JSONDecoder().decode([GoldenRequest].self, from: Checkout.golden("gateway.json"))
+        try JSONDecoder().decode([GoldenRequest].self, from: golden("gateway.json"))
     }
 
     /// The request body.

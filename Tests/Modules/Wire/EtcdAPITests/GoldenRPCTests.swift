@@ -4,7 +4,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Protobuf
-import TestConditions
+import TestSupport
 import Testing
 
 @Suite("Recorded calls of etcd 3.5.1")

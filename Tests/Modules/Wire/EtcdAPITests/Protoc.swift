@@ -2,6 +2,7 @@
 
 import Bytes
 import Foundation
+import TestSupport
 import Testing
 
 /// Runs protoc with this project's `.proto` files.
@@ -37,14 +38,14 @@ enum Protoc {
         return batch
     }
 
-    private static let folder = Checkout.root.appendingPathComponent("Sources/Wire/EtcdAPI/Protos").path
+    private static let folder = checkout.appendingPathComponent("Sources/Wire/EtcdAPI/Protos").path
 
     private static func files() throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: folder).filter { $0.hasSuffix(".proto") }.sorted()
     }
 
     private static func run(_ action: String, _ input: Data, also path: String? = nil) throws -> Data {
-        let options = Checkout.root.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
+        let options = checkout.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
         var arguments = ["protoc", action, "-I", folder, "-I", options]
         if let path { arguments += ["-I", path, "batch.proto"] } else { arguments += try files() }
         let (status, output, errors) = try Program.run(arguments, input: input)

@@ -67,9 +67,6 @@ private struct RandomMessages {
 
 @Suite("Raft messages and protoc", .needsOtherPrograms)
 struct ProtocTests {
-    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().deletingLastPathComponent()
-
     private func protoc(_ action: String, in folder: URL, from input: String, to output: String) throws {
         let files = [input, output, "errors"].map { folder.appendingPathComponent($0) }
         for file in files[1...] { try Data().write(to: file) }
@@ -78,7 +75,7 @@ struct ProtocTests {
         let protos = ["Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
         process.arguments =
             ["protoc", action, "-I", folder.path]
-            + protos.flatMap { ["-I", Self.root.appendingPathComponent($0).path] } + ["batch.proto"]
+            + protos.flatMap { ["-I", checkout.appendingPathComponent($0).path] } + ["batch.proto"]
         process.standardInput = try FileHandle(forReadingFrom: files[0])
         process.standardOutput = try FileHandle(forWritingTo: files[1])
         process.standardError = try FileHandle(forWritingTo: files[2])
