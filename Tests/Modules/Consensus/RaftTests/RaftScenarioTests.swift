@@ -1,13 +1,14 @@
 // RaftScenarioTests.swift: each behaviour of Raft as a short script that a person can follow. Start here.
 //
 // The scripts are in the folder Scripts and contain the exact output of each command. They are named after the sections
-// of Ongaro's thesis. Read 3.4_election.txt first: it explains the notation. ETCD_REWRITE_SCRIPTS=1 writes the output
-// again; read the difference before committing it.
+// of Ongaro's thesis. Read 3.4_election.txt first: it explains the notation. After an intended change, update the
+// expected output with `bash Tests/run.sh refresh` and review the diff.
 //
 // READ NEXT  ScenarioRunner.swift: the commands of the scripts.
 
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 @Suite("Raft scenarios")
@@ -34,13 +35,8 @@ struct RaftScenarioTests {
             let happened = try runner.run(step)
             transcripts.append(happened)
             #expect(!happened.contains { $0.hasPrefix("BROKEN") }, "\(name), line \(step.line)")
-            if !Settings.rewritesScripts {
-                #expect(happened == step.expected, "\(name), line \(step.line): \(step.command)")
-            }
         }
-        if Settings.rewritesScripts {
-            try script.text(with: transcripts).write(to: url, atomically: true, encoding: .utf8)
-        }
+        try expectGolden(script.text(with: transcripts), at: url)
         #expect(!script.steps.isEmpty)
     }
 

@@ -9,8 +9,6 @@ enum Settings {
     static let isBenchmark = benchmarksAreFull
     /// The folder for the complete output of benchmarks.
     static let benchmarkFolder = environment["ETCD_BENCH_DIR"]
-    /// Whether to write the output of scripts again instead of comparing it.
-    static let rewritesScripts = environment["ETCD_REWRITE_SCRIPTS"] == "1"
     /// The number of seeds for random tests.
     static let seeds = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 40
     static let firstSeed = UInt64(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1

@@ -1,12 +1,13 @@
 // ScenarioTests.swift: runs the scenarios in the folder Scenarios, and compares their output with the recorded
 // transcripts.
 //
-// A scenario NAME.txt has the transcript NAME.transcript. After an intended change, run the tests with
-// ETCD_TEST_REWRITE=1 to write the transcripts again, and read the differences.
+// A scenario NAME.txt has the transcript NAME.transcript. After an intended change, update the transcripts with
+// `bash Tests/run.sh refresh` and review the diff.
 
 import Diagrams
 import Foundation
 import Simulation
+import TestSupport
 import Testing
 import Trace
 
@@ -16,7 +17,6 @@ struct ScenarioTests {
     static let names: [String] =
         ((try? FileManager.default.contentsOfDirectory(atPath: folder.path)) ?? [])
         .filter { $0.hasSuffix(".txt") }.map { String($0.dropLast(4)) }.sorted()
-    static let rewrites = ProcessInfo.processInfo.environment["ETCD_TEST_REWRITE"] == "1"
 
     @Test("all scenarios are found")
     func present() { #expect(Self.names.count >= 13) }
@@ -31,10 +31,7 @@ struct ScenarioTests {
             return
         }
         let transcript = scenario.transcript.joined(separator: "\n") + "\n"
-        let file = Self.folder.appendingPathComponent(name + ".transcript")
-        if Self.rewrites { try transcript.write(to: file, atomically: true, encoding: .utf8) }
-        let expected = try String(contentsOf: file, encoding: .utf8)
-        #expect(transcript == expected, "the transcript of \(name) has changed")
+        try expectGolden(transcript, at: Self.folder.appendingPathComponent(name + ".transcript"))
     }
 
     @Test("a scenario can also record a trace")

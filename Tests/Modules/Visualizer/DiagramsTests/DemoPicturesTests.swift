@@ -1,7 +1,7 @@
 // DemoPicturesTests.swift: the pictures of all scenarios must match their golden files.
 //
-// Golden files contain the DOT text and the text form of each picture. If a change is intended, run the tests with
-// ETCD_REWRITE_GOLDENS=1, look at the pictures, and review the difference before committing it.
+// Golden files contain the DOT text and the text form of each picture. After an intended change, run
+// `bash Tests/run.sh refresh`, look at the diagrams and review the diff.
 
 import Bytes
 import Diagrams
@@ -49,16 +49,8 @@ enum Played {
         return canvas.svg(finishing: raw.view.lossyText)
     }
 
-    /// Compares `text` with a golden file, or writes the file.
-    static func expectGolden(_ text: String, _ name: String) throws {
-        let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden/\(name)")
-        if ProcessInfo.processInfo.environment["ETCD_REWRITE_GOLDENS"] != nil {
-            try FileManager.default.createDirectory(
-                at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
-            try text.write(to: file, atomically: true, encoding: .utf8)
-        }
-        let golden = try String(contentsOf: file, encoding: .utf8)
-        #expect(text == golden, "\(name) is not what it was")
+    static func golden(_ name: String) -> URL {
+        checkout.appending(path: "Tests/Modules/Visualizer/DiagramsTests/Golden/\(name)")
     }
 }
 
@@ -77,11 +69,13 @@ struct DemoPicturesTests {
         }
     }
 
-    @Test("every picture matches its golden files, also when drawn twice", .needsOptimizer, arguments: names)
+    @Test("every picture matches its golden files, also when drawn twice", arguments: names)
     func goldens(name: String) throws {
         let picture = try Played.picture(name)
-        try Played.expectGolden(picture.canvas.dot, "\(name).dot")
-        try Played.expectGolden(picture.text.plain, "\(name).txt")
+        try expectGolden(picture.canvas.dot, at: Played.golden("\(name).dot"))
+        try expectGolden(picture.text.plain, at: Played.golden("\(name).txt"))
+        // Drawing is slow in a debug build, so only the release build checks that it's repeatable.
+        guard isOptimized else { return }
         let again = try Played.picture(name)
         #expect(again.canvas.dot == picture.canvas.dot && again.text == picture.text)
     }

@@ -85,8 +85,8 @@ struct NodePicturesTests {
     @Test("DOT and text of every picture match the golden files", arguments: Kind.allCases)
     func goldens(kind: Kind) throws {
         let picture = try kind.draw()
-        try Played.expectGolden(picture.canvas.dot, "node-\(kind.rawValue).dot")
-        try Played.expectGolden(picture.text.plain, "node-\(kind.rawValue).txt")
+        try expectGolden(picture.canvas.dot, at: Played.golden("node-\(kind.rawValue).dot"))
+        try expectGolden(picture.text.plain, at: Played.golden("node-\(kind.rawValue).txt"))
         #expect(try kind.draw().canvas.dot == picture.canvas.dot, "the same history, the same picture")
     }
 

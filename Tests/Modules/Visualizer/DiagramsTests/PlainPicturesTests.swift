@@ -27,7 +27,7 @@ struct PlainPicturesTests {
             #expect(Self.excesses(of: picture) == [], "\(name)")
             all += "==== \(name)\n\(picture.text.plain)\n"
         }
-        try Played.expectGolden(all, "\(level)-pictures.txt")
+        try expectGolden(all, at: Played.golden("\(level)-pictures.txt"))
     }
 
     @Test(
