@@ -111,9 +111,7 @@ extension RealProcesses {
 
         @Test("TLS with a certificate of each side")
         func encrypted() throws {
-            let folder = FileManager.default.temporaryDirectory.appendingPathComponent("tls-\(UUID().uuidString)")
-            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-            defer { try? FileManager.default.removeItem(at: folder) }
+            let folder = try TemporaryDirectory()
             let (certificate, key) = (folder.path + "/cert.pem", folder.path + "/key.pem")
             try SelfSigned.write(
                 certificate: certificate, key: key, hosts: ["127.0.0.1"], now: Int(EventLoop.calendarSeconds))

@@ -10,6 +10,7 @@ import Peers
 import RaftMessages
 import RawClient
 import TLS
+import TestSupport
 import Testing
 import Trace
 
@@ -168,16 +169,14 @@ enum Request {
 
 /// A self-signed certificate for 127.0.0.1.
 final class Certificates {
-    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("peers-\(UUID().uuidString)")
-    private var path: String { folder.appendingPathComponent("cert.pem").path }
+    private let folder: TemporaryDirectory
+    private var path: String { folder["cert.pem"] }
 
     init() throws {
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        folder = try TemporaryDirectory()
         try SelfSigned.write(
             certificate: path, key: path + ".key", hosts: ["127.0.0.1"], now: Int(EventLoop.calendarSeconds))
     }
-
-    deinit { try? FileManager.default.removeItem(at: folder) }
 
     func server() throws -> TLSContext {
         try TLSContext(.server, files: TLSFiles(certificate: path, key: path + ".key"))

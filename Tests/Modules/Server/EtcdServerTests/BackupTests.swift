@@ -5,13 +5,14 @@ import Bytes
 import Disk
 import EtcdServer
 import Files
+import TestSupport
 import Testing
 
 @Suite("Backups")
 struct BackupTests {
     @Test("a server that replaces its database in the middle of a backup does not unmap the old file")
     func replaced() throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory()
         let image = BoltFile.newFile(pageSize: 4096)
         try FileSystem().replace(folder["db"], with: image.view)
         var mapping: MappedFile? = try FileSystem().open(folder["db"], .writing).map(reserving: 1 << 20)

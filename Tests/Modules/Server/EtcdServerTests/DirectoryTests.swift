@@ -29,7 +29,7 @@ extension Processes {
 
         @Test("each program continues where the previous one stopped, with the same hash", arguments: orders)
         func handedOver(programs: [String]) throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
                 let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", "40"])
@@ -45,7 +45,7 @@ extension Processes {
 
         @Test("the same after kill -9, when the database lags behind the log", arguments: orders.prefix(2))
         func killed(programs: [String]) throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
                 let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", "40"])
@@ -65,7 +65,7 @@ extension Processes {
         @Test("leases and users are kept, in the log and in the database", arguments: others)
         func kept(command: [String], query: [String]) throws {
             for count in ["1000", "10"] {
-                let folder = try Folder()
+                let folder = try TemporaryDirectory()
                 var expected: String?
                 for program in [Program.real, Program.ours, Program.real] {
                     let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", count])
@@ -82,8 +82,8 @@ extension Processes {
         }
 
         /// Starts a server in a directory that was changed, and returns its error.
-        private func failure(after change: (Folder) throws -> Void) throws -> String {
-            let folder = try Folder()
+        private func failure(after change: (TemporaryDirectory) throws -> Void) throws -> String {
+            let folder = try TemporaryDirectory()
             let first = try Server(Program.ours, in: folder)
             try first.control("put", "a", "1")
             first.stop()
@@ -127,7 +127,7 @@ extension Processes {
 
         @Test("a data directory with other files causes a warning, which says so if it is one level too deep")
         func misplaced() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let first = try Server(Program.ours, in: folder)
             first.stop()
             #expect(!first.text.contains("found invalid file"))
@@ -140,7 +140,7 @@ extension Processes {
 
         @Test("the real etcdctl accepts a snapshot from our server")
         func saved() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let server = try Server(Program.ours, in: folder)
             let value = String(repeating: "z", count: 100_000)
             for number in 0..<20 { try server.control("put", "key\(number)", value) }

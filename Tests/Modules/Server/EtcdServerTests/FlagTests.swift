@@ -5,6 +5,7 @@ import EtcdServer
 import Foundation
 import Membership
 import ServerSettings
+import TestSupport
 import Testing
 
 private func read(
@@ -264,7 +265,7 @@ struct FlagTests {
 
     /// Reads settings from a file with this text.
     private func file(_ text: String, _ more: String...) throws -> (CommandLineVerdict, [String]) {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory()
         try text.write(toFile: folder["etcd.conf"], atomically: false, encoding: .utf8)
         var warnings: [String] = []
         let verdict = FlagReading.read(

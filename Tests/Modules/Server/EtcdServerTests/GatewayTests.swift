@@ -14,7 +14,7 @@ extension Processes {
     struct GatewayTests {
         @Test("every method in the table of calls is served, unless the table marks it as planned")
         func table() throws {
-            let server = try Server(Program.ours, in: try Folder())
+            let server = try Server(Program.ours, in: try TemporaryDirectory())
             let client = try Client(server)
             for call in EtcdAPISchema.calls {
                 let status = client.status(of: call.path)
@@ -26,7 +26,7 @@ extension Processes {
 
         @Test("the gateway sends each message of a stream as one line: a watch and a backup")
         func streams() throws {
-            let server = try Server(Program.ours, in: try Folder())
+            let server = try Server(Program.ours, in: try TemporaryDirectory())
             for number in 0..<10 { try server.control("put", "b\(number)", String(repeating: "x", count: 100_000)) }
             try server.control("put", "a", "1")
             let watch = #"{"create_request":{"key":"YQ==","start_revision":"1"}}"#
@@ -73,7 +73,7 @@ extension Processes {
                 "etcd_debugging_mvcc_total_put_size_in_bytes",
             ]
             let changes = try [Program.ours, Program.real].map { program in
-                let server = try Server.atOldVersion(program, in: try Folder())
+                let server = try Server.atOldVersion(program, in: try TemporaryDirectory())
                 func read() throws -> [String: Int] {
                     let words = try server.page("/metrics").split(separator: "\n").map { $0.split(separator: " ") }
                     return Dictionary(
@@ -96,7 +96,7 @@ extension Processes {
 
         @Test("metrics have the same names, types, labels and counts as etcd's")
         func metrics() throws {
-            let servers = try [Program.ours, Program.real].map { try Server.atOldVersion($0, in: try Folder()) }
+            let servers = try [Program.ours, Program.real].map { try Server.atOldVersion($0, in: try TemporaryDirectory()) }
             for server in servers {
                 for number in 0..<5 { try server.control("put", "a", "\(number)") }
                 _ = try? server.control("get", "a", "--rev", "99")

@@ -99,7 +99,7 @@ extension Processes {
     struct GivingUpTests {
         @Test("the pages of an abandoned backup are used again")
         func backups() throws {
-            let server = try Server(Program.ours, in: try Folder())
+            let server = try Server(Program.ours, in: try TemporaryDirectory())
             let client = try Client(server)
             _ = try client.rewrite()
             for leaving in Client.Leaving.allCases {
@@ -114,7 +114,7 @@ extension Processes {
 
         @Test("a server that is shut down does not wait until clients close their streams")
         func shutdown() throws {
-            let server = try Server(Program.ours, in: try Folder())
+            let server = try Server(Program.ours, in: try TemporaryDirectory())
             let client = try Client(server)
             let lease: LeaseGrantResponse = try client.ask("Lease/LeaseGrant", LeaseGrantRequest(ttl: 60))
             client.hold("/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest(id: lease.id))
@@ -127,7 +127,7 @@ extension Processes {
 
         @Test("the memory of an abandoned range is freed")
         func ranges() throws {
-            let server = try Server(Program.ours, in: try Folder())
+            let server = try Server(Program.ours, in: try TemporaryDirectory())
             _ = try Client(server).rewrite()
             var kilobytes: [Int] = []
             for _ in 0..<21 {

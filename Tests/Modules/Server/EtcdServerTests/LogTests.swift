@@ -3,6 +3,7 @@
 import EtcdServer
 import Foundation
 import ServerSettings
+import TestSupport
 import Testing
 
 @Suite("Server log")
@@ -16,7 +17,7 @@ struct LogTests {
 
     @Test("a log begins a new file when the current one is large, and deletes the oldest ones")
     func rotation() throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory()
         var settings = Settings()
         settings.logOutputs = [folder["etcd.log"]]
         settings.logFormat = "console"
@@ -52,7 +53,7 @@ struct LogTests {
 
     @Test("older files are compressed, and their names and lines contain the local time")
     func compression() throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory()
         // The first line of the log contains all flags. Here it is longer than 1 MiB, so the next line begins a new file.
         let long = [String](repeating: "--initial-cluster-token=" + String(repeating: "x", count: 120_000), count: 9)
         let rotation = #"{"maxsize": 1, "localtime": true, "compress": true}"#

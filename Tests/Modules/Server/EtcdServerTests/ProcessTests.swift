@@ -9,7 +9,7 @@ extension Processes {
     struct ProcessTests {
         @Test("a new server stops after a signal, and has all keys after a restart")
         func lifetime() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let first = try Server(Program.ours, in: folder)
             try first.control("put", "a", "1")
             try first.control("put", "a", "2")
@@ -34,14 +34,14 @@ extension Processes {
         @Test("SIGTERM stops the server even if its parent process had blocked it")
         func blocked() throws {
             let server = try Server(
-                Program.ours, in: try Folder(), through: "exec env --block-signal=TERM,INT \"$0\" \"$@\"")
+                Program.ours, in: try TemporaryDirectory(), through: "exec env --block-signal=TERM,INT \"$0\" \"$@\"")
             try server.control("put", "a", "1")
             #expect(server.stop().status == SIGTERM)
         }
 
         @Test("if the parent process has closed the standard streams, the log does not go to another file")
         func closedStreams() throws {
-            let server = try Server(Program.ours, in: try Folder(), through: "exec <&- >&- 2>&-")
+            let server = try Server(Program.ours, in: try TemporaryDirectory(), through: "exec <&- >&- 2>&-")
             for stream in 0...2 {
                 let link = "/proc/\(server.process.processIdentifier)/fd/\(stream)"
                 #expect(try FileManager.default.destinationOfSymbolicLink(atPath: link) == "/dev/null")
@@ -59,7 +59,7 @@ extension Processes {
 
         @Test("invalid command lines have the same exit status and message as in a real etcd", arguments: endings)
         func mistakes(arguments: [String]) throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inFolder = ["-C", folder.path]
             let ours = try Program.run("env", inFolder + [Program.ours] + arguments)
             let real = try Program.run("env", inFolder + [Program.real] + arguments)
@@ -78,7 +78,7 @@ extension Processes {
 
         @Test("if an address is in use, the server exits with status 1 and creates no files")
         func taken() throws {
-            let (folder, other) = (try Folder(), try Folder())
+            let (folder, other) = (try TemporaryDirectory(), try TemporaryDirectory())
             let first = try Server(Program.ours, in: folder)
             let result = try Program.run(
                 Program.ours,
@@ -96,7 +96,7 @@ extension Processes {
         func forcedWithoutData() throws {
             let members = "m1=http://127.0.0.1:28880,m2=http://127.0.0.1:28881"
             let flags = ["--initial-cluster", members, "--force-new-cluster"]
-            let server = try Server(Program.ours, in: try Folder(), more: flags, waits: false)
+            let server = try Server(Program.ours, in: try TemporaryDirectory(), more: flags, waits: false)
             try server.wait("it does not start") { server.text.contains("starting local member") }
             #expect(server.text.contains("ignored --force-new-cluster"))
             #expect(!server.text.contains("this member removes all others"))
@@ -104,7 +104,7 @@ extension Processes {
 
         @Test("a second server with the same directory waits until the first one has exited")
         func locked() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let first = try Server(Program.ours, in: folder)
             try first.control("put", "a", "1")
             let second = try Server(Program.ours, in: folder, waits: false)
@@ -117,7 +117,7 @@ extension Processes {
 
         @Test("a data directory without its log is rejected")
         func logIsGone() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let first = try Server(Program.ours, in: folder)
             try first.control("put", "a", "1")
             first.stop()
@@ -129,7 +129,7 @@ extension Processes {
 
         @Test("the peer port serves the list of members")
         func peers() throws {
-            let server = try Server(Program.ours, in: try Folder())
+            let server = try Server(Program.ours, in: try TemporaryDirectory())
             let members = try server.page("/members", peer: true, "-i")
             #expect(members.contains("\"peerURLs\":[\"http://127.0.0.1:28880\"],\"name\":\"m1\",\"clientURLs\":[\""))
             #expect(members.lowercased().contains("x-etcd-cluster-id: "))
@@ -141,7 +141,7 @@ extension Processes {
         @Test("members that compare their data get the same hashes and errors as from a real one")
         func hashes() throws {
             let replies = try [Program.ours, Program.real].map { program in
-                let server = try Server.atOldVersion(program, in: try Folder())
+                let server = try Server.atOldVersion(program, in: try TemporaryDirectory())
                 try server.control("put", "key", "value")
                 return try [#"{"revision":2}"#, "{}", #"{"revision":9}"#, "revision"].map {
                     try server.page("/members/hashkv", peer: true, "-X", "GET", "-d", $0)
@@ -153,7 +153,7 @@ extension Processes {
 
         @Test("the limit for snapshot files is not the limit for files of the log", arguments: [(2, 4), (4, 2)])
         func keptFiles(snapshots: Int, logs: Int) throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let server = try Server(
                 Program.ours, in: folder,
                 more: ["--snapshot-count", "5", "--max-snapshots", "\(snapshots)", "--max-wals", "\(logs)"])
@@ -167,7 +167,7 @@ extension Processes {
 
         @Test("traces contain all kinds of events, and respect the size limits")
         func trace() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let server = try Server(
                 Program.ours, in: folder,
                 more: ["--trace-dir", folder["trace"], "--trace-file-bytes", "65536", "--trace-total-bytes", "200000"])
@@ -188,7 +188,7 @@ extension Processes {
     struct DiskTests {
         @Test("when the quota is exceeded, puts are rejected and deletions still work")
         func quota() throws {
-            let server = try Server(Program.ours, in: try Folder(), more: ["--quota-backend-bytes", "400000"])
+            let server = try Server(Program.ours, in: try TemporaryDirectory(), more: ["--quota-backend-bytes", "400000"])
             let value = String(repeating: "q", count: 20_000)
             var taken = 0
             var rejection = ""
@@ -209,7 +209,7 @@ extension Processes {
 
         @Test("if another program truncates the database, the server exits and never returns wrong data")
         func cut() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let server = try Server(Program.ours, in: folder)
             let value = String(repeating: "x", count: 3000)
             try server.put((0..<60).map { ("key\($0)", value) })
@@ -227,7 +227,7 @@ extension Processes {
 
         @Test("when the disk is full, the server exits, and acknowledged writes are not lost")
         func full() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             // Limit the size of files to 66 MB. The server must ignore the signal XFSZ, so that the system call fails
             // instead.
             let server = try Server(Program.ours, in: folder, through: "trap '' XFSZ; ulimit -f 66000")

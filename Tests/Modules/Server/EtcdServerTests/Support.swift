@@ -16,24 +16,6 @@ enum Scale {
     static let long = environment["ETCD_TEST_LONG"] != nil
 }
 
-/// A temporary folder. It is deleted after the test.
-final class Folder {
-    let path: String
-
-    init() throws {
-        path = FileManager.default.temporaryDirectory.appendingPathComponent("etcd-\(UUID().uuidString)").path
-        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-    }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
-
-    subscript(name: String) -> String { "\(path)/\(name)" }
-
-    func list(_ name: String) -> [String] {
-        ((try? FileManager.default.contentsOfDirectory(atPath: self[name])) ?? []).sorted()
-    }
-}
-
 enum Program {
     static let ours = builtProgram("etcd")
     static let real = InstalledEtcd.reference.server
@@ -81,7 +63,7 @@ final class Server {
     let clientPort: Int
     let peerPort: Int
     /// Its files stay as long as the server.
-    private let folder: Folder
+    private let folder: TemporaryDirectory
     var endpoint: String { "http://127.0.0.1:\(clientPort)" }
 
     /// The advertised peer URL. It is always the same, because the member ID depends on it. The server listens on a
@@ -89,7 +71,7 @@ final class Server {
     private static let peerURL = "http://127.0.0.1:28880"
 
     init(
-        _ program: String, in folder: Folder, more: [String] = [], through shell: String? = nil, waits: Bool = true
+        _ program: String, in folder: TemporaryDirectory, more: [String] = [], through shell: String? = nil, waits: Bool = true
     ) throws {
         clientPort = FreePorts.take()
         peerPort = FreePorts.take()
@@ -117,7 +99,7 @@ final class Server {
     }
 
     /// Starts a server that is compared with etcd 3.5, or that shares its directory with it.
-    static func atOldVersion(_ program: String, in folder: Folder, more: [String] = []) throws -> Server {
+    static func atOldVersion(_ program: String, in folder: TemporaryDirectory, more: [String] = []) throws -> Server {
         let version = program == Program.ours ? ["--cluster-version", "3.5"] : []
         return try Server(program, in: folder, more: more + version)
     }

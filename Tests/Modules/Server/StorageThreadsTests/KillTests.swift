@@ -26,7 +26,7 @@ extension OnRealFiles {
             var effect: UInt64 = 0
         }
 
-        private func promised(_ folder: Folder) throws -> Promised {
+        private func promised(_ folder: TemporaryDirectory) throws -> Promised {
             let disk = FileSystem()
             guard try disk.status(of: folder["promised"]) != nil else { return Promised() }
             let bytes = try disk.contents(of: folder["promised"], limit: 16)
@@ -43,7 +43,7 @@ extension OnRealFiles {
 
         @Test("no durable data are lost after kill -9", .timeLimit(.minutes(60)))
         func rounds() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let rounds = Settings.long ? 500 : 12
             var before = Promised()
             var snapshots = 0
@@ -75,7 +75,7 @@ extension OnRealFiles {
         }
 
         /// Checks the log and the tree. Returns the index of the snapshot at which reading the log started.
-        private func check(_ folder: Folder, _ promised: Promised, _ note: Comment) throws -> Int {
+        private func check(_ folder: TemporaryDirectory, _ promised: Promised, _ note: Comment) throws -> Int {
             let disk = FileSystem()
             let recorded = try LogReader.survey(folder["member/wal"], on: disk)
             let newest = try SnapshotFiles.newest(among: recorded, in: folder["member/snap"], on: disk)

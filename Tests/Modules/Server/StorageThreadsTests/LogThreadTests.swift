@@ -10,19 +10,22 @@ import MemberStorage
 import Raft
 import RaftMessages
 import StorageThreads
+import TestSupport
 import Testing
 import WriteAheadLog
 
 extension OnRealFiles {
     @Suite("Log thread")
     struct LogThreadTests {
-        private func start(in folder: Folder, segmentBytes: Int = 1 << 20, _ inbox: Inbox) throws -> LogThread {
+        private func start(in folder: TemporaryDirectory, segmentBytes: Int = 1 << 20, _ inbox: Inbox) throws
+            -> LogThread
+        {
             LogThread(try folder.directory(segmentBytes: segmentBytes).openLog(), report: inbox.reporter)
         }
 
         @Test("batches are reported in order, once they are durable")
         func tickets() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: folder, inbox)
             for ticket in 1...200 as ClosedRange<UInt64> {
@@ -50,7 +53,7 @@ extension OnRealFiles {
 
         @Test("requested faults delay a sync, or make it fail")
         func faults() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let (inbox, faults) = (Inbox(), Faults())
             let log = try folder.directory(segmentBytes: 1 << 20).openLog()
             let thread = LogThread(log, faults: faults, report: inbox.reporter)
@@ -71,7 +74,7 @@ extension OnRealFiles {
 
         @Test("a new commit index is written without a sync")
         func commitOnly() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: folder, inbox)
             var writes = LogWrites.entries(1...2, ticket: 1)
@@ -87,7 +90,7 @@ extension OnRealFiles {
 
         @Test("a snapshot is saved with the records around it; then old files can be deleted")
         func snapshot() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: folder, segmentBytes: 4096, inbox)
             for ticket in 1...40 as ClosedRange<UInt64> {
@@ -120,7 +123,7 @@ extension OnRealFiles {
 
         @Test("a disk error is reported once, and later batches are never reported as durable")
         func failure() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: folder, segmentBytes: 4096, inbox)
             var writes = LogWrites.entries(1...10, ticket: 1)
@@ -147,7 +150,7 @@ extension OnRealFiles {
 
         @Test("`stop` first writes all submitted batches")
         func stopping() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             let thread = try start(in: folder, inbox)
             for ticket in 1...50 as ClosedRange<UInt64> {

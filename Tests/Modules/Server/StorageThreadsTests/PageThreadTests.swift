@@ -13,6 +13,7 @@ import RaftMessages
 import RandomGenerator
 import Simulation
 import StorageThreads
+import TestSupport
 import Testing
 import WriteAheadLog
 
@@ -23,7 +24,7 @@ extension OnRealFiles {
 
         @Test("after many overlapping commits, a restart finds all data")
         func commits() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             do {
                 let database = try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 30).get()
@@ -72,7 +73,7 @@ extension OnRealFiles {
         }
 
         /// A database that contains the effects of all entries up to 7, and is closed again.
-        private func leadersDatabase(in folder: Folder) throws -> ByteSlice {
+        private func leadersDatabase(in folder: TemporaryDirectory) throws -> ByteSlice {
             let database = try DatabaseFile.open(folder["leader"], on: FileSystem(), reserving: 1 << 30).get()
             var backend = try database.backend()
             backend.setApplied(7, term: 1)
@@ -83,7 +84,7 @@ extension OnRealFiles {
 
         @Test("a leader's database replaces ours, even if a crash interrupts this", arguments: [false, true])
         func restore(isInterrupted: Bool) throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let files = folder.directory()
             var snapshot = Snapshot(metadata: SnapshotMetadata(index: 7, term: 1))
             snapshot.data = "{}"
@@ -125,7 +126,7 @@ extension OnRealFiles {
 
         @Test("a leader's database that is missing or incomplete is rejected", arguments: [0, 100, 9000])
         func incomplete(length: Int) throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let files = folder.directory()
             let inbox = Inbox()
             let storage = try files.open()
@@ -145,7 +146,7 @@ extension OnRealFiles {
 
         @Test("a database can only be opened once, and a second server deletes nothing that the first one receives")
         func locked() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let files = folder.directory()
             try files.prepare()
             let first = try files.openDatabase().get()
@@ -162,7 +163,7 @@ extension OnRealFiles {
 
         @Test("a database that is larger than the reserved address range can be opened, and can grow")
         func large() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             func open() throws -> DatabaseFile<FileSystem> {
                 try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 20).get()
             }
@@ -175,7 +176,7 @@ extension OnRealFiles {
         /// Uses the program `truncate`, which ignores file locks.
         @Test("if another program truncates the file, reads return an error and the next commit fails")
         func cut() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let inbox = Inbox()
             let database = try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 30).get()
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)

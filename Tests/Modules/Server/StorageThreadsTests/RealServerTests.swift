@@ -27,7 +27,7 @@ final class RunningServer {
     let endpoint: String
     let version: InstalledEtcd
 
-    init(_ version: InstalledEtcd, on directory: String, logTo folder: Folder) throws {
+    init(_ version: InstalledEtcd, on directory: String, logTo folder: TemporaryDirectory) throws {
         self.version = version
         let port = FreePorts.take()
         endpoint = "http://127.0.0.1:\(port)"
@@ -101,7 +101,7 @@ extension OnRealFiles {
             let pairs: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
         }
 
-        private func goldenParts(in folder: Folder) throws -> Parts {
+        private func goldenParts(in folder: TemporaryDirectory) throws -> Parts {
             let golden = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
             let archive = golden.appendingPathComponent("minimal-datadir.tar.gz").path
             try FileManager.default.createDirectory(atPath: folder["golden"], withIntermediateDirectories: true)
@@ -198,7 +198,7 @@ extension OnRealFiles {
             try #require(
                 FileManager.default.isExecutableFile(atPath: version.server),
                 "\(version.server) is missing: see Tests/run.sh")
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let directory = folder["data"]
             let puts = 400
             let last = try write(try goldenParts(in: folder), to: directory, puts: puts)
@@ -234,7 +234,7 @@ extension OnRealFiles {
 
         /// Appends another entry to the log, and starts the server again.
         private func appendEntry(
-            in directory: String, _ contents: LogContents, with version: InstalledEtcd, _ folder: Folder
+            in directory: String, _ contents: LogContents, with version: InstalledEtcd, _ folder: TemporaryDirectory
         ) throws {
             let wal = joinPath(directory, "member/wal")
             let opened = try WriteAheadLog.open(wal, on: FileSystem(), from: contents.start)

@@ -11,6 +11,7 @@ import Raft
 import RaftMessages
 import StorageThreads
 import Synchronization
+import TestSupport
 import Testing
 import WriteAheadLog
 
@@ -30,19 +31,7 @@ enum Settings {
     }
 }
 
-/// A temporary folder. It is deleted after the test.
-final class Folder {
-    let path: String
-
-    init() throws {
-        path = FileManager.default.temporaryDirectory.appendingPathComponent("storage-\(UUID().uuidString)").path
-        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-    }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
-
-    subscript(name: String) -> String { "\(path)/\(name)" }
-
+extension TemporaryDirectory {
     /// This folder as the data directory of a member.
     func directory(segmentBytes: Int = 1 << 20) -> DataDirectory<FileSystem> {
         DataDirectory(path, on: FileSystem(), reserving: 1 << 30, segmentBytes: segmentBytes)

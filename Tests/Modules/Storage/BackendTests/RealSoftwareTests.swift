@@ -38,13 +38,6 @@ enum RealSoftware {
     }
 }
 
-/// A temporary folder that is deleted after the test.
-final class Folder {
-    let url = FileManager.default.temporaryDirectory.appendingPathComponent("bolt-\(UUID().uuidString)")
-    init() throws { try FileManager.default.createDirectory(at: url, withIntermediateDirectories: true) }
-    deinit { try? FileManager.default.removeItem(at: url) }
-}
-
 extension MemoryFile {
     func save(to url: URL) throws { try Data(image[0..<length].array).write(to: url) }
 }
@@ -104,7 +97,7 @@ struct RealSoftwareTests {
 
     @Test("etcdutl accepts our files and computes the same hash", arguments: [1, 2, 3] as [UInt64])
     func status(seed: UInt64) throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory()
         defer { withExtendedLifetime(folder) {} }
         let file = MemoryFile()
         var backend = try file.open()
@@ -142,7 +135,7 @@ struct RealSoftwareTests {
 
     @Test("a real etcd starts with a database that we wrote, and we can read what it adds")
     func server() throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory()
         defer { withExtendedLifetime(folder) {} }
         let golden = checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")
         let member = folder.url.appendingPathComponent("member")

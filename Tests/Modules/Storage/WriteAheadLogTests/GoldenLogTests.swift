@@ -122,9 +122,7 @@ struct GoldenLogTests {
 
     @Test("a log with two files is read completely", .needsOtherPrograms)
     func twoSegments() throws {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("wal-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
+        let folder = try TemporaryDirectory()
         let archive = Golden.folder.appendingPathComponent("wal-two-segments/wal.tar.zst").path
         let tar = Process()
         tar.executableURL = URL(fileURLWithPath: "/usr/bin/env")
@@ -134,7 +132,7 @@ struct GoldenLogTests {
         try #require(tar.terminationStatus == 0)
 
         let disk = FileSystem()
-        let directory = folder.appendingPathComponent("member/wal").path
+        let directory = folder["member/wal"]
         for line in try Golden.table("wal-two-segments/files.txt") where line[0].hasSuffix(".wal") {
             #expect(try disk.status(of: joinPath(directory, line[0]))?.size == Int(line[1]))
         }

@@ -4,23 +4,21 @@
 // because our own code should not be tested only against itself.
 
 import Foundation
+import TestSupport
 import Testing
 
 /// A temporary directory with a CA and the certificates that it has signed.
 final class CertificateAuthority {
-    let folder: URL
+    private let folder: TemporaryDirectory
     private var serial = 100
 
     init() throws {
-        folder = FileManager.default.temporaryDirectory.appendingPathComponent("tls-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        folder = try TemporaryDirectory()
         try openssl("ecparam -name prime256v1 -genkey -noout -out ca.key")
         try openssl("req -x509 -new -key ca.key -sha256 -days 30 -subj /CN=test-ca -out ca.pem")
     }
 
-    deinit { try? FileManager.default.removeItem(at: folder) }
-
-    func path(_ name: String) -> String { folder.appendingPathComponent(name).path }
+    func path(_ name: String) -> String { folder[name] }
 
     /// Creates `name`.pem and `name`.key. With negative `days`, the certificate has already expired. Some tools leave out
     /// which key of the CA has signed it.
@@ -61,7 +59,7 @@ final class CertificateAuthority {
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         process.arguments = ["openssl"] + arguments.split(separator: " ").map(String.init)
-        process.currentDirectoryURL = folder
+        process.currentDirectoryURL = folder.url
         let output = Pipe()
         process.standardOutput = output
         process.standardError = output

@@ -33,7 +33,7 @@ struct TraceFilesTests {
 
     @Test("the files contain exactly the emitted events, with times")
     func roundTrip() throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         let files = try TraceFiles(TraceSettings(directory: directory.path), member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         let memory = TraceMemory()
@@ -59,7 +59,7 @@ struct TraceFilesTests {
 
     @Test("each start has a new epoch, even if the epoch file was lost")
     func epochs() throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         let settings = TraceSettings(directory: directory.path + "/made/on/the/way")
         for epoch in 1...3 {
             let files = try TraceFiles(settings, member: Self.member)
@@ -99,7 +99,7 @@ struct TraceFilesTests {
         "files do not exceed their size limit, and the oldest are deleted at the total limit",
         arguments: [4096, 1 << 20])
     func rotation(ringBytes: Int) throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.fileLimitBytes = 20_000
         settings.totalLimitBytes = 100_000
@@ -124,7 +124,7 @@ struct TraceFilesTests {
 
     @Test("however long a member is idle, its trace stays small, and keeps what has happened", arguments: [3000, 6000])
     func idleFiles(count: Int) throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         (settings.fileLimitBytes, settings.thinsIdleFiles) = (40_000, true)
         let files = try TraceFiles(settings, member: Self.member)
@@ -161,7 +161,7 @@ struct TraceFilesTests {
 
     @Test("when the ring is full, events are dropped and listed, and the member does not wait")
     func gaps() throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 4096
         let files = try TraceFiles(settings, member: Self.member)
@@ -176,7 +176,7 @@ struct TraceFilesTests {
 
     @Test("a ring that is half full is emptied immediately, however long the thread's pause is")
     func wakesEarly() throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 64 << 10
         settings.pauseNanoseconds = 600_000_000_000
@@ -194,7 +194,7 @@ struct TraceFilesTests {
 
     @Test("records of every length are written correctly, also where the ring wraps around")
     func lengths() throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 8192
         settings.pauseNanoseconds = 1_000_000
@@ -226,7 +226,7 @@ struct TraceFilesTests {
     func bench() throws {
         let full = benchmarksAreFull
         let rounds = full ? 1_000_000 : 2_000
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
         settings.ringBytes = 256 << 20
         let files = try TraceFiles(settings, member: Self.member)
@@ -257,16 +257,4 @@ extension String {
     fileprivate func letter(_ number: UInt64) -> Character {
         self[index(startIndex, offsetBy: Int(number % UInt64(count)))]
     }
-}
-
-/// A temporary directory that is deleted after the test.
-final class TraceDirectory {
-    let path: String
-
-    init() throws {
-        path = FileManager.default.temporaryDirectory.appendingPathComponent("etcd-trace-\(UUID().uuidString)").path
-        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-    }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
 }

@@ -58,7 +58,7 @@ struct TutorialTests {
 
     @Test("jq prints what the page says", .needsOtherPrograms, arguments: examples)
     func example(example: Example) throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         try writeTrace(directory.path)
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/bin/sh")

@@ -26,12 +26,10 @@ enum Protoc {
             buffer.append(message)
             batch += buffer.view.array
         }
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("batch-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
+        let folder = try TemporaryDirectory()
         let imports = try files().map { "import \"\($0)\";\n" }.joined()
         let text = "syntax = \"proto3\";\npackage batch;\n\(imports)message Batch { repeated .\(name) all = 1; }\n"
-        try Data(text.utf8).write(to: folder.appendingPathComponent("batch.proto"))
+        try Data(text.utf8).write(to: folder.url.appendingPathComponent("batch.proto"))
         let decoded = try run("--decode=batch.Batch", Data(batch), also: folder.path)
         let encoded = try run("--encode=batch.Batch", decoded, also: folder.path)
         #expect([UInt8](encoded) == batch, "protoc reads or writes \(name) in another way")
@@ -60,7 +58,7 @@ enum Program {
     static func run(_ arguments: [String], input: Data = Data()) throws -> (status: Int32, output: Data, errors: String)
     {
         let folder = FileManager.default.temporaryDirectory
-        let names = (0..<3).map { _ in folder.appendingPathComponent("program-\(UUID().uuidString)") }
+        let names = (0..<3).map { _ in folder.url.appendingPathComponent("program-\(UUID().uuidString)") }
         defer { for name in names { try? FileManager.default.removeItem(at: name) } }
         try input.write(to: names[0])
         for name in names[1...] { try Data().write(to: name) }

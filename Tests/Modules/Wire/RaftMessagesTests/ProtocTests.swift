@@ -87,9 +87,7 @@ struct ProtocTests {
 
     @Test("40 random messages of each kind are encoded in the same way as by protoc")
     func roundTrip() throws {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
+        let folder = try TemporaryDirectory()
         var proto = "syntax = \"proto2\";\npackage batch;\n"
         for name in ["raft", "snap", "wal"] { proto += "import \"\(name).proto\";\n" }
         proto += "message Batch {\n"
@@ -106,11 +104,11 @@ struct ProtocTests {
             }
         }
         #expect(RaftMessagesSchema.codecs.count == 13)
-        try Data((proto + "}\n").utf8).write(to: folder.appendingPathComponent("batch.proto"))
-        try Data(batch.view.array).write(to: folder.appendingPathComponent("bytes"))
-        try protoc("--decode=batch.Batch", in: folder, from: "bytes", to: "text")
-        try protoc("--encode=batch.Batch", in: folder, from: "text", to: "again")
-        let again = [UInt8](try Data(contentsOf: folder.appendingPathComponent("again")))
+        try Data((proto + "}\n").utf8).write(to: folder.url.appendingPathComponent("batch.proto"))
+        try Data(batch.view.array).write(to: folder.url.appendingPathComponent("bytes"))
+        try protoc("--decode=batch.Batch", in: folder.url, from: "bytes", to: "text")
+        try protoc("--encode=batch.Batch", in: folder.url, from: "text", to: "again")
+        let again = [UInt8](try Data(contentsOf: folder.url.appendingPathComponent("again")))
         #expect(again.count == batch.count && again == batch.view.array)
     }
 }
