@@ -439,6 +439,7 @@ let testPrograms: [Target] = [
 
 let tests: [Target] = [
     .target(name: "TestSupport", path: "Tests/Modules/TestSupport"),
+    .target(name: "ServerProcess", dependencies: ["EventLoop", "TestSupport"], path: "Tests/Modules/ServerProcess"),
     .target(name: "RawClient", dependencies: ["Bytes", "EventLoop"], path: "Tests/Modules/Net/RawClient"),
     .testTarget(name: "BytesTests", dependencies: ["Bytes", "RandomGenerator"], path: "Tests/Modules/Base/BytesTests"),
     .testTarget(
@@ -465,9 +466,8 @@ let tests: [Target] = [
     .testTarget(
         name: "EtcdAPITests",
         dependencies: [
-            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "RawClient", "TestSupport",
-        ],
-        path: "Tests/Modules/Wire/EtcdAPITests", exclude: ["Golden"]),
+            "Bytes", "EtcdAPI", "Identifiers", "Protobuf", "RandomGenerator", "ServerProcess", "TestSupport",
+        ], path: "Tests/Modules/Wire/EtcdAPITests", exclude: ["Golden"]),
     .testTarget(
         name: "RaftTests",
         dependencies: ["Bytes", "Identifiers", "Raft", "RaftMessages", "RandomGenerator", "TestSupport", "Trace"],
@@ -481,7 +481,7 @@ let tests: [Target] = [
     .testTarget(
         name: "BackendTests",
         dependencies: [
-            "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "RawClient",
+            "Backend", "BoltFile", "Bytes", "Identifiers", "JSON", "RaftMessages", "RandomGenerator", "ServerProcess",
             "TestSupport", "Work",
         ], path: "Tests/Modules/Storage/BackendTests"),
     .testTarget(
@@ -494,7 +494,7 @@ let tests: [Target] = [
         name: "MVCCTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "EtcdAPI", "Identifiers", "JSON", "MVCC", "Protobuf", "RandomGenerator",
-            "RawClient", "TestSupport", "Trace", "Work",
+            "ServerProcess", "TestSupport", "Trace", "Work",
         ], path: "Tests/Modules/StateMachine/MVCCTests", exclude: ["Golden"]),
     .testTarget(
         name: "WatchTests",
@@ -545,7 +545,8 @@ let tests: [Target] = [
         path: "Tests/Modules/System/FilesTests"),
     .testTarget(
         name: "TLSTests", dependencies: ["Bytes", "TLS", "TestSupport"], path: "Tests/Modules/System/TLSTests"),
-    .testTarget(name: "ZlibTests", dependencies: ["Bytes", "Zlib"], path: "Tests/Modules/System/ZlibTests"),
+    .testTarget(
+        name: "ZlibTests", dependencies: ["Bytes", "TestSupport", "Zlib"], path: "Tests/Modules/System/ZlibTests"),
     .testTarget(
         name: "YAMLTests", dependencies: ["Bytes", "RandomGenerator", "YAML"], path: "Tests/Modules/System/YAMLTests"),
     .testTarget(name: "CryptTests", dependencies: ["Bytes", "Crypt"], path: "Tests/Modules/System/CryptTests"),
@@ -571,26 +572,26 @@ let tests: [Target] = [
         name: "PeersTests",
         dependencies: [
             "Bytes", "EventLoop", "Faults", "HTTP", "HTTP2Session", "Identifiers", "Peers", "Protobuf", "RaftMessages",
-            "RandomGenerator", "RawClient", "TLS", "TestSupport", "Trace", "Zlib",
+            "RandomGenerator", "RawClient", "ServerProcess", "TLS", "TestSupport", "Trace", "Zlib",
         ], path: "Tests/Modules/Net/PeersTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdCallerTests",
         dependencies: [
             "Bytes", "EtcdAPI", "EtcdCaller", "EventLoop", "GRPC", "HTTP", "Identifiers", "Protobuf", "RawClient",
-            "TLS", "TestSupport",
+            "ServerProcess", "TLS", "TestSupport",
         ], path: "Tests/Modules/Client/EtcdCallerTests"),
     .testTarget(
         name: "StorageThreadsTests",
         dependencies: [
             "Backend", "BoltFile", "Bytes", "Disk", "Faults", "Files", "Identifiers", "MemberStorage", "Protobuf",
-            "Raft", "RaftMessages", "RandomGenerator", "RawClient", "Simulation", "StorageThreads", "TestSupport",
+            "Raft", "RaftMessages", "RandomGenerator", "ServerProcess", "Simulation", "StorageThreads", "TestSupport",
             "WriteAheadLog",
         ], path: "Tests/Modules/Server/StorageThreadsTests", exclude: ["Golden"]),
     .testTarget(
         name: "EtcdServerTests",
         dependencies: [
             "BoltFile", "Bytes", "Disk", "EtcdAPI", "EtcdServer", "EventLoop", "Files", "GRPC", "HTTP2Session",
-            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerSettings", "TestSupport",
+            "Identifiers", "Membership", "Protobuf", "RawClient", "ServerProcess", "ServerSettings", "TestSupport",
         ], path: "Tests/Modules/Server/EtcdServerTests"),
     .testTarget(
         name: "OptionReaderTests", dependencies: ["OptionReader"], path: "Tests/Modules/Commands/OptionReaderTests"),
@@ -599,7 +600,9 @@ let tests: [Target] = [
         path: "Tests/Modules/Commands/CommandTreeTests"),
     .testTarget(
         name: "OfflineDataTests",
-        dependencies: ["Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage", "TestSupport"],
+        dependencies: [
+            "Bytes", "CommandTree", "Disk", "Files", "Identifiers", "OfflineData", "Salvage", "TestSupport",
+        ],
         path: "Tests/Modules/Commands/OfflineDataTests", exclude: ["Golden"]),
     .testTarget(
         name: "GraphvizTests", dependencies: ["Bytes", "Graphviz"], path: "Tests/Modules/Visualizer/GraphvizTests"),
@@ -622,7 +625,7 @@ let tests: [Target] = [
     .testTarget(
         name: "MessageGeneratorTests", dependencies: ["TestSupport"], path: "Tests/Modules/Tools/MessageGeneratorTests"),
     .testTarget(
-        name: "visualizerTests", dependencies: ["Diagrams", "Simulation"],
+        name: "visualizerTests", dependencies: ["Diagrams", "Simulation", "TestSupport"],
         path: "Tests/Modules/Visualizer/visualizerTests"),
     .testTarget(
         name: "LogBenchmarks",

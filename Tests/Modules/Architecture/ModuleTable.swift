@@ -7,6 +7,7 @@
 
 import Foundation
 import TestSupport
+import Testing
 
 struct Module: Hashable {
     let name: String
@@ -101,15 +102,11 @@ enum Checkout {
     /// The targets in Package.swift.
     static func targets() throws -> [PackageTarget] {
         // Use a separate build folder, because `swift test` has locked the usual one.
-        let scratch = FileManager.default.temporaryDirectory.appendingPathComponent("dump-\(UUID().uuidString)")
-        defer { try? FileManager.default.removeItem(at: scratch) }
-        let result = try run([
-            "swift", "package", "--package-path", checkout.path, "--scratch-path", scratch.path, "dump-package",
-        ])
-        guard result.status == 0, let json = result.output.firstIndex(of: "{"),
-            let package = try JSONSerialization.jsonObject(with: Data(result.output[json...].utf8)) as? [String: Any],
-            let targets = package["targets"] as? [[String: Any]]
-        else { throw ProcessFailed(text: result.output + result.errors) }
+        let scratch = try TemporaryDirectory()
+        let command = ["swift", "package", "--scratch-path", scratch.path, "dump-package"]
+        let json = try runCommand(command, in: checkout).checked().text.drop { $0 != "{" }
+        let package = try JSONSerialization.jsonObject(with: Data(json.utf8)) as? [String: Any]
+        let targets = try #require(package?["targets"] as? [[String: Any]])
         return targets.map { target in
             let dependencies = (target["dependencies"] as? [[String: Any]] ?? []).compactMap { dependency in
                 (dependency["byName"] as? [Any])?.first as? String
@@ -124,32 +121,4 @@ enum Checkout {
                 path: target["path"] as? String ?? "", dependencies: Set(dependencies), settings: Set(settings))
         }
     }
-
-    static func run(_ command: [String]) throws -> (status: Int32, output: String, errors: String) {
-        // Write the output to files. Pipes could become full and block the program, because we only read them at the
-        // end.
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("run-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
-        let files = ["output", "errors"].map { folder.appendingPathComponent($0) }
-        for file in files { try Data().write(to: file) }
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = command
-        process.currentDirectoryURL = checkout
-        process.standardInput = FileHandle.nullDevice
-        process.standardOutput = try FileHandle(forWritingTo: files[0])
-        process.standardError = try FileHandle(forWritingTo: files[1])
-        try process.run()
-        process.waitUntilExit()
-        return (
-            process.terminationStatus, try String(contentsOf: files[0], encoding: .utf8),
-            try String(contentsOf: files[1], encoding: .utf8)
-        )
-    }
-}
-
-/// A program of the toolchain failed. Contains its output.
-struct ProcessFailed: Error {
-    let text: String
 }

@@ -14,6 +14,7 @@
 //     A9  owners       no view of a temporary value, which would be freed while the view is in use (ByteView.swift)
 //     A10 comments     the files, types and functions that a comment names exist (CommentNames.swift)
 //     A11 identities   names and URLs are compared as bytes, in the modules that decide who is who (ExactText.swift)
+//     A12 processes    module tests start processes through Subprocess.swift, which handles timeouts and cleanup
 //
 // These rules do not detect loops over dictionaries, although the order of the elements differs from run to run. The
 // simulator detects them, because two runs with the same seed must have the same result.
@@ -33,7 +34,7 @@ enum Rules {
     /// Checks all rules that concern a single file.
     static func check(_ file: SourceText, in table: ModuleTable) -> [Violation] {
         imports(file, in: table) + purity(file, in: table) + memory(file) + head(file) + length(file) + words(file)
-            + names(file) + owners(file) + identities(file)
+            + names(file) + owners(file) + identities(file) + processes(file)
     }
 
     private static func found(_ rule: String, _ file: SourceText, _ index: Int, _ what: String) -> Violation {
@@ -343,6 +344,16 @@ enum Rules {
             let mayCompare = line.has("ame") || line.has("url") || line.has("URL")
             guard line.has("[String: ") || mayCompare && line.contains(comparison) else { return nil }
             return found("A11", file, index, "a String is equal to one that only looks the same: use `exact`")
+        }
+    }
+
+    // MARK: A12
+
+    static func processes(_ file: SourceText) -> [Violation] {
+        guard file.path.hasPrefix("Tests/Modules/"), !file.path.has("/TestSupport/") else { return [] }
+        return file.code.enumerated().compactMap { index, line in
+            guard line.has("Process"), SourceText.words(of: line).contains("Process") else { return nil }
+            return found("A12", file, index, "use `runCommand`, `Subprocess` or `ServerProcess` instead of `Process`")
         }
     }
 }

@@ -278,6 +278,13 @@ struct RulesTests {
         #expect(CommentNames([code, other], paths: []).missing(in: other).map(\.line) == [1])
     }
 
+    @Test("A12: only TestSupport uses Foundation's Process")
+    func processes() {
+        #expect(Self.check("Tests/Modules/Net/HTTPTests/A.swift", "let a = Process()").map(\.rule) == ["A12"])
+        #expect(Self.check("Tests/Modules/Net/HTTPTests/A.swift", "let a = ServerProcess(b)").isEmpty)
+        #expect(Self.check("Tests/Modules/TestSupport/A.swift", "let a = Process()").isEmpty)
+    }
+
     @Test("the package: order, settings, wrappers, and the page")
     func package() {
         let page = Self.table.modules.keys.map { "| | `\($0)` | a purpose |\n" }.joined()

@@ -3,7 +3,7 @@
 import EtcdAPI
 import EtcdCaller
 import Foundation
-import RawClient
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -18,56 +18,34 @@ final class Cluster {
     static let real = InstalledEtcd.reference.server
 
     private let program: String
-    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("client-\(UUID().uuidString)")
-    private let ports: [(client: Int, peer: Int)]
+    private let directories: [TemporaryDirectory]
+    private let ports: [ServerPorts]
     private let flags: [String]
-    private let scheme: String
-    private var processes: [Int: Process] = [:]
+    private var servers: [Int: ServerProcess] = [:]
 
     /// Starts all members. Does not wait for them, because a client does.
     init(_ count: Int = 1, of program: String = ours, tls flags: [String] = []) throws {
         self.program = program
         self.flags = flags
-        scheme = flags.isEmpty ? "http" : "https"
-        ports = (0..<count).map { _ in (FreePorts.take(), FreePorts.take()) }
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        ports = (0..<count).map { _ in ServerPorts(clientTLS: !flags.isEmpty) }
+        directories = try (0..<count).map { _ in try TemporaryDirectory() }
         for number in 0..<count { try start(number) }
     }
 
-    var endpoints: [String] { ports.map { "\(scheme)://127.0.0.1:\($0.client)" } }
-
-    private func peerURL(_ number: Int) -> String { "http://127.0.0.1:\(ports[number].peer)" }
+    var endpoints: [String] { ports.map(\.endpoint) }
 
     func start(_ number: Int) throws {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: program)
-        process.arguments =
-            [
-                "--name", "m\(number)", "--data-dir", folder.appendingPathComponent("m\(number)").path,
-                "--listen-client-urls", endpoints[number], "--advertise-client-urls", endpoints[number],
-                "--listen-peer-urls", peerURL(number), "--initial-advertise-peer-urls", peerURL(number),
-                "--initial-cluster", ports.indices.map { "m\($0)=\(peerURL($0))" }.joined(separator: ","),
-            ] + flags
-        process.standardOutput = FileHandle.nullDevice
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        processes[number] = process
+        let members = ports.enumerated().map { "m\($0)=\($1.peerURL)" }.joined(separator: ",")
+        servers[number] = try ServerProcess(
+            program, in: directories[number], name: "m\(number)", ports: ports[number], cluster: members, flags: flags,
+            waits: false)
     }
 
-    func kill(_ number: Int, by signal: Int32 = SIGKILL) {
-        guard let process = processes.removeValue(forKey: number) else { return }
-        Foundation.kill(process.processIdentifier, signal)
-        process.waitUntilExit()
-    }
+    func kill(_ number: Int, by signal: Int32 = SIGKILL) { servers.removeValue(forKey: number)?.stop(signal) }
 
     func restart(_ number: Int, by signal: Int32 = SIGKILL) throws {
         kill(number, by: signal)
         try start(number)
-    }
-
-    deinit {
-        for number in ports.indices { kill(number) }
-        try? FileManager.default.removeItem(at: folder)
     }
 
     /// A client of all members that waits long enough for them to start.

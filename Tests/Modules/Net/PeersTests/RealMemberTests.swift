@@ -11,46 +11,10 @@ import Identifiers
 import Peers
 import RaftMessages
 import RawClient
+import ServerProcess
 import TLS
 import TestSupport
 import Testing
-
-/// A running etcd, with its log.
-private final class RealMember {
-    private let process = Process()
-    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("real-\(UUID().uuidString)")
-    let clientPort = FreePorts.take()
-
-    init(at url: String, cluster: String, token: String) throws {
-        let program = InstalledEtcd.reference.server
-        try #require(FileManager.default.isExecutableFile(atPath: program), "Tests/run.sh installs \(program)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        try Data().write(to: folder.appendingPathComponent("log"))
-        let client = "http://127.0.0.1:\(clientPort)"
-        process.executableURL = URL(fileURLWithPath: program)
-        process.arguments = [
-            "--name", "real", "--data-dir", folder.appendingPathComponent("data").path, "--listen-client-urls", client,
-            "--advertise-client-urls", client, "--listen-peer-urls", url, "--initial-advertise-peer-urls", url,
-            "--initial-cluster", cluster, "--initial-cluster-token", token,
-        ]
-        let log = try FileHandle(forWritingTo: folder.appendingPathComponent("log"))
-        process.standardOutput = log
-        process.standardError = log
-        try process.run()
-    }
-
-    var log: String { (try? String(contentsOf: folder.appendingPathComponent("log"), encoding: .utf8)) ?? "" }
-
-    func file(_ path: String) -> Data? {
-        try? Data(contentsOf: folder.appendingPathComponent("data/member").appendingPathComponent(path))
-    }
-
-    deinit {
-        process.terminate()
-        process.waitUntilExit()
-        try? FileManager.default.removeItem(at: folder)
-    }
-}
 
 @Suite("A real etcd as peer", .needsOtherPrograms)
 struct RealMemberTests {
@@ -93,8 +57,8 @@ struct RealMemberTests {
 
     @Test("both open their streams, a leader is elected with our vote, and reads, entries and a snapshot are exchanged")
     func conversation() throws {
-        let ports = (own: FreePorts.take(), real: FreePorts.take())
-        let urls = (own: "http://127.0.0.1:\(ports.own)", real: "http://127.0.0.1:\(ports.real)")
+        let ports = (own: ServerPorts(), real: ServerPorts())
+        let urls = (own: ports.own.peerURL, real: ports.real.peerURL)
         let token = "talk"
         let own = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.own + token)))
         let other = MemberID(rawValue: Self.id(ByteSlice(utf8: urls.real + token)))
@@ -102,11 +66,13 @@ struct RealMemberTests {
 
         let cluster = try Cluster(0)
         let loop = cluster.loop
-        let member = try TestMember(own, on: loop, Peers.Options(), cluster: id, port: ports.own)
+        let member = try TestMember(own, on: loop, Peers.Options(), cluster: id, port: ports.own.peer)
         cluster.members.append(member)
         member.respond = { [unowned member] in Self.follow($0, as: member) }
         member.peers.add(other, at: [urls.real])
-        let real = try RealMember(at: urls.real, cluster: "ours=\(urls.own),real=\(urls.real)", token: token)
+        let real = try ServerProcess(
+            InstalledEtcd.reference.server, name: "real", ports: ports.real,
+            cluster: "ours=\(urls.own),real=\(urls.real)", flags: ["--initial-cluster-token", token], waits: false)
 
         // The first vote requests may come with POST requests, before the streams exist.
         func has(_ type: MessageType) -> Bool { member.received.contains { $0.message.type == type } }
@@ -133,7 +99,7 @@ struct RealMemberTests {
                 return isAnswered()
             })
         var health = ""
-        HTTPClient(to: Endpoint("127.0.0.1:\(real.clientPort)")!, on: loop).fetch("GET", "/health") { reply in
+        HTTPClient(to: Endpoint("127.0.0.1:\(real.ports.client)")!, on: loop).fetch("GET", "/health") { reply in
             if case .reply(_, _, let body) = reply { health = body.lossyText } else { health = "\(reply)" }
         }
         #expect(loop.run { !health.isEmpty })
@@ -147,10 +113,11 @@ struct RealMemberTests {
             snapshot: Snapshot(data: "{}", metadata: metadata))
         #expect(member.peers.sendSnapshot(snapshot, from: Image(parts)) != nil)
         #expect(loop.run { member.reports.contains(.snapshotSent(to: other, isDelivered: true)) }, "\(member.reports)")
-        #expect(real.file("snap/00000000000002bc.snap.db") == Data(parts.flatMap(\.array)))
+        let stored = real.directory["data/member/snap/00000000000002bc.snap.db"]
+        #expect(FileManager.default.contents(atPath: stored) == Data(parts.flatMap(\.array)))
 
         // Its responses to invalid requests are the ones that our members give.
-        Check.run(Check.all(own: other, peer: own, cluster: id), at: ports.real, on: loop)
+        Check.run(Check.all(own: other, peer: own, cluster: id), at: ports.real.peer, on: loop)
         #expect(member.isConnected(to: other))
     }
 }

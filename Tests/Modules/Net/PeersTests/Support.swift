@@ -9,6 +9,7 @@ import Identifiers
 import Peers
 import RaftMessages
 import RawClient
+import ServerProcess
 import TLS
 import TestSupport
 import Testing

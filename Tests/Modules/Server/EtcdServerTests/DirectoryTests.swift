@@ -1,6 +1,7 @@
 // DirectoryTests.swift: this server and etcd use the same data directory, one after the other.
 
 import Foundation
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -8,15 +9,15 @@ extension Processes {
     @Suite("One data directory, several programs", .needsOtherPrograms)
     struct DirectoryTests {
         /// Writes new keys and new versions of keys, deletes some, and creates a deleted key again.
-        private func fill(_ server: Server, _ round: Int) throws {
+        private func fill(_ server: ServerProcess, _ round: Int) throws {
             try server.put((0..<30).map { ("r\(round)/key\($0)", "value \($0)") })
             try server.put((0..<10).map { ("r\(round)/key\($0)", "newer \($0)") })
-            try server.control("del", "r\(round)/key2", "r\(round)/key25")
-            try server.control("put", "r\(round)/key20", "back again")
+            try server.etcdctl("del", "r\(round)/key2", "r\(round)/key25")
+            try server.etcdctl("put", "r\(round)/key20", "back again")
         }
 
-        private func revision(_ server: Server) throws -> Int {
-            let text = try server.control("get", "nothing", "-w", "json")
+        private func revision(_ server: ServerProcess) throws -> Int {
+            let text = try server.etcdctl("get", "nothing", "-w", "json")
             let tail = try #require(text.range(of: "\"revision\":").map { text[$0.upperBound...] })
             return try #require(Int(tail.prefix { $0.isNumber }))
         }
@@ -32,11 +33,11 @@ extension Processes {
             let folder = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
-                let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", "40"])
+                let server = try ServerProcess.atOldVersion(program, in: folder, flags: ["--snapshot-count", "40"])
                 if let hash { #expect(try server.hash() == hash, "\(program)") }
                 try fill(server, round)
-                if round == 1 { try server.control("compact", "\(try revision(server) - 5)") }
-                #expect(try server.control("get", "r\(round)/key20", "--print-value-only") == "back again\n")
+                if round == 1 { try server.etcdctl("compact", "\(try revision(server) - 5)") }
+                #expect(try server.etcdctl("get", "r\(round)/key20", "--print-value-only") == "back again\n")
                 hash = try server.hash()
                 #expect(server.stop().status == SIGTERM)
             }
@@ -48,7 +49,7 @@ extension Processes {
             let folder = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
-                let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", "40"])
+                let server = try ServerProcess.atOldVersion(program, in: folder, flags: ["--snapshot-count", "40"])
                 if let hash { #expect(try server.hash() == hash, "\(program)") }
                 try fill(server, round)
                 hash = try server.hash()
@@ -68,12 +69,13 @@ extension Processes {
                 let folder = try TemporaryDirectory()
                 var expected: String?
                 for program in [Program.real, Program.ours, Program.real] {
-                    let server = try Server.atOldVersion(program, in: folder, more: ["--snapshot-count", count])
+                    let server = try ServerProcess.atOldVersion(
+                        program, in: folder, flags: ["--snapshot-count", count])
                     if expected == nil {
-                        try server.control(command[0], command[1], command[2])
+                        try server.etcdctl(command[0], command[1], command[2])
                         try server.put((0..<25).map { ("a\($0)", "1") })
                     }
-                    let list = try server.control(query[0], query[1])
+                    let list = try server.etcdctl(query[0], query[1])
                     #expect(list == expected ?? list && list.count > 4, "\(program): \(list)")
                     expected = list
                     server.stop()
@@ -84,13 +86,13 @@ extension Processes {
         /// Starts a server in a directory that was changed, and returns its error.
         private func failure(after change: (TemporaryDirectory) throws -> Void) throws -> String {
             let folder = try TemporaryDirectory()
-            let first = try Server(Program.ours, in: folder)
-            try first.control("put", "a", "1")
+            let first = try ServerProcess(Program.ours, in: folder)
+            try first.etcdctl("put", "a", "1")
             first.stop()
             try change(folder)
-            let second = try Server(Program.ours, in: folder, waits: false)
-            #expect(second.waitForEnd().status == 1)
-            return second.text
+            let second = try ServerProcess(Program.ours, in: folder, waits: false)
+            #expect(second.process.waitForExit().status == 1)
+            return second.log
         }
 
         @Test("if a directory cannot be used, the error names the file and says what to do")
@@ -128,24 +130,24 @@ extension Processes {
         @Test("a data directory with other files causes a warning, which says so if it is one level too deep")
         func misplaced() throws {
             let folder = try TemporaryDirectory()
-            let first = try Server(Program.ours, in: folder)
+            let first = try ServerProcess(Program.ours, in: folder)
             first.stop()
-            #expect(!first.text.contains("found invalid file"))
-            let second = try Server(Program.ours, in: folder, more: ["--data-dir", folder["data/member"]])
+            #expect(!first.log.contains("found invalid file"))
+            let second = try ServerProcess(Program.ours, in: folder, flags: ["--data-dir", folder["data/member"]])
             for name in ["snap", "wal"] {
-                #expect(second.text.contains("\"found invalid file under data directory\",\"filename\":\"\(name)\""))
+                #expect(second.log.contains("\"found invalid file under data directory\",\"filename\":\"\(name)\""))
             }
-            #expect(second.text.contains("start it with --data-dir=\(folder["data"])\""))
+            #expect(second.log.contains("start it with --data-dir=\(folder["data"])\""))
         }
 
         @Test("the real etcdctl accepts a snapshot from our server")
         func saved() throws {
             let folder = try TemporaryDirectory()
-            let server = try Server(Program.ours, in: folder)
+            let server = try ServerProcess(Program.ours, in: folder)
             let value = String(repeating: "z", count: 100_000)
-            for number in 0..<20 { try server.control("put", "key\(number)", value) }
-            try server.control("snapshot", "save", folder["saved.db"])
-            let status = try server.control("snapshot", "status", folder["saved.db"], "-w", "json")
+            for number in 0..<20 { try server.etcdctl("put", "key\(number)", value) }
+            try server.etcdctl("snapshot", "save", folder["saved.db"])
+            let status = try server.etcdctl("snapshot", "status", folder["saved.db"], "-w", "json")
             #expect(status.contains("\"revision\":21"), "\(status)")
             let size = try FileManager.default.attributesOfItem(atPath: folder["saved.db"])[.size] as? Int ?? 0
             #expect(size > 2_000_000 && size % 512 == 32)

@@ -6,6 +6,7 @@ import EtcdAPI
 import Foundation
 import GRPC
 import Protobuf
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -14,7 +15,7 @@ extension Processes {
     struct GatewayTests {
         @Test("every method in the table of calls is served, unless the table marks it as planned")
         func table() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory())
+            let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             for call in EtcdAPISchema.calls {
                 let status = client.status(of: call.path)
@@ -26,16 +27,15 @@ extension Processes {
 
         @Test("the gateway sends each message of a stream as one line: a watch and a backup")
         func streams() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory())
-            for number in 0..<10 { try server.control("put", "b\(number)", String(repeating: "x", count: 100_000)) }
-            try server.control("put", "a", "1")
+            let server = try ServerProcess(Program.ours)
+            for number in 0..<10 { try server.etcdctl("put", "b\(number)", String(repeating: "x", count: 100_000)) }
+            try server.etcdctl("put", "a", "1")
             let watch = #"{"create_request":{"key":"YQ==","start_revision":"1"}}"#
             // A watch never ends, so curl stops after two seconds.
-            let events = try Program.run("curl", ["-sN", "-m", "2", "-d", watch, "\(server.endpoint)/v3/watch"]).output
-                .split(separator: "\n")
+            let events = try server.curl("/v3/watch", "-N", "-m", "2", "-d", watch).split(separator: "\n")
             #expect(
                 events.count == 2 && events[0].contains(#""created":true"#) && events[1].contains(#""events":[{"kv""#))
-            let backup = try server.page("/v3/maintenance/snapshot", "-d", "{}").split(separator: "\n")
+            let backup = try server.curl("/v3/maintenance/snapshot", "-d", "{}").split(separator: "\n")
             #expect(backup.count > 30 && backup.allSatisfy { $0.hasPrefix(#"{"result":{"#) && $0.hasSuffix("}}") })
         }
 
@@ -73,16 +73,16 @@ extension Processes {
                 "etcd_debugging_mvcc_total_put_size_in_bytes",
             ]
             let changes = try [Program.ours, Program.real].map { program in
-                let server = try Server.atOldVersion(program, in: try TemporaryDirectory())
+                let server = try ServerProcess.atOldVersion(program)
                 func read() throws -> [String: Int] {
-                    let words = try server.page("/metrics").split(separator: "\n").map { $0.split(separator: " ") }
+                    let words = try server.curl("/metrics").split(separator: "\n").map { $0.split(separator: " ") }
                     return Dictionary(
                         uniqueKeysWithValues: names.map { name in
                             (name, words.first { $0[0] == name }.flatMap { Int($0[1]) } ?? Int.min / 2)
                         })
                 }
                 let before = try read()
-                for (path, body) in Self.operations { _ = try server.page("/v3/\(path)", "-d", body) }
+                for (path, body) in Self.operations { _ = try server.curl("/v3/\(path)", "-d", body) }
                 var changes = try read().merging(before) { $0 - $1 }
                 // For a compaction, etcd reads a key, only to learn the current revision.
                 if program == Program.real {
@@ -96,17 +96,17 @@ extension Processes {
 
         @Test("metrics have the same names, types, labels and counts as etcd's")
         func metrics() throws {
-            let servers = try [Program.ours, Program.real].map { try Server.atOldVersion($0, in: try TemporaryDirectory()) }
+            let servers = try [Program.ours, Program.real].map { try ServerProcess.atOldVersion($0) }
             for server in servers {
-                for number in 0..<5 { try server.control("put", "a", "\(number)") }
-                _ = try? server.control("get", "a", "--rev", "99")
-                let lease = try server.control("lease", "grant", "100").split(separator: " ")[1]
-                try server.control("lease", "keep-alive", "--once", String(lease))
-                try server.control("lease", "revoke", String(lease))
+                for number in 0..<5 { try server.etcdctl("put", "a", "\(number)") }
+                _ = try? server.etcdctl("get", "a", "--rev", "99")
+                let lease = try server.etcdctl("lease", "grant", "100").split(separator: " ")[1]
+                try server.etcdctl("lease", "keep-alive", "--once", String(lease))
+                try server.etcdctl("lease", "revoke", String(lease))
                 // The gateway counts as a client of an unknown version.
-                _ = try server.page("/v3/kv/range", "-d", #"{"key":"YQ=="}"#)
+                _ = try server.curl("/v3/kv/range", "-d", #"{"key":"YQ=="}"#)
             }
-            let (ours, real) = (try servers[0].page("/metrics"), try servers[1].page("/metrics"))
+            let (ours, real) = (try servers[0].curl("/metrics"), try servers[1].curl("/metrics"))
             func lines(_ text: String, _ isWanted: (Substring) -> Bool) -> Set<Substring> {
                 Set(text.split(separator: "\n").filter(isWanted))
             }

@@ -10,6 +10,7 @@ import HTTP2Session
 import Identifiers
 import Protobuf
 import RawClient
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -30,8 +31,8 @@ final class Client {
     private let loop = EventLoop()
     private let channel: GRPCChannel
 
-    init(_ server: Server) throws {
-        channel = GRPCChannel(to: [try #require(Endpoint("127.0.0.1:\(server.clientPort)"))], on: loop)
+    init(_ server: ServerProcess) throws {
+        channel = GRPCChannel(to: [try #require(Endpoint("127.0.0.1:\(server.ports.client)"))], on: loop)
     }
 
     deinit { loop.close() }
@@ -99,14 +100,14 @@ extension Processes {
     struct GivingUpTests {
         @Test("the pages of an abandoned backup are used again")
         func backups() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory())
+            let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             _ = try client.rewrite()
             for leaving in Client.Leaving.allCases {
                 try Client(server).begin("Maintenance/Snapshot", SnapshotRequest(), thenLeaveBy: leaving)
             }
-            #expect(server.text.contains("sending database snapshot to client"))
-            #expect(!server.text.contains("sent database snapshot to client"))
+            #expect(server.log.contains("sending database snapshot to client"))
+            #expect(!server.log.contains("sent database snapshot to client"))
             var sizes: [Int64] = []
             for _ in 0..<12 { sizes.append(try client.rewrite()) }
             #expect(sizes[11] < 2 * sizes[2], "\(sizes)")
@@ -114,7 +115,7 @@ extension Processes {
 
         @Test("a server that is shut down does not wait until clients close their streams")
         func shutdown() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory())
+            let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             let lease: LeaseGrantResponse = try client.ask("Lease/LeaseGrant", LeaseGrantRequest(ttl: 60))
             client.hold("/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest(id: lease.id))
@@ -127,7 +128,7 @@ extension Processes {
 
         @Test("the memory of an abandoned range is freed")
         func ranges() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory())
+            let server = try ServerProcess(Program.ours)
             _ = try Client(server).rewrite()
             var kilobytes: [Int] = []
             for _ in 0..<21 {

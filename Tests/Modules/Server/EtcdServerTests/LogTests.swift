@@ -2,6 +2,7 @@
 
 import EtcdServer
 import Foundation
+import ServerProcess
 import ServerSettings
 import TestSupport
 import Testing
@@ -57,15 +58,15 @@ struct LogTests {
         // The first line of the log contains all flags. Here it is longer than 1 MiB, so the next line begins a new file.
         let long = [String](repeating: "--initial-cluster-token=" + String(repeating: "x", count: 120_000), count: 9)
         let rotation = #"{"maxsize": 1, "localtime": true, "compress": true}"#
-        let server = try Server(
+        let server = try ServerProcess(
             Program.ours, in: folder,
-            more: [
+            flags: [
                 "--enable-log-rotation", "--log-outputs", folder["etcd.log"], "--log-rotation-config-json", rotation,
             ]
                 + long,
-            through: "export TZ=JST-9")
+            shell: "export TZ=JST-9")
         var older: [String] = []
-        try server.wait("the first file is not compressed") {
+        try server.process.wait(for: "the first log file to be compressed") {
             older = folder.list("").filter { $0.hasPrefix("etcd-") }
             return older.count == 1 && older[0].hasSuffix(".log.gz")
         }
@@ -75,7 +76,7 @@ struct LogTests {
         formatter.dateFormat = "'etcd-'yyyy-MM-dd'T'HH-mm-ss.SSS'.log.gz'"
         let time = try #require(formatter.date(from: older[0]))
         #expect(abs(time.timeIntervalSinceNow) < 60, "\(older)")
-        let text = try Program.run("gunzip", ["-c", folder[older[0]]]).output
+        let text = try runCommand(["gunzip", "-c", folder[older[0]]]).text
         #expect(text.contains("+0900\",\"caller\":"))
         #expect(text.count > 1 << 20 && text.contains("\"msg\":\"Running: \"") && text.hasSuffix("}\n"))
     }

@@ -1,6 +1,7 @@
 // ProcessTests.swift: the server program from an operator's point of view: starting, errors, signals, and full disks.
 
 import Foundation
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -10,40 +11,40 @@ extension Processes {
         @Test("a new server stops after a signal, and has all keys after a restart")
         func lifetime() throws {
             let folder = try TemporaryDirectory()
-            let first = try Server(Program.ours, in: folder)
-            try first.control("put", "a", "1")
-            try first.control("put", "a", "2")
+            let first = try ServerProcess(Program.ours, in: folder)
+            try first.etcdctl("put", "a", "1")
+            try first.etcdctl("put", "a", "2")
             // logrotate's scripts send the first of these signals. They must not end the server.
-            for signal in [SIGUSR1, SIGUSR2] { kill(first.process.processIdentifier, signal) }
+            for signal in [SIGUSR1, SIGUSR2] { kill(first.process.id, signal) }
             let hash = try first.hash()
-            #expect(try first.page("/version").contains(#""etcdcluster":"3.7.0""#))
+            #expect(try first.curl("/version").contains(#""etcdcluster":"3.7.0""#))
             let end = first.stop()
             #expect(end.bySignal && end.status == SIGTERM)
             for message in [
                 "ready to serve client requests", "set initial cluster version", "received signal; shutting down",
                 "closed etcd server",
             ] {
-                #expect(first.text.contains("\"msg\":\"\(message)\""))
+                #expect(first.log.contains("\"msg\":\"\(message)\""))
             }
-            let second = try Server(Program.ours, in: folder)
-            #expect(try second.control("get", "a", "--print-value-only") == "2\n")
+            let second = try ServerProcess(Program.ours, in: folder)
+            #expect(try second.etcdctl("get", "a", "--print-value-only") == "2\n")
             #expect(try second.hash() == hash)
             #expect(second.stop(SIGINT).status == SIGINT)
         }
 
         @Test("SIGTERM stops the server even if its parent process had blocked it")
         func blocked() throws {
-            let server = try Server(
-                Program.ours, in: try TemporaryDirectory(), through: "exec env --block-signal=TERM,INT \"$0\" \"$@\"")
-            try server.control("put", "a", "1")
+            let server = try ServerProcess(
+                Program.ours, shell: "exec env --block-signal=TERM,INT \"$0\" \"$@\"")
+            try server.etcdctl("put", "a", "1")
             #expect(server.stop().status == SIGTERM)
         }
 
         @Test("if the parent process has closed the standard streams, the log does not go to another file")
         func closedStreams() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory(), through: "exec <&- >&- 2>&-")
+            let server = try ServerProcess(Program.ours, shell: "exec <&- >&- 2>&-")
             for stream in 0...2 {
-                let link = "/proc/\(server.process.processIdentifier)/fd/\(stream)"
+                let link = "/proc/\(server.process.id)/fd/\(stream)"
                 #expect(try FileManager.default.destinationOfSymbolicLink(atPath: link) == "/dev/null")
             }
         }
@@ -60,9 +61,8 @@ extension Processes {
         @Test("invalid command lines have the same exit status and message as in a real etcd", arguments: endings)
         func mistakes(arguments: [String]) throws {
             let folder = try TemporaryDirectory()
-            let inFolder = ["-C", folder.path]
-            let ours = try Program.run("env", inFolder + [Program.ours] + arguments)
-            let real = try Program.run("env", inFolder + [Program.real] + arguments)
+            let ours = try runCommand([Program.ours] + arguments, in: folder.url)
+            let real = try runCommand([Program.real] + arguments, in: folder.url)
             #expect(ours.status == real.status)
             if real.status == 2 {
                 #expect(ours.errors.split(separator: "\n").first == real.errors.split(separator: "\n").first)
@@ -79,16 +79,14 @@ extension Processes {
         @Test("if an address is in use, the server exits with status 1 and creates no files")
         func taken() throws {
             let (folder, other) = (try TemporaryDirectory(), try TemporaryDirectory())
-            let first = try Server(Program.ours, in: folder)
-            let result = try Program.run(
-                Program.ours,
-                [
-                    "--data-dir", other["data"], "--listen-client-urls", first.endpoint, "--advertise-client-urls",
-                    first.endpoint, "--listen-peer-urls", "http://127.0.0.1:0",
-                ])
+            let first = try ServerProcess(Program.ours, in: folder)
+            let result = try runCommand([
+                Program.ours, "--data-dir", other["data"], "--listen-client-urls", first.endpoint,
+                "--advertise-client-urls", first.endpoint, "--listen-peer-urls", "http://127.0.0.1:0",
+            ])
             #expect(result.status == 1)
             #expect(result.errors.contains("\"msg\":\"discovery failed\""))
-            #expect(result.errors.contains("127.0.0.1:\(first.clientPort)"))
+            #expect(result.errors.contains("127.0.0.1:\(first.ports.client)"))
             #expect(other.list("").isEmpty)
         }
 
@@ -96,55 +94,55 @@ extension Processes {
         func forcedWithoutData() throws {
             let members = "m1=http://127.0.0.1:28880,m2=http://127.0.0.1:28881"
             let flags = ["--initial-cluster", members, "--force-new-cluster"]
-            let server = try Server(Program.ours, in: try TemporaryDirectory(), more: flags, waits: false)
-            try server.wait("it does not start") { server.text.contains("starting local member") }
-            #expect(server.text.contains("ignored --force-new-cluster"))
-            #expect(!server.text.contains("this member removes all others"))
+            let server = try ServerProcess(Program.ours, flags: flags, waits: false)
+            try server.process.wait(for: "startup") { server.log.contains("starting local member") }
+            #expect(server.log.contains("ignored --force-new-cluster"))
+            #expect(!server.log.contains("this member removes all others"))
         }
 
         @Test("a second server with the same directory waits until the first one has exited")
         func locked() throws {
             let folder = try TemporaryDirectory()
-            let first = try Server(Program.ours, in: folder)
-            try first.control("put", "a", "1")
-            let second = try Server(Program.ours, in: folder, waits: false)
-            try second.wait("it does not say that it waits") { second.text.contains("waiting for it") }
-            try first.control("put", "a", "2")
+            let first = try ServerProcess(Program.ours, in: folder)
+            try first.etcdctl("put", "a", "1")
+            let second = try ServerProcess(Program.ours, in: folder, waits: false)
+            try second.process.wait(for: "the lock message") { second.log.contains("waiting for it") }
+            try first.etcdctl("put", "a", "2")
             first.stop()
             try second.waitUntilHealthy()
-            #expect(try second.control("get", "a", "--print-value-only") == "2\n")
+            #expect(try second.etcdctl("get", "a", "--print-value-only") == "2\n")
         }
 
         @Test("a data directory without its log is rejected")
         func logIsGone() throws {
             let folder = try TemporaryDirectory()
-            let first = try Server(Program.ours, in: folder)
-            try first.control("put", "a", "1")
+            let first = try ServerProcess(Program.ours, in: folder)
+            try first.etcdctl("put", "a", "1")
             first.stop()
             try FileManager.default.removeItem(atPath: folder["data/member/wal"])
-            let second = try Server(Program.ours, in: folder, waits: false)
-            #expect(second.waitForEnd().status == 1)
-            #expect(second.text.contains("there is no log"))
+            let second = try ServerProcess(Program.ours, in: folder, waits: false)
+            #expect(second.process.waitForExit().status == 1)
+            #expect(second.log.contains("there is no log"))
         }
 
         @Test("the peer port serves the list of members")
         func peers() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory())
-            let members = try server.page("/members", peer: true, "-i")
+            let server = try ServerProcess(Program.ours)
+            let members = try server.curl("/members", peer: true, "-i")
             #expect(members.contains("\"peerURLs\":[\"http://127.0.0.1:28880\"],\"name\":\"m1\",\"clientURLs\":[\""))
             #expect(members.lowercased().contains("x-etcd-cluster-id: "))
-            #expect(try server.page("/version", peer: true) == server.page("/version"))
-            #expect(try server.page("/raft/probing", peer: true).hasPrefix(#"{"OK":true,"Now":"20"#))
-            #expect(try server.page("/health", peer: true) == "404 page not found\n")
+            #expect(try server.curl("/version", peer: true) == server.curl("/version"))
+            #expect(try server.curl("/raft/probing", peer: true).hasPrefix(#"{"OK":true,"Now":"20"#))
+            #expect(try server.curl("/health", peer: true) == "404 page not found\n")
         }
 
         @Test("members that compare their data get the same hashes and errors as from a real one")
         func hashes() throws {
             let replies = try [Program.ours, Program.real].map { program in
-                let server = try Server.atOldVersion(program, in: try TemporaryDirectory())
-                try server.control("put", "key", "value")
+                let server = try ServerProcess.atOldVersion(program)
+                try server.etcdctl("put", "key", "value")
                 return try [#"{"revision":2}"#, "{}", #"{"revision":9}"#, "revision"].map {
-                    try server.page("/members/hashkv", peer: true, "-X", "GET", "-d", $0)
+                    try server.curl("/members/hashkv", peer: true, "-X", "GET", "-d", $0)
                 }
             }
             #expect(replies[0] == replies[1])
@@ -154,23 +152,23 @@ extension Processes {
         @Test("the limit for snapshot files is not the limit for files of the log", arguments: [(2, 4), (4, 2)])
         func keptFiles(snapshots: Int, logs: Int) throws {
             let folder = try TemporaryDirectory()
-            let server = try Server(
+            let server = try ServerProcess(
                 Program.ours, in: folder,
-                more: ["--snapshot-count", "5", "--max-snapshots", "\(snapshots)", "--max-wals", "\(logs)"])
-            for number in 0..<40 { try server.control("put", "key", "\(number)") }
+                flags: ["--snapshot-count", "5", "--max-snapshots", "\(snapshots)", "--max-wals", "\(logs)"])
+            for number in 0..<40 { try server.etcdctl("put", "key", "\(number)") }
             func kept() -> Int { folder.list("data/member/snap").count { $0.hasSuffix(".snap") } }
-            try server.wait("it does not save snapshots") {
-                server.text.components(separatedBy: "\"saved snapshot\"").count > 5
+            try server.process.wait(for: "five snapshots") {
+                server.log.components(separatedBy: "\"saved snapshot\"").count > 5
             }
-            try server.wait("it keeps \(kept())") { kept() == snapshots }
+            try server.process.wait(for: "old snapshots to be purged") { kept() == snapshots }
         }
 
         @Test("traces contain all kinds of events, and respect the size limits")
         func trace() throws {
             let folder = try TemporaryDirectory()
-            let server = try Server(
+            let server = try ServerProcess(
                 Program.ours, in: folder,
-                more: ["--trace-dir", folder["trace"], "--trace-file-bytes", "65536", "--trace-total-bytes", "200000"])
+                flags: ["--trace-dir", folder["trace"], "--trace-file-bytes", "65536", "--trace-total-bytes", "200000"])
             try server.put((0..<40).map { ("key\($0 % 3)", String(repeating: "v", count: 100)) })
             #expect(server.stop().bySignal)
             let files = folder.list("trace").filter { $0.hasSuffix(".ndjson") }
@@ -188,29 +186,25 @@ extension Processes {
     struct DiskTests {
         @Test("when the quota is exceeded, puts are rejected and deletions still work")
         func quota() throws {
-            let server = try Server(Program.ours, in: try TemporaryDirectory(), more: ["--quota-backend-bytes", "400000"])
+            let server = try ServerProcess(Program.ours, flags: ["--quota-backend-bytes", "400000"])
             let value = String(repeating: "q", count: 20_000)
             var taken = 0
             var rejection = ""
             while taken < 100, rejection.isEmpty {
-                do { try server.control("put", "key\(taken)", value) } catch { rejection = "\(error)" }
+                do { try server.etcdctl("put", "key\(taken)", value) } catch { rejection = "\(error)" }
                 taken += 1
             }
             #expect(taken > 5 && taken < 25)
             #expect(rejection.contains("etcdserver: mvcc: database space exceeded"))
-            let transaction = try Program.run(
-                "bash",
-                [
-                    "-c", "printf '\\n\\nput a \(value)\\n\\n' | \(Program.control) --endpoints \(server.endpoint) txn",
-                ])
-            #expect(transaction.errors.contains("database space exceeded"))
-            #expect(try server.control("del", "key1") == "1\n")
+            let error = #expect(throws: (any Error).self) { try server.etcdctl("txn", input: "\n\nput a \(value)\n\n") }
+            #expect(String(describing: error).contains("database space exceeded"))
+            #expect(try server.etcdctl("del", "key1") == "1\n")
         }
 
         @Test("if another program truncates the database, the server exits and never returns wrong data")
         func cut() throws {
             let folder = try TemporaryDirectory()
-            let server = try Server(Program.ours, in: folder)
+            let server = try ServerProcess(Program.ours, in: folder)
             let value = String(repeating: "x", count: 3000)
             try server.put((0..<60).map { ("key\($0)", value) })
             // Wait until the last writes are in the file.
@@ -218,11 +212,11 @@ extension Processes {
             let file = try #require(FileHandle(forUpdatingAtPath: folder["data/member/snap/db"]))
             try file.truncate(atOffset: 8192)
             for number in 0..<60 {
-                guard let got = try? server.control("get", "key\(number)", "--print-value-only") else { break }
+                guard let got = try? server.etcdctl("get", "key\(number)", "--print-value-only") else { break }
                 #expect(got == value + "\n")
             }
-            #expect(server.waitForEnd().status == 1)
-            #expect(server.text.contains("another program"))
+            #expect(server.process.waitForExit().status == 1)
+            #expect(server.log.contains("another program"))
         }
 
         @Test("when the disk is full, the server exits, and acknowledged writes are not lost")
@@ -230,24 +224,21 @@ extension Processes {
             let folder = try TemporaryDirectory()
             // Limit the size of files to 66 MB. The server must ignore the signal XFSZ, so that the system call fails
             // instead.
-            let server = try Server(Program.ours, in: folder, through: "trap '' XFSZ; ulimit -f 66000")
+            let server = try ServerProcess(Program.ours, in: folder, shell: "trap '' XFSZ; ulimit -f 66000")
             let value = String(repeating: "y", count: 1_000_000)
-            try value.write(toFile: folder["value"], atomically: false, encoding: .utf8)
             var acknowledged = 0
-            // The value is too long for a command line, so etcdctl reads it from a file.
-            func put(_ number: Int) throws -> Bool {
-                let command = "\(Program.control) --endpoints \(server.endpoint) put key\(number) < \(folder["value"])"
-                return try Program.run("bash", ["-c", command], environment: ["ETCDCTL_API": "3"]).status == 0
+            // The value is too long for a command line, so etcdctl reads it from stdin.
+            while acknowledged < 100, (try? server.etcdctl("put", "key\(acknowledged)", input: value)) != nil {
+                acknowledged += 1
             }
-            while acknowledged < 100, try put(acknowledged) { acknowledged += 1 }
             #expect(acknowledged > 20 && acknowledged < 100)
-            #expect(server.waitForEnd().status == 1)
-            #expect(server.text.contains("\"level\":\"fatal\""))
-            let again = try Server(Program.ours, in: folder)
+            #expect(server.process.waitForExit().status == 1)
+            #expect(server.log.contains("\"level\":\"fatal\""))
+            let again = try ServerProcess(Program.ours, in: folder)
             for number in [0, acknowledged / 2, acknowledged - 1] {
-                #expect(try again.control("get", "key\(number)", "--print-value-only") == value + "\n")
+                #expect(try again.etcdctl("get", "key\(number)", "--print-value-only") == value + "\n")
             }
-            let count = try again.control("get", "key", "--prefix", "--count-only", "-w", "fields")
+            let count = try again.etcdctl("get", "key", "--prefix", "--count-only", "-w", "fields")
             #expect(count.contains("\"Count\" : \(acknowledged)") || count.contains("\"Count\" : \(acknowledged + 1)"))
         }
     }

@@ -4,6 +4,7 @@ import Bytes
 import EtcdAPI
 import GRPC
 import Protobuf
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -23,8 +24,8 @@ extension Processes {
 
         @Test("--max-txn-ops and --max-request-bytes have an effect")
         func flags() throws {
-            let server = try Server(
-                Program.ours, in: try TemporaryDirectory(), more: ["--max-txn-ops", "130", "--max-request-bytes", "9000"])
+            let server = try ServerProcess(
+                Program.ours, flags: ["--max-txn-ops", "130", "--max-request-bytes", "9000"])
             let client = try Client(server)
             let _: TxnResponse = try client.ask("KV/Txn", transaction(of: 130))
             var error = #expect(throws: GRPCStatus.self) {

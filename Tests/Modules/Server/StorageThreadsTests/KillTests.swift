@@ -48,22 +48,15 @@ extension OnRealFiles {
             var before = Promised()
             var snapshots = 0
             for round in 1...rounds {
-                let process = Process()
-                process.executableURL = URL(fileURLWithPath: builtProgram("crashwriter"))
-                process.arguments = [folder.path]
-                try process.run()
+                let writer = try Subprocess([builtProgram("crashwriter"), folder.path])
                 // Wait until the process has made new data durable, so that each round makes progress. Then kill it at
                 // a random time.
-                let end = SystemClock.monotonicNanoseconds + 20_000_000_000
-                while try promised(folder).effect <= before.effect {
-                    try #require(process.isRunning, "round \(round): the process ended by itself")
-                    try #require(SystemClock.monotonicNanoseconds < end, "round \(round): no new data became durable")
-                    usleep(500)
+                try writer.wait(for: "new durable data in round \(round)", every: 0.0005) {
+                    try promised(folder).effect > before.effect
                 }
                 usleep(UInt32.random(in: 0..<60_000))
-                kill(process.processIdentifier, SIGKILL)
-                process.waitUntilExit()
-                #expect(process.terminationReason == .uncaughtSignal)
+                let end = writer.stop(SIGKILL)
+                #expect(end.bySignal && end.status == SIGKILL, "round \(round): \(end.errors)")
 
                 let now = try promised(folder)
                 #expect(now.entry >= before.entry && now.effect > before.effect)

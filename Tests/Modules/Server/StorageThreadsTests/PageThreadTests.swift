@@ -168,7 +168,7 @@ extension OnRealFiles {
                 try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 20).get()
             }
             _ = try open()
-            #expect(try Programs.run("truncate", ["-s", "4M", folder["db"]]).status == 0)
+            try runCommand(["truncate", "-s", "4M", folder["db"]]).checked()
             let database = try open()
             #expect(database.mapping.count == 4 << 20 && database.mapping.reservation == 8 << 20)
         }
@@ -198,7 +198,7 @@ extension OnRealFiles {
             try file.put(last.view, value.view, in: bucket)
             let next = try #require(try file.freeze())
 
-            #expect(try Programs.run("truncate", ["-s", "16384", folder["db"]]).status == 0)
+            try runCommand(["truncate", "-s", "16384", folder["db"]]).checked()
             var rejected = 0
             for number in 0..<5000 {
                 let key = key(number)

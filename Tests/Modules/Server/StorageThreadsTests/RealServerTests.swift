@@ -14,60 +14,11 @@ import MemberStorage
 import Protobuf
 import Raft
 import RaftMessages
-import RawClient
+import ServerProcess
 import StorageThreads
 import TestSupport
 import Testing
 import WriteAheadLog
-
-/// A running etcd.
-final class RunningServer {
-    private let process = Process()
-    private let log: URL
-    let endpoint: String
-    let version: InstalledEtcd
-
-    init(_ version: InstalledEtcd, on directory: String, logTo folder: TemporaryDirectory) throws {
-        self.version = version
-        let port = FreePorts.take()
-        endpoint = "http://127.0.0.1:\(port)"
-        log = URL(fileURLWithPath: folder["server-\(port).txt"])
-        _ = FileManager.default.createFile(atPath: log.path, contents: nil)
-        process.executableURL = URL(fileURLWithPath: version.server)
-        process.arguments = [
-            "--name", "c1", "--data-dir", directory, "--listen-client-urls", endpoint, "--advertise-client-urls",
-            endpoint,
-            "--listen-peer-urls", "http://127.0.0.1:\(FreePorts.take())", "--initial-advertise-peer-urls",
-            "http://127.0.0.1:28880",
-            "--initial-cluster", "c1=http://127.0.0.1:28880", "--initial-cluster-token", "craft",
-        ]
-        let handle = try FileHandle(forWritingTo: log)
-        process.standardOutput = handle
-        process.standardError = handle
-        try process.run()
-        let end = SystemClock.monotonicNanoseconds + 30_000_000_000
-        while try control(["endpoint", "health"]).status != 0 {
-            guard process.isRunning, SystemClock.monotonicNanoseconds < end else {
-                let text = (try? String(contentsOf: log, encoding: .utf8)) ?? ""
-                throw Failure(description: "\(version) does not start: \(text.suffix(3000))")
-            }
-            usleep(100_000)
-        }
-    }
-
-    struct Failure: Error, CustomStringConvertible { let description: String }
-
-    func control(_ arguments: [String]) throws -> (status: Int32, output: String) {
-        try Programs.run(version.etcdctl, ["--endpoints", endpoint] + arguments, environment: ["ETCDCTL_API": "3"])
-    }
-
-    func stop() {
-        process.terminate()
-        process.waitUntilExit()
-    }
-
-    deinit { if process.isRunning { kill(process.processIdentifier, SIGKILL) } }
-}
 
 extension OnRealFiles {
     @Suite("Real etcds with our files", .needsOtherPrograms)
@@ -105,7 +56,7 @@ extension OnRealFiles {
             let golden = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
             let archive = golden.appendingPathComponent("minimal-datadir.tar.gz").path
             try FileManager.default.createDirectory(atPath: folder["golden"], withIntermediateDirectories: true)
-            #expect(try Programs.run("tar", ["-xzf", archive, "-C", folder["golden"]]).status == 0)
+            try runCommand(["tar", "-xzf", archive, "-C", folder["golden"]]).checked()
             let disk = FileSystem()
             let (wal, snap) = (folder["golden/member/wal"], folder["golden/member/snap"])
             let snapshot = try #require(
@@ -195,9 +146,6 @@ extension OnRealFiles {
             "a real etcd returns the keys that we wrote, and we can read what it writes",
             arguments: [InstalledEtcd.reference, .old])
         func serves(version: InstalledEtcd) throws {
-            try #require(
-                FileManager.default.isExecutableFile(atPath: version.server),
-                "\(version.server) is missing: see Tests/run.sh")
             let folder = try TemporaryDirectory()
             let directory = folder["data"]
             let puts = 400
@@ -206,17 +154,17 @@ extension OnRealFiles {
             let wal = joinPath(directory, "member/wal")
             #expect(try SegmentName.list(in: wal, on: disk).count > 2, "the log is in several files")
 
-            let server = try RunningServer(version, on: directory, logTo: folder)
+            let server = try ServerProcess(version.server, in: folder, name: "c1")
             // 24 keys from the database, 3 from the golden log, and those that we added.
-            let count = try server.control(["get", "", "--prefix", "--keys-only", "--limit", "0"]).output
+            let count = try server.etcdctl("get", "", "--prefix", "--keys-only", "--limit", "0")
                 .split(separator: "\n").filter { !$0.isEmpty }.count
             #expect(count == 27 + puts)
             for number in [0, 1, 77, puts - 1] {
-                let (status, output) = try server.control(["get", "ours/\(1000 + number)", "--print-value-only"])
-                #expect(status == 0 && output == String(repeating: "v", count: number % 300) + "\n")
+                let output = try server.etcdctl("get", "ours/\(1000 + number)", "--print-value-only")
+                #expect(output == String(repeating: "v", count: number % 300) + "\n")
             }
-            #expect(try server.control(["get", "tail1", "--keys-only"]).output.contains("tail1"))
-            for number in 0..<20 { #expect(try server.control(["put", "theirs/\(number)", "x"]).status == 0) }
+            #expect(try server.etcdctl("get", "tail1", "--keys-only").contains("tail1"))
+            for number in 0..<20 { try server.etcdctl("put", "theirs/\(number)", "x") }
             server.stop()
 
             // Its entries must follow ours, and we must be able to read the complete log.
@@ -249,9 +197,9 @@ extension OnRealFiles {
             try log.append(batch)
             try log.sync()
             drop(log)
-            let server = try RunningServer(version, on: directory, logTo: folder)
-            #expect(try server.control(["get", "again", "--print-value-only"]).output == "ours\n")
-            #expect(try server.control(["get", "theirs/19", "--print-value-only"]).output == "x\n")
+            let server = try ServerProcess(version.server, in: folder, name: "c1")
+            #expect(try server.etcdctl("get", "again", "--print-value-only") == "ours\n")
+            #expect(try server.etcdctl("get", "theirs/19", "--print-value-only") == "x\n")
             server.stop()
         }
 
@@ -260,9 +208,9 @@ extension OnRealFiles {
 
         /// Checks the database with etcd's own etcdutl.
         private func checkDatabase(_ directory: String, _ version: InstalledEtcd) throws {
-            let (status, output) = try Programs.run(
-                version.etcdutl, ["snapshot", "status", joinPath(directory, "member/snap/db"), "--write-out", "json"])
-            #expect(status == 0 && output.contains("\"totalKey\""), "\(output)")
+            let database = joinPath(directory, "member/snap/db")
+            let status = try runCommand([version.etcdutl, "snapshot", "status", database, "-w", "json"]).checked()
+            #expect(status.text.contains("\"totalKey\""))
         }
     }
 }

@@ -1,4 +1,4 @@
-// Support.swift: temporary folders, waiting for reports of the threads, and running programs.
+// Support.swift: data directories for tests, and a way to wait for the storage threads' reports.
 
 import BoltFile
 import Bytes
@@ -94,26 +94,6 @@ final class Inbox: Sendable {
 
     func failure() throws -> String {
         try wait { if case .failed(let failure) = $0 { failure } else { nil } }
-    }
-}
-
-enum Programs {
-    /// Runs a program and waits until it exits.
-    @discardableResult
-    static func run(
-        _ program: String, _ arguments: [String], environment: [String: String] = [:]
-    ) throws -> (status: Int32, output: String) {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = [program] + arguments
-        process.environment = Settings.environment.merging(environment) { $1 }
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        process.standardError = pipe
-        try process.run()
-        let output = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
     }
 }
 

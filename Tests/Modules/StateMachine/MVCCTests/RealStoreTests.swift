@@ -13,74 +13,18 @@ import JSON
 import MVCC
 import Protobuf
 import RandomGenerator
-import RawClient
+import ServerProcess
 import TestSupport
 import Testing
 
-/// An etcd that starts with an empty data directory.
-private final class RealServer {
-    private let process = Process()
-    private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("mvcc-\(UUID().uuidString)")
-    private let client: String
-    private let peer: String
-
-    init() throws {
-        let path = InstalledEtcd.reference.server
-        try #require(FileManager.default.isExecutableFile(atPath: path), "\(path) is missing; Tests/run.sh installs it")
-        client = "http://127.0.0.1:\(FreePorts.take())"
-        peer = "http://127.0.0.1:\(FreePorts.take())"
-        process.executableURL = URL(fileURLWithPath: path)
-        process.arguments = [
-            "--name", "one", "--data-dir", folder.path, "--listen-client-urls", client, "--advertise-client-urls",
-            client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "one=\(peer)",
-            "--log-level", "error", "--logger", "zap", "--unsafe-no-fsync",
-        ]
-        process.standardOutput = FileHandle.nullDevice
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        for _ in 0..<200 where process.isRunning {
-            if let health = try? ask(client + "/health", nil), health["health"]?.string == "true" { return }
-            Thread.sleep(forTimeInterval: 0.05)
-        }
-        Issue.record("etcd did not start")
-    }
-
-    deinit {
-        if process.isRunning {
-            process.terminate()
-            process.waitUntilExit()
-        }
-        try? FileManager.default.removeItem(at: folder)
-    }
-
-    private func text(_ url: String, _ body: ByteSlice?, _ method: String) throws -> ByteSlice {
-        let curl = Process()
-        curl.executableURL = URL(fileURLWithPath: "/usr/bin/curl")
-        curl.arguments = ["-s", "-m", "10", "-X", method, url] + (body == nil ? [] : ["-d", "@-"])
-        let (input, output) = (Pipe(), Pipe())
-        curl.standardInput = input
-        curl.standardOutput = output
-        try curl.run()
-        if let body { input.fileHandleForWriting.write(Data(body.array)) }
-        try input.fileHandleForWriting.close()
-        let data = output.fileHandleForReading.readDataToEndOfFile()
-        curl.waitUntilExit()
-        return ByteSlice([UInt8](data))
-    }
-
-    private func ask(_ url: String, _ body: ByteSlice?, method: String = "GET") throws -> JSONValue {
-        let text = try text(url, body, method)
-        return try JSONValue(parsing: text.view)
-    }
-
+extension ServerProcess {
     /// Sends a request through the gateway. Returns the response, or the error as "code text".
     func call<Request: WireMessage, Response: WireMessage>(
         _ path: String, _ request: Request, _ name: String, _ reply: String, as _: Response.Type = Response.self
     ) throws -> Result<Response, Rejected> {
         var body = ByteBuffer()
         try GatewayJSON.api.write(request.encoded(), as: "etcdserverpb." + name, into: &body)
-        let text = try text(client + path, body.slice(), "POST")
+        let text = ByteSlice(utf8: try curl(path, "-d", body.view.lossyText))
         let json = try JSONValue(parsing: text.view)
         if let error = json["message"]?.string { return .failure(Rejected("\(json["code"]?.integer() ?? 0) \(error)")) }
         return .success(try Response(decoding: try GatewayJSON.api.read(text, as: "etcdserverpb." + reply)))
@@ -88,7 +32,8 @@ private final class RealServer {
 
     /// Requests a hash in the way in which members do it.
     func hash(_ revision: Int64) throws -> (hash: UInt32, compacted: Int64)? {
-        let reply = try? ask(peer + "/members/hashkv", ByteSlice(utf8: "{\"revision\":\(revision)}"))
+        let text = ByteSlice(utf8: try curl("/members/hashkv", peer: true, "-XGET", "-d", "{\"revision\":\(revision)}"))
+        let reply = try? JSONValue(parsing: text.view)
         guard let reply, let hash: UInt32 = reply["hash"]?.integer() else { return nil }
         return (hash, reply["compact_revision"]?.integer() ?? 0)
     }
@@ -118,7 +63,8 @@ struct RealStoreTests {
         header.map { ResponseHeader(revision: $0.revision) }
     }
 
-    private func compare(_ real: RealServer, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String) throws
+    private func compare(_ real: ServerProcess, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String)
+        throws
     {
         switch random.random.roll(10) {
         case 0..<4:
@@ -182,7 +128,7 @@ struct RealStoreTests {
     @Test("random requests and compactions give the same responses and hashes")
     func sameResponses() throws {
         for seed in Settings.seeds(1) {
-            let real = try RealServer()
+            let real = try ServerProcess(InstalledEtcd.reference.server, flags: ["--unsafe-no-fsync"])
             let fixture = try Fixture()
             var random = RandomRequests(seed: seed)
             for step in 0..<(Settings.isLong ? 1500 : 250) {
@@ -197,7 +143,7 @@ struct RealStoreTests {
     }
 
     private func compareCompaction(
-        _ real: RealServer, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
+        _ real: ServerProcess, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
     ) throws {
         let first = max(fixture.store.compacted.rawValue, 1)
         let target = first + Int64(random.random.roll(Int(fixture.store.revision.rawValue - first) + 1))
@@ -213,7 +159,7 @@ struct RealStoreTests {
     }
 
     private func compareHashes(
-        _ real: RealServer, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
+        _ real: ServerProcess, _ fixture: Fixture, _ random: inout RandomRequests, _ label: String
     ) throws {
         let first = max(fixture.store.compacted.rawValue, 1)
         for _ in 0..<6 {

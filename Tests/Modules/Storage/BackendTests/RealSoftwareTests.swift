@@ -7,36 +7,10 @@ import Foundation
 import Identifiers
 import JSON
 import RandomGenerator
-import RawClient
+import ServerProcess
 import TestSupport
 import Testing
 import Work
-
-enum RealSoftware {
-    /// Runs a program until it exits, and returns its output.
-    static func run(_ program: String, _ arguments: [String]) throws -> (
-        status: Int32, output: ByteSlice, errors: String
-    ) {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: program)
-        process.arguments = arguments
-        process.environment = ["ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"]
-        let folder = FileManager.default.temporaryDirectory
-        let (out, err) = (
-            folder.appendingPathComponent(UUID().uuidString), folder.appendingPathComponent(UUID().uuidString)
-        )
-        for file in [out, err] { try Data().write(to: file) }
-        defer { for file in [out, err] { try? FileManager.default.removeItem(at: file) } }
-        process.standardOutput = try FileHandle(forWritingTo: out)
-        process.standardError = try FileHandle(forWritingTo: err)
-        try process.run()
-        process.waitUntilExit()
-        return (
-            process.terminationStatus, ByteSlice([UInt8](try Data(contentsOf: out))),
-            String(decoding: try Data(contentsOf: err), as: UTF8.self)
-        )
-    }
-}
 
 extension MemoryFile {
     func save(to url: URL) throws { try Data(image[0..<length].array).write(to: url) }
@@ -121,8 +95,8 @@ struct RealSoftwareTests {
         let path = folder.url.appendingPathComponent("db")
         try file.save(to: path)
         let utility = InstalledEtcd.reference.etcdutl
-        let (code, output, errors) = try RealSoftware.run(utility, ["snapshot", "status", path.path, "-w", "json"])
-        try #require(code == 0, "\(errors)")
+        let result = try runCommand([utility, "snapshot", "status", path.path, "-w", "json"]).checked()
+        let output = ByteSlice(utf8: result.text)
         let status = try JSONValue(parsing: output.view)
         var hash = try WholeHash(of: version, .file)
         try hash.finish()
@@ -138,7 +112,8 @@ struct RealSoftwareTests {
         let folder = try TemporaryDirectory()
         defer { withExtendedLifetime(folder) {} }
         let golden = checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")
-        let member = folder.url.appendingPathComponent("member")
+        let member = folder.url.appendingPathComponent("data/member")
+        try FileManager.default.createDirectory(atPath: folder["data"], withIntermediateDirectories: true)
         try FileManager.default.copyItem(at: golden, to: member)
         let database = member.appendingPathComponent("snap/db")
         // Defragment the database with our own writer, and then add some keys.
@@ -158,16 +133,16 @@ struct RealSoftwareTests {
         try file.save(to: database)
 
         // The log in that directory contains three more puts, which the server applies at startup.
-        let server = try Server(folder.url)
-        let reply = try server.ask("/v3/kv/range", "{\"key\":\"AA==\",\"range_end\":\"AA==\",\"count_only\":true}")
+        let server = try ServerProcess(InstalledEtcd.reference.server, in: folder, name: "c1")
+        let reply = try server.post("/v3/kv/range", "{\"key\":\"AA==\",\"range_end\":\"AA==\",\"count_only\":true}")
         #expect(reply["count"]?.string == "\(keysBefore + 600 + 3)")
         #expect(reply["header"]?["revision"]?.string == "665")
-        let one = try server.ask("/v3/kv/range", "{\"key\":\"\(Data("ours/100".utf8).base64EncodedString())\"}")
+        let one = try server.post("/v3/kv/range", "{\"key\":\"\(Data("ours/100".utf8).base64EncodedString())\"}")
         let base64Length = (700 + 2) / 3 * 4
         #expect(one["kvs"]?.elements?.first?["value"]?.string?.count == base64Length)
         for number in 0..<50 {
             let key = Data("theirs/\(number)".utf8).base64EncodedString()
-            _ = try server.ask("/v3/kv/put", "{\"key\":\"\(key)\",\"value\":\"\(key)\"}")
+            _ = try server.post("/v3/kv/put", "{\"key\":\"\(key)\",\"value\":\"\(key)\"}")
         }
         server.stop()
 
@@ -193,42 +168,9 @@ struct RealSoftwareTests {
     }
 }
 
-/// An etcd that is started on an existing data directory.
-private final class Server {
-    private let process = Process()
-    private let url: String
-
-    init(_ folder: URL) throws {
-        url = "http://127.0.0.1:\(FreePorts.take())"
-        process.executableURL = URL(fileURLWithPath: InstalledEtcd.reference.server)
-        process.arguments = [
-            "--name", "c1", "--data-dir", folder.path, "--listen-client-urls", url, "--advertise-client-urls", url,
-            "--listen-peer-urls", "http://127.0.0.1:\(FreePorts.take())", "--log-level", "error", "--logger", "zap",
-            "--initial-advertise-peer-urls", "http://127.0.0.1:28880", "--initial-cluster", "c1=http://127.0.0.1:28880",
-            "--initial-cluster-token", "craft",
-        ]
-        // If this test crashes, the server continues to run. It must not keep the test's output open then.
-        process.standardOutput = FileHandle.nullDevice
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        for _ in 0..<200 where process.isRunning {
-            if let health = try? ask("/health", nil), health["health"]?.string == "true" { return }
-            Thread.sleep(forTimeInterval: 0.1)
-        }
-        Issue.record("etcd did not start on our data directory")
+extension ServerProcess {
+    fileprivate func post(_ path: String, _ body: String) throws -> JSONValue {
+        let reply = ByteSlice(utf8: try curl(path, "-d", body))
+        return try JSONValue(parsing: reply.view)
     }
-
-    func ask(_ path: String, _ body: String?) throws -> JSONValue {
-        let data = body.map { ["-d", $0] } ?? []
-        let reply = try RealSoftware.run("/usr/bin/curl", ["-s", "-m", "10", url + path] + data)
-        return try JSONValue(parsing: reply.output.view)
-    }
-
-    func stop() {
-        guard process.isRunning else { return }
-        process.terminate()
-        process.waitUntilExit()
-    }
-
-    deinit { stop() }
 }

@@ -124,12 +124,7 @@ struct GoldenLogTests {
     func twoSegments() throws {
         let folder = try TemporaryDirectory()
         let archive = Golden.folder.appendingPathComponent("wal-two-segments/wal.tar.zst").path
-        let tar = Process()
-        tar.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        tar.arguments = ["tar", "--zstd", "-xf", archive, "-C", folder.path]
-        try tar.run()
-        tar.waitUntilExit()
-        try #require(tar.terminationStatus == 0)
+        try runCommand(["tar", "--zstd", "-xf", archive, "-C", folder.path]).checked()
 
         let disk = FileSystem()
         let directory = folder["member/wal"]

@@ -12,19 +12,6 @@ import Testing
 struct FileSystemTests {
     let disk = FileSystem()
 
-    /// Runs a program and returns its exit status and its output.
-    private func run(_ arguments: [String]) throws -> (Int32, String) {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = arguments
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        try process.run()
-        let output = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
-    }
-
     @Test("a full disk and a failing disk cause different errors, each with a remedy")
     func errorsOfDevices() throws {
         let full = try disk.open("/dev/full", .writing)
@@ -58,7 +45,7 @@ struct FileSystemTests {
         let (tree, kept) = (directory.path + "/tree", directory.path + "/kept")
         try disk.createDirectories(tree + "/inner")
         try disk.createDirectories(kept + "/inner")
-        _ = try run(["ln", "-s", kept, tree + "/inner/link"])
+        try runCommand(["ln", "-s", kept, tree + "/inner/link"]).checked()
         try disk.removeTree(tree)
         #expect(try disk.list(directory.path) == ["kept"])
         #expect(try disk.list(kept) == ["inner"])
@@ -111,15 +98,15 @@ struct FileSystemTests {
             """, path,
         ]
         #expect(try file.tryLock(.exclusive))
-        #expect(try run(["flock", "-n", path, "true"]).0 == 1)
-        #expect(try run(recordLock).0 == 0)
+        #expect(try runCommand(["flock", "-n", path, "true"]).status == 1)
+        #expect(try runCommand(recordLock).status == 0)
         try file.unlock(.exclusive)
-        #expect(try run(["flock", "-n", path, "true"]).0 == 0)
+        #expect(try runCommand(["flock", "-n", path, "true"]).status == 0)
         #expect(try file.tryLock(.openFileDescription))
-        #expect(try run(["flock", "-n", path, "true"]).0 == 0)
-        #expect(try run(recordLock).0 != 0)
+        #expect(try runCommand(["flock", "-n", path, "true"]).status == 0)
+        #expect(try runCommand(recordLock).status != 0)
         try file.unlock(.openFileDescription)
-        #expect(try run(recordLock).0 == 0)
+        #expect(try runCommand(recordLock).status == 0)
     }
 
     @Test("a mapping reserves 10 GiB of addresses without using memory")

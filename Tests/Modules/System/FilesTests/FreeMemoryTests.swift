@@ -2,6 +2,7 @@
 
 import Files
 import Foundation
+import TestSupport
 import Testing
 
 @Suite("Free memory")
@@ -16,15 +17,12 @@ struct FreeMemoryTests {
         // Sanitizers have their own allocators.
         guard environment["ETCD_TEST_SANITIZE", default: ""].isEmpty else { return }
         guard environment["MALLOC_ARENA_MAX"] != "1" else { return measure() }
-        let (process, output) = (Process(), Pipe())
-        process.executableURL = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
-        process.arguments = ["--testing-library", "swift-testing", "--filter", "FreeMemoryTests"]
-        process.environment = environment.merging(["MALLOC_ARENA_MAX": "1"]) { $1 }
-        (process.standardOutput, process.standardError) = (output, output)
-        try process.run()
-        let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        #expect(process.terminationStatus == 0 && text.contains("1 test"), "\(text)")
+        let binary = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath().path
+        let result = try runCommand(
+            [binary, "--testing-library", "swift-testing", "--filter", "FreeMemoryTests"],
+            environment: ["MALLOC_ARENA_MAX": "1"])
+        let log = result.text + result.errors
+        #expect(result.status == 0 && log.contains("1 test"), "\(log)")
     }
 
     private func measure() {

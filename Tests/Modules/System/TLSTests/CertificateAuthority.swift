@@ -5,7 +5,6 @@
 
 import Foundation
 import TestSupport
-import Testing
 
 /// A temporary directory with a CA and the certificates that it has signed.
 final class CertificateAuthority {
@@ -56,17 +55,6 @@ final class CertificateAuthority {
     /// Runs `openssl` in the directory.
     @discardableResult
     func openssl(_ arguments: String) throws -> String {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["openssl"] + arguments.split(separator: " ").map(String.init)
-        process.currentDirectoryURL = folder.url
-        let output = Pipe()
-        process.standardOutput = output
-        process.standardError = output
-        try process.run()
-        let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        try #require(process.terminationStatus == 0, "openssl \(arguments): \(text)")
-        return text
+        try runCommand(["openssl"] + arguments.split(separator: " ").map(String.init), in: folder.url).checked().text
     }
 }

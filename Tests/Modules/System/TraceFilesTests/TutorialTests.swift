@@ -60,17 +60,8 @@ struct TutorialTests {
     func example(example: Example) throws {
         let directory = try TemporaryDirectory()
         try writeTrace(directory.path)
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/bin/sh")
-        process.arguments = ["-c", "LC_ALL=C; export LC_ALL; " + example.command]
-        process.currentDirectoryURL = URL(fileURLWithPath: directory.path)
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        try process.run()
-        let output = String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        #expect(process.terminationStatus == 0)
-        #expect(output == example.output)
+        let result = try runCommand(["sh", "-c", example.command], environment: ["LC_ALL": "C"], in: directory.url)
+        #expect(try result.checked().text == example.output)
     }
 
     @Test("the line shown on the page is the same as in the file")

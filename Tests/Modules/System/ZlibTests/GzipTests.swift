@@ -2,6 +2,7 @@
 
 import Bytes
 import Foundation
+import TestSupport
 import Testing
 import Zlib
 
@@ -29,30 +30,14 @@ struct GzipTests {
 
     @Test("the gzip program can read our output, and we can read its output")
     func realGzip() throws {
-        let file = FileManager.default.temporaryDirectory.appendingPathComponent("gzip-\(UUID().uuidString)")
-        defer { try? FileManager.default.removeItem(at: file) }
         let text = GzipTests.texts[2]
-        try Data(packed(text).array).write(to: file)
-        #expect(try run("gzip -dc < \(file.path)") == text)
-        try Data(text.array).write(to: file)
+        #expect(try runCommand(["gzip", "-dc"], input: Data(packed(text).array)).checked().output == Data(text.array))
         // Two gzip members, as in the output of `cat a.gz b.gz`.
-        let twice = try run("gzip -c < \(file.path); gzip -c < \(file.path)")
+        let once = try runCommand(["gzip", "-c"], input: Data(text.array)).checked().output
+        let twice = ByteSlice([UInt8](once + once))
         var output = ByteBuffer()
         try Gzip.decompress(twice.view, into: &output, limit: 2 * text.count)
         #expect(output.slice() == ByteSlice(text.array + text.array))
-    }
-
-    func run(_ command: String) throws -> ByteSlice {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/bin/sh")
-        process.arguments = ["-c", command]
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        try process.run()
-        let data = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        #expect(process.terminationStatus == 0)
-        return ByteSlice([UInt8](data))
     }
 
     @Test("data that expands beyond the limit is rejected at the limit")

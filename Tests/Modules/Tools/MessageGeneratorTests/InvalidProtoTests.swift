@@ -4,51 +4,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Runs a program and waits until it exits.
-struct Run {
-    let status: Int32
-    let errors: String
-
-    init(_ arguments: [String]) throws {
-        let log = FileManager.default.temporaryDirectory.appendingPathComponent("run-\(UUID().uuidString)")
-        try Data().write(to: log)
-        defer { try? FileManager.default.removeItem(at: log) }
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = arguments
-        process.standardError = try FileHandle(forWritingTo: log)
-        process.standardOutput = process.standardError
-        try process.run()
-        process.waitUntilExit()
-        status = process.terminationStatus
-        errors = String(decoding: try Data(contentsOf: log), as: UTF8.self)
-    }
-}
-
 @Suite("Invalid .proto files", .needsOtherPrograms)
 struct InvalidProtoTests {
-    private let generator = builtProgram("MessageGenerator")
-
-    /// Calls `body` with a temporary folder, which is deleted afterwards.
-    private func inFolder(_ body: (URL) throws -> Void) throws {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("fresh-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
-        try body(folder)
-    }
-
-    private func generate(_ module: String, protos: URL, into folder: URL) throws -> Run {
-        let names = try FileManager.default.contentsOfDirectory(atPath: protos.path)
-            .filter { $0.hasSuffix(".proto") }.sorted()
-        let descriptors = folder.appendingPathComponent("descriptors").path
-        let options = checkout.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
-        let protoc = try Run(
-            ["protoc", "-I", options, "-I", protos.path, "--include_source_info", "-o", descriptors] + names)
-        try #require(protoc.status == 0, "protoc: \(protoc.errors)")
-        defer { try? FileManager.default.removeItem(atPath: descriptors) }
-        return try Run([generator, module, descriptors, folder.path])
-    }
-
     @Test(
         "the generator rejects unsupported descriptions, and prints the name",
         arguments: [
@@ -83,17 +40,17 @@ struct InvalidProtoTests {
             ),
         ])
     func rejected(text: String, reason: String) throws {
-        try inFolder { folder in
-            let protos = folder.appendingPathComponent("protos")
-            try FileManager.default.createDirectory(at: protos, withIntermediateDirectories: true)
-            let file = "syntax = \"proto3\";\npackage p;\nimport \"options.proto\";\n\(text)\n"
-            try Data(file.utf8).write(to: protos.appendingPathComponent("test.proto"))
-            let run = try generate("Test", protos: protos, into: folder)
-            // It must exit with an error and not crash. (If a program crashes with AddressSanitizer, Swift can hang
-            // while it prints the backtrace.)
-            #expect(run.status == 1)
-            #expect(run.errors.hasPrefix("MessageGenerator: ") && !run.errors.contains("crashed"))
-            #expect(run.errors.contains(reason), "\(run.errors.prefix(400))")
-        }
+        let folder = try TemporaryDirectory()
+        let proto = "syntax = \"proto3\";\npackage p;\nimport \"options.proto\";\n\(text)\n"
+        try proto.write(toFile: folder["test.proto"], atomically: false, encoding: .utf8)
+        let options = checkout.appending(path: "Sources/Wire/Protobuf/Protos").path
+        let protoc = ["protoc", "-I", options, "-I", ".", "--include_source_info", "-o", "descriptors", "test.proto"]
+        try runCommand(protoc, in: folder.url).checked()
+
+        // Expect a clean error rather than a crash, which can hang while printing a backtrace under AddressSanitizer.
+        let result = try runCommand([builtProgram("MessageGenerator"), "Test", folder["descriptors"], folder.path])
+        #expect(result.status == 1)
+        #expect(result.errors.hasPrefix("MessageGenerator: ") && !result.errors.contains("crashed"))
+        #expect(result.errors.contains(reason), "\(result.errors.prefix(400))")
     }
 }

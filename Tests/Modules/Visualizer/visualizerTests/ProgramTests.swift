@@ -3,42 +3,17 @@
 import Diagrams
 import Foundation
 import Simulation
+import TestSupport
 import Testing
 
-/// The result of one run of the program.
-private struct Result {
-    var code: Int32
-    var output: Data
-    var errors: String
-    var text: String { String(decoding: output, as: UTF8.self) }
-}
-
-private func visualizer(_ arguments: String...) throws -> Result {
-    // Output goes to a file. A pipe that is not read in the meantime could fill up and block the program.
-    let folder = FileManager.default.temporaryDirectory.appendingPathComponent("visualizer-\(UUID())")
-    try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-    defer { try? FileManager.default.removeItem(at: folder) }
-    let files = ["output", "errors"].map { folder.appendingPathComponent($0) }
-    for file in files { try Data().write(to: file) }
-    let process = Process()
-    process.executableURL = Bundle.main.executableURL!.deletingLastPathComponent().appendingPathComponent("visualizer")
-    process.arguments = arguments
-    process.standardInput = FileHandle.nullDevice
-    process.standardOutput = try FileHandle(forWritingTo: files[0])
-    process.standardError = try FileHandle(forWritingTo: files[1])
-    try process.run()
-    process.waitUntilExit()
-    return Result(
-        code: process.terminationStatus, output: try Data(contentsOf: files[0]),
-        errors: try String(contentsOf: files[1], encoding: .utf8))
+private func visualizer(_ arguments: String...) throws -> CommandResult {
+    try runCommand([builtProgram("visualizer")] + arguments)
 }
 
 /// Provides a file path, and deletes the file afterwards.
 private func withFile(_ name: String, _ body: (String) throws -> Void) throws {
-    let folder = FileManager.default.temporaryDirectory.appendingPathComponent("traces-\(UUID())")
-    try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-    defer { try? FileManager.default.removeItem(at: folder) }
-    try body(folder.appendingPathComponent(name).path)
+    let folder = try TemporaryDirectory()
+    try body(folder[name])
 }
 
 @Suite("The visualizer", .serialized)
@@ -46,7 +21,7 @@ struct ProgramTests {
     @Test("demo --list prints one scenario per line, beginning with its name")
     func list() throws {
         let result = try visualizer("demo", "--list")
-        #expect(result.code == 0)
+        #expect(result.status == 0)
         let names = result.text.split(separator: "\n").map { $0.prefix { $0 != " " } }
         #expect(names.map(String.init) == KnownScenario.all.map(\.name))
     }
@@ -58,7 +33,7 @@ struct ProgramTests {
             ("ndjson", "{\"wall\""), ("tla", "{\"tag\""),
         ] {
             let result = try visualizer("demo", "plain-election", "--format", format)
-            #expect(result.code == 0, "\(format): \(result.errors)")
+            #expect(result.status == 0, "\(format): \(result.errors)")
             let head = format == "png" ? Data([0x89, 0x50, 0x4E, 0x47]) : Data(start.utf8)
             #expect(result.output.starts(with: head), "\(format): \(result.text.prefix(60))")
             if format == "pdf" { continue }  // A PDF has the date in it.
@@ -70,9 +45,9 @@ struct ProgramTests {
     func seeds() throws {
         let first = try visualizer("demo", "split-vote", "--format", "dot")
         let others = try (2...5).map { try visualizer("demo", "split-vote", "--format", "dot", "--seed", "\($0)") }
-        #expect(others.contains { $0.code == 0 && $0.output != first.output })
+        #expect(others.contains { $0.status == 0 && $0.output != first.output })
         let timeline = try visualizer("demo", "split-vote", "--picture", "timeline")
-        #expect(timeline.code == 0 && timeline.text.contains("ms  n1"))
+        #expect(timeline.status == 0 && timeline.text.contains("ms  n1"))
     }
 
     @Test("only joint consensus cannot be expressed in the specification: code 3 and an explanation")
@@ -80,7 +55,7 @@ struct ProgramTests {
         for name in KnownScenario.all.map(\.name) {
             let result = try visualizer("demo", name, "--format", "tla")
             let isJoint = name == "joint-consensus"
-            #expect(result.code == (isJoint ? 3 : 0) && result.output.isEmpty == isJoint, "\(name): \(result.errors)")
+            #expect(result.status == (isJoint ? 3 : 0) && result.output.isEmpty == isJoint, "\(name): \(result.errors)")
             #expect(isJoint ? result.errors.contains("joint") : result.text.contains("InitState"))
         }
     }
@@ -88,7 +63,7 @@ struct ProgramTests {
     @Test("a trace that was written and read again gives the same picture, also from a directory")
     func writtenAndRead() throws {
         try withFile("all.ndjson") { file in
-            #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "--output", file).code == 0)
+            #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "--output", file).status == 0)
             let drawn = try visualizer("demo", "leader-dies", "--format", "dot")
             let read = try visualizer("election", "--from", file, "--format", "dot")
             #expect(read.output == drawn.output && !read.output.isEmpty)
@@ -111,16 +86,16 @@ struct ProgramTests {
     func translation() throws {
         try withFile("trace.ndjson") { file in
             for (name, code) in [("replication", 0), ("joint-consensus", 3), ("leader-dies", 0)] as [(String, Int32)] {
-                #expect(try visualizer("demo", name, "--format", "ndjson", "-o", file).code == 0)
+                #expect(try visualizer("demo", name, "--format", "ndjson", "-o", file).status == 0)
                 let repeated = try visualizer("demo", name, "--format", "tla")
                 let read = try visualizer("export", "--from", file, "--format", "tla")
-                #expect(read.code == code && repeated.code == code, "\(name): \(read.errors)")
+                #expect(read.status == code && repeated.status == code, "\(name): \(read.errors)")
                 #expect(read.output == repeated.output)
                 #expect(code == 3 ? read.output.isEmpty : read.text.contains("InitState"))
                 #expect(code == 0 || read.errors.contains("the public specification does not model"))
                 // After a failure, the output file must not exist, because it could be mistaken for a result.
                 let result = file + ".tla"
-                #expect(try visualizer("export", "--from", file, "-o", result, "--format", "tla").code == code)
+                #expect(try visualizer("export", "--from", file, "-o", result, "--format", "tla").status == code)
                 #expect(FileManager.default.fileExists(atPath: result) == (code == 0))
                 try? FileManager.default.removeItem(atPath: result)
             }
@@ -130,7 +105,7 @@ struct ProgramTests {
     @Test("traces in several files and directories are merged into one history")
     func severalSources() throws {
         try withFile("all.ndjson") { file in
-            #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "-o", file).code == 0)
+            #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "-o", file).status == 0)
             let whole = try String(contentsOfFile: file, encoding: .utf8)
             let folder = URL(fileURLWithPath: file).deletingLastPathComponent()
             var parts: [String] = []
@@ -158,16 +133,17 @@ struct ProgramTests {
 
             let expected = try visualizer("export", "--from", file, "--format", "ndjson")
             let merged = try visualizer("export", "--from", parts[2], parts[0], parts[1], "--format", "ndjson")
-            #expect(merged.code == 0 && merged.errors.isEmpty && merged.output == expected.output)
+            #expect(merged.status == 0 && merged.errors.isEmpty && merged.output == expected.output)
             let drawn = try visualizer(
                 "election", "--from", parts[1], "--from", parts[0], parts[2], "--format=dot")
             #expect(try drawn.output == visualizer("demo", "leader-dies", "--format", "dot").output)
 
             // If one member's traces are missing, the rest is still a history, and the missing messages are reported.
             let two = try visualizer("export", "--from", parts[0], parts[2], "--format", "ndjson")
-            #expect(two.code == 0 && two.text.split(separator: "\n").count < expected.text.split(separator: "\n").count)
+            #expect(
+                two.status == 0 && two.text.split(separator: "\n").count < expected.text.split(separator: "\n").count)
             let gone = try visualizer("export", "--from", parts[0], folder.path + "/machine-9", "--format", "ndjson")
-            #expect(gone.code == 1 && gone.output.isEmpty && gone.errors.contains("machine-9"))
+            #expect(gone.status == 1 && gone.output.isEmpty && gone.errors.contains("machine-9"))
         }
     }
 
@@ -175,13 +151,13 @@ struct ProgramTests {
     func keys() throws {
         for kind in ["election", "replication", "timeline", "write"] {
             let chosen = try visualizer("demo", "leader-dies", "--picture", kind, "--keys", "x")
-            #expect(chosen.code == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
+            #expect(chosen.status == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
             #expect(try chosen.output == visualizer("demo", "leader-dies", "--picture", kind, "--request", "42").output)
             let none = try visualizer("demo", "leader-dies", "--picture", kind, "--keys", "never")
-            #expect(none.code == 1 && none.output.isEmpty && none.errors.contains("visualizer: no "), "\(kind)")
+            #expect(none.status == 1 && none.output.isEmpty && none.errors.contains("visualizer: no "), "\(kind)")
         }
         let both = try visualizer("demo", "leader-dies", "--picture", "timeline", "--keys", "x", "--request", "43")
-        #expect(both.code == 1 && both.errors.contains("43") && both.errors.contains("`x`"))
+        #expect(both.status == 1 && both.errors.contains("43") && both.errors.contains("`x`"))
     }
 
     @Test(
@@ -198,32 +174,22 @@ struct ProgramTests {
             ["demo", "read-index", "--all"], ["demo", "election", "--picture=timeline", "--episode=1"],
         ])
     func usage(arguments: [String]) throws {
-        let process = try run(arguments)
-        #expect(process.code == 2, "\(arguments): \(process.errors)")
+        let process = try runCommand([builtProgram("visualizer")] + arguments)
+        #expect(process.status == 2, "\(arguments): \(process.errors)")
         #expect(process.output.isEmpty && process.errors.hasPrefix("visualizer: "))
-    }
-
-    private func run(_ arguments: [String]) throws -> Result {
-        switch arguments.count {
-        case 1: try visualizer(arguments[0])
-        case 2: try visualizer(arguments[0], arguments[1])
-        case 3: try visualizer(arguments[0], arguments[1], arguments[2])
-        case 4: try visualizer(arguments[0], arguments[1], arguments[2], arguments[3])
-        default: try visualizer(arguments[0], arguments[1], arguments[2], arguments[3], arguments[4])
-        }
     }
 
     @Test("missing, empty or unsuitable traces end with code 1 and a reason")
     func nothing() throws {
         let missing = try visualizer("election", "--from", "/no/such/file")
-        #expect(missing.code == 1 && missing.errors.contains("/no/such/file"))
+        #expect(missing.status == 1 && missing.errors.contains("/no/such/file"))
         try withFile("empty.ndjson") { file in
             try "not a line\n".write(toFile: file, atomically: true, encoding: .utf8)
             let empty = try visualizer("election", "--from", file)
-            #expect(empty.code == 1 && empty.errors.contains("no event") && empty.errors.contains("line 1"))
+            #expect(empty.status == 1 && empty.errors.contains("no event") && empty.errors.contains("line 1"))
         }
         let stranger = try visualizer("demo", "election", "--members", "n7")
-        #expect(stranger.code == 1 && stranger.errors.contains("n1 n2 n3"))
+        #expect(stranger.status == 1 && stranger.errors.contains("n1 n2 n3"))
         #expect(try visualizer("--help").text.contains("demo SCENARIO"))
     }
 }

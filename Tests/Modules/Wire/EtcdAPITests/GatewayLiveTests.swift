@@ -10,6 +10,7 @@ import Foundation
 import Identifiers
 import Protobuf
 import RandomGenerator
+import ServerProcess
 import TestSupport
 import Testing
 
@@ -33,7 +34,7 @@ struct GatewayLiveTests {
         "a real etcd accepts random requests, and its responses are converted",
         arguments: [InstalledEtcd.reference, .old])
     func requests(_ version: InstalledEtcd) throws {
-        let etcd = try RealEtcd(version)
+        let etcd = try ServerProcess(version.server)
         var maker = RandomMessages(seed: 7, isTame: true)
         var requests: [(path: String, body: ByteSlice)] = []
         for path in calls {
@@ -60,7 +61,7 @@ struct GatewayLiveTests {
 
     @Test("values sent as JSON are stored correctly", arguments: [InstalledEtcd.reference, .old])
     func values(_ version: InstalledEtcd) throws {
-        let etcd = try RealEtcd(version)
+        let etcd = try ServerProcess(version.server)
         var maker = RandomMessages(seed: 8)
         var puts: [PutRequest] = []
         for number in 0..<rounds {
@@ -82,7 +83,7 @@ struct GatewayLiveTests {
     /// Debian builds the reference with a newer library for the gateway, which has other messages than that of etcd itself.
     @Test("damaged JSON is accepted or rejected as by etcd, with the same message")
     func damage() throws {
-        let etcd = try RealEtcd(.old)
+        let etcd = try ServerProcess(InstalledEtcd.old.server)
         var maker = RandomMessages(seed: 9)
         let sound = [
             ("/v3/kv/txn", #"{"compare":[{"key":"YQ==","result":"GREATER","target":"MOD","mod_revision":"12"}]}"#),
@@ -120,7 +121,7 @@ struct GatewayLiveTests {
             } catch {
                 var body = ByteBuffer()
                 GatewayError(error, inStream: false).write(into: &body)
-                let ours = try words(of: RealEtcd.Reply(status: reply.status, text: body.slice()))
+                let ours = try words(of: ServerProcess.Reply(status: reply.status, text: body.slice()))
                 // The library of etcd 3.4 gives another name to the type of an unknown value.
                 let theirs = try words(of: reply)
                 #expect(
@@ -150,7 +151,7 @@ struct GatewayLiveTests {
         var message: String
     }
 
-    private func words(of reply: RealEtcd.Reply) throws -> String {
+    private func words(of reply: ServerProcess.Reply) throws -> String {
         try JSONDecoder().decode(Failure.self, from: Data(reply.text.array)).message
     }
 

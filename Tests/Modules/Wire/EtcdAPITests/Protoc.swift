@@ -46,33 +46,6 @@ enum Protoc {
         let options = checkout.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
         var arguments = ["protoc", action, "-I", folder, "-I", options]
         if let path { arguments += ["-I", path, "batch.proto"] } else { arguments += try files() }
-        let (status, output, errors) = try Program.run(arguments, input: input)
-        try #require(status == 0, "protoc \(action): \(errors)")
-        return output
-    }
-}
-
-/// Runs programs.
-enum Program {
-    /// Runs a program from the PATH and waits for its end. Input and output are files, so that neither side can block.
-    static func run(_ arguments: [String], input: Data = Data()) throws -> (status: Int32, output: Data, errors: String)
-    {
-        let folder = FileManager.default.temporaryDirectory
-        let names = (0..<3).map { _ in folder.url.appendingPathComponent("program-\(UUID().uuidString)") }
-        defer { for name in names { try? FileManager.default.removeItem(at: name) } }
-        try input.write(to: names[0])
-        for name in names[1...] { try Data().write(to: name) }
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = arguments
-        process.standardInput = try FileHandle(forReadingFrom: names[0])
-        process.standardOutput = try FileHandle(forWritingTo: names[1])
-        process.standardError = try FileHandle(forWritingTo: names[2])
-        try process.run()
-        process.waitUntilExit()
-        return (
-            process.terminationStatus, try Data(contentsOf: names[1]),
-            String(decoding: try Data(contentsOf: names[2]), as: UTF8.self)
-        )
+        return try runCommand(arguments, input: input).checked().output
     }
 }

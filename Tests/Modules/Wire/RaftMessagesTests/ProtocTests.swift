@@ -67,22 +67,10 @@ private struct RandomMessages {
 
 @Suite("Raft messages and protoc", .needsOtherPrograms)
 struct ProtocTests {
-    private func protoc(_ action: String, in folder: URL, from input: String, to output: String) throws {
-        let files = [input, output, "errors"].map { folder.appendingPathComponent($0) }
-        for file in files[1...] { try Data().write(to: file) }
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        let protos = ["Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
-        process.arguments =
-            ["protoc", action, "-I", folder.path]
-            + protos.flatMap { ["-I", checkout.appendingPathComponent($0).path] } + ["batch.proto"]
-        process.standardInput = try FileHandle(forReadingFrom: files[0])
-        process.standardOutput = try FileHandle(forWritingTo: files[1])
-        process.standardError = try FileHandle(forWritingTo: files[2])
-        try process.run()
-        process.waitUntilExit()
-        let errors = String(decoding: try Data(contentsOf: files[2]), as: UTF8.self)
-        try #require(process.terminationStatus == 0, "protoc \(action): \(errors)")
+    private func protoc(_ action: String, _ input: Data, in folder: TemporaryDirectory) throws -> Data {
+        let includes = [folder.path, "Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
+        let command = ["protoc", action, "batch.proto"] + includes.flatMap { ["-I", $0] }
+        return try runCommand(command, input: input, in: checkout).checked().output
     }
 
     @Test("40 random messages of each kind are encoded in the same way as by protoc")
@@ -105,10 +93,8 @@ struct ProtocTests {
         }
         #expect(RaftMessagesSchema.codecs.count == 13)
         try Data((proto + "}\n").utf8).write(to: folder.url.appendingPathComponent("batch.proto"))
-        try Data(batch.view.array).write(to: folder.url.appendingPathComponent("bytes"))
-        try protoc("--decode=batch.Batch", in: folder.url, from: "bytes", to: "text")
-        try protoc("--encode=batch.Batch", in: folder.url, from: "text", to: "again")
-        let again = [UInt8](try Data(contentsOf: folder.url.appendingPathComponent("again")))
+        let text = try protoc("--decode=batch.Batch", Data(batch.view.array), in: folder)
+        let again = [UInt8](try protoc("--encode=batch.Batch", text, in: folder))
         #expect(again.count == batch.count && again == batch.view.array)
     }
 }
