@@ -8,7 +8,7 @@
 //     A3  memory       `unsafe` and `@unchecked Sendable` only in certain modules, with a comment about their safety
 //     A4  head         each file begins with its name and its purpose
 //     A5  rule names   a rule such as `Raft-D1` is defined once, and a message that names a rule names an existing one
-//     A6  length       at most 700 lines, except in generated files and in Package.swift, which is one table
+//     A6  length       at most 700 lines, not counting comments; generated files and Package.swift are exempt
 //     A7  words        no unfinished work, and no path that exists only on one machine
 //     A8  names        no module or file is called "util", "common" or similar; no two source files share a name
 //     A9  owners       no view of a temporary value, which would be freed while the view is in use (ByteView.swift)
@@ -146,7 +146,8 @@ enum Rules {
 
     // MARK: A3
 
-    /// How many lines before or after `unsafe` the comment may be. It may come after if `unsafe` begins a closure.
+    /// How many lines above or below `unsafe` the comment may be (below, if `unsafe` opens a closure). Comment lines
+    /// above it don't count, so a safety argument can be as long as it needs to be.
     private static let reachAbove = 12, reachBelow = 4
 
     static func memory(_ file: SourceText) -> [Violation] {
@@ -161,7 +162,8 @@ enum Rules {
             }
             // Tests need no comment. For a function marked `@unsafe`, the callers must explain why their use is safe.
             if file.path.hasPrefix("Tests/") || line.contains("@unsafe") { return nil }
-            let near = max(0, index - reachAbove)...min(index + reachBelow, file.lines.count - 1)
+            let start = (0..<index).filter { !file.isComment($0) }.dropLast(reachAbove - 1).last ?? 0
+            let near = start...min(index + reachBelow, file.lines.count - 1)
             if near.contains(where: { file.lines[$0].contains("SAFETY") || file.code[$0].contains("@unsafe") }) {
                 return nil
             }
@@ -247,11 +249,9 @@ enum Rules {
 
     static func length(_ file: SourceText) -> [Violation] {
         let limit = 700
-        guard file.lines.count > limit + 1, !file.isGenerated, file.path != "Package.swift" else { return [] }
-        return [
-            found(
-                "A6", file, limit, "\(file.lines.count - 1) lines: move a part with an idea of its own to another file")
-        ]
+        let count = file.lines.indices.dropLast().count { !file.isComment($0) }
+        guard count > limit, !file.isGenerated, file.path != "Package.swift" else { return [] }
+        return [found("A6", file, 0, "\(count) non-comment lines, but the limit is \(limit): split the file")]
     }
 
     // MARK: A7

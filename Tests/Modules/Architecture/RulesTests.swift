@@ -133,6 +133,7 @@ struct RulesTests {
         for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/Drawing/Graphviz/A.swift"]
         {
             #expect(Self.check(path, argued).isEmpty)
+            #expect(Self.check(path, "// SAFETY:\n" + String(repeating: "// More.\n", count: 20) + plain).isEmpty)
             #expect(Self.check(path, plain).map(\.rule) == ["A3"])
             #expect(Self.check(path, "struct A: @unchecked Sendable {}").map(\.rule) == ["A3"])
             #expect(Self.check(path, argued + String(repeating: "\n", count: 20) + plain).map(\.line) == [22])
@@ -189,13 +190,15 @@ struct RulesTests {
             ])
     }
 
-    @Test("A6: at most 700 lines, except in generated files and the manifest")
+    @Test("A6: at most 700 non-comment lines, except in generated files and the manifest")
     func length() {
         let long = String(repeating: "let a = 1\n", count: 701)
         #expect(Self.check("Sources/Net/HTTP/A.swift", long).map(\.rule) == ["A6"])
         #expect(Self.check("Sources/Net/HTTP/A.swift", String(repeating: "let a = 1\n", count: 700)).isEmpty)
         #expect(Self.check("Sources/Net/HTTP/A.swift", "// Made by MessageGenerator.\n" + long).isEmpty)
         #expect(Self.check("Package.swift", long).isEmpty)
+        #expect(Self.check("Sources/Net/HTTP/A.swift", String(repeating: "  /// Why.\nf()\n", count: 700)).isEmpty)
+        #expect(Self.check("Sources/Net/HTTP/A.swift", long.replacing("\n", with: "  // Why.\n")).map(\.rule) == ["A6"])
     }
 
     @Test(

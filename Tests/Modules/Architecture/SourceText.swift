@@ -42,7 +42,12 @@ struct SourceText {
     var name: String { path.split(separator: "/").last.map(String.init) ?? path }
 
     var isGenerated: Bool {
-        lines.prefix(12).contains { $0.hasPrefix("// Made by ") }
+        lines.prefix { $0.hasPrefix("//") }.contains { $0.hasPrefix("// Made by ") }
+    }
+
+    /// Whether the line at `index` holds a comment and nothing else.
+    func isComment(_ index: Int) -> Bool {
+        code[index].allSatisfy(\.isWhitespace) && !comments[index].allSatisfy(\.isWhitespace)
     }
 
     /// The identifiers and keywords of a line, in order.

@@ -35,3 +35,9 @@ package var benchmarksAreFull: Bool {
 package func builtProgram(_ name: String) -> String {
     URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent().appendingPathComponent(name).path
 }
+
+/// Strips `//` comments, so a test that searches source code doesn't depend on how they're worded.
+package func withoutComments(_ source: String) -> String {
+    source.split(separator: "\n").filter { !$0.drop(while: \.isWhitespace).hasPrefix("//") }
+        .map { $0.components(separatedBy: "  //")[0] }.joined(separator: "\n")
+}

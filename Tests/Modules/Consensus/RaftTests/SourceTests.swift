@@ -20,7 +20,7 @@ struct SourceTests {
     @Test("READ NEXT leads from Raft.swift through every file once")
     func readingOrder() {
         var order = ["Raft.swift"]
-        while let next = files[order.last!]?.firstMatch(of: #/\/\/ READ NEXT  (\w+\.swift)/#) {
+        while let next = files[order.last!]?.firstMatch(of: #/\/\/ READ NEXT\W+(\w+\.swift)/#) {
             let name = String(next.1)
             guard !order.contains(name) else {
                 Issue.record("\(order.last!) leads back to \(name)")
@@ -39,7 +39,7 @@ struct SourceTests {
             for rule in text.matches(of: #/Raft-[A-Z]\d/#).map({ String($0.0) }) where !defined.contains(rule) {
                 Issue.record("\(name): \(rule) is not defined in RaftInvariants.swift")
             }
-            for check in text.matches(of: #/precondition(Failure)?\((?s:.{0,240})/#).map(\.0) {
+            for check in withoutComments(text).matches(of: #/precondition(Failure)?\((?s:.{0,240})/#).map(\.0) {
                 let isNamed = check.contains("\"Raft-") || check.contains("(violation.description)")
                 #expect(isNamed, "\(name): a precondition without a rule: \(check.prefix(80))")
             }

@@ -172,7 +172,7 @@ struct ProofTests {
             for file in files {
                 let source = try String(
                     contentsOf: Self.visualizer.appendingPathComponent("\(file).swift"), encoding: .utf8)
-                named.formUnion(Self.kinds(namedIn: source))
+                named.formUnion(Self.kinds(namedIn: withoutComments(source)))
             }
             #expect(named.count >= 8, "\(files): this test reads nothing")
             let proven = Kind.allCases.filter { pictures.contains($0.picture) }
@@ -187,7 +187,7 @@ struct ProofTests {
     func oneAccount(path: String) throws {
         let folder = Self.visualizer.appendingPathComponent(path)
         for file in try FileManager.default.subpathsOfDirectory(atPath: folder.path) where file.hasSuffix(".swift") {
-            let source = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)
+            let source = withoutComments(try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8))
             var readers = [".payload(", "EventKinds", ".shown()"]
             // A sentence needs the fields of the event that it is about.
             if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause(", "switch step.record"] }
