@@ -133,6 +133,7 @@ struct RulesTests {
         for path in ["Sources/Base/Bytes/A.swift", "Sources/System/TLS/A.swift", "Visualizer/Drawing/Graphviz/A.swift"]
         {
             #expect(Self.check(path, argued).isEmpty)
+            #expect(Self.check(path, "// SAFETY:\n" + String(repeating: "// More.\n", count: 20) + plain).isEmpty)
             #expect(Self.check(path, plain).map(\.rule) == ["A3"])
             #expect(Self.check(path, "struct A: @unchecked Sendable {}").map(\.rule) == ["A3"])
             #expect(Self.check(path, argued + String(repeating: "\n", count: 20) + plain).map(\.line) == [22])
@@ -189,13 +190,15 @@ struct RulesTests {
             ])
     }
 
-    @Test("A6: at most 700 lines, except in generated files and the manifest")
+    @Test("A6: at most 700 non-comment lines, except in generated files and the manifest")
     func length() {
         let long = String(repeating: "let a = 1\n", count: 701)
         #expect(Self.check("Sources/Net/HTTP/A.swift", long).map(\.rule) == ["A6"])
         #expect(Self.check("Sources/Net/HTTP/A.swift", String(repeating: "let a = 1\n", count: 700)).isEmpty)
         #expect(Self.check("Sources/Net/HTTP/A.swift", "// Made by MessageGenerator.\n" + long).isEmpty)
         #expect(Self.check("Package.swift", long).isEmpty)
+        #expect(Self.check("Sources/Net/HTTP/A.swift", String(repeating: "  /// Why.\nf()\n", count: 700)).isEmpty)
+        #expect(Self.check("Sources/Net/HTTP/A.swift", long.replacing("\n", with: "  // Why.\n")).map(\.rule) == ["A6"])
     }
 
     @Test(
@@ -276,6 +279,13 @@ struct RulesTests {
         // A name that only another comment contains does not exist.
         let other = SourceText(path: "A.swift", text: "// `fileNumber`")
         #expect(CommentNames([code, other], paths: []).missing(in: other).map(\.line) == [1])
+    }
+
+    @Test("A12: only TestSupport uses Foundation's Process")
+    func processes() {
+        #expect(Self.check("Tests/Modules/Net/HTTPTests/A.swift", "let a = Process()").map(\.rule) == ["A12"])
+        #expect(Self.check("Tests/Modules/Net/HTTPTests/A.swift", "let a = ServerProcess(b)").isEmpty)
+        #expect(Self.check("Tests/Modules/TestSupport/A.swift", "let a = Process()").isEmpty)
     }
 
     @Test("the package: order, settings, wrappers, and the page")

@@ -1,10 +1,11 @@
-// TestSupport.swift: what a test needs from its surroundings: other programs, the optimizer, or our own programs.
+// TestSupport.swift: the conditions and paths that all Swift tests share.
 //
-// `swift test` leaves out the tests that need one of the first two, so that it passes in a new clone, and in minutes.
+// A plain `swift test` skips tests that need third-party tools or a release build, so it passes in a fresh clone and
+// finishes in minutes. The pure layers' tests use this module on macOS too, so it can't depend on the System layer.
 //
 // READ NEXT  test_modules.py and test_modules_in_depth.py, which run them.
 
-internal import Foundation
+package import Foundation
 package import Testing
 
 extension Trait where Self == ConditionTrait {
@@ -18,6 +19,9 @@ extension Trait where Self == ConditionTrait {
     package static var needsOptimizer: Self { .enabled(if: isOptimized, "runs in the optimized build") }
 }
 
+/// The repository's root directory.
+package let checkout = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../..").standardized
+
 package let isOptimized = !_isDebugAssertConfiguration()
 
 /// Whether benchmarks run at full size and print their times, which ETCD_BENCH=1 asks for. The quick build refuses.
@@ -30,4 +34,10 @@ package var benchmarksAreFull: Bool {
 /// The path of one of our programs, from the same build as the running tests.
 package func builtProgram(_ name: String) -> String {
     URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent().appendingPathComponent(name).path
+}
+
+/// Strips `//` comments, so a test that searches source code doesn't depend on how they're worded.
+package func withoutComments(_ source: String) -> String {
+    source.split(separator: "\n").filter { !$0.drop(while: \.isWhitespace).hasPrefix("//") }
+        .map { $0.components(separatedBy: "  //")[0] }.joined(separator: "\n")
 }

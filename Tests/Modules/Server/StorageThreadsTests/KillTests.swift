@@ -26,7 +26,7 @@ extension OnRealFiles {
             var effect: UInt64 = 0
         }
 
-        private func promised(_ folder: Folder) throws -> Promised {
+        private func promised(_ folder: TemporaryDirectory) throws -> Promised {
             let disk = FileSystem()
             guard try disk.status(of: folder["promised"]) != nil else { return Promised() }
             let bytes = try disk.contents(of: folder["promised"], limit: 16)
@@ -43,27 +43,20 @@ extension OnRealFiles {
 
         @Test("no durable data are lost after kill -9", .timeLimit(.minutes(60)))
         func rounds() throws {
-            let folder = try Folder()
+            let folder = try TemporaryDirectory()
             let rounds = Settings.long ? 500 : 12
             var before = Promised()
             var snapshots = 0
             for round in 1...rounds {
-                let process = Process()
-                process.executableURL = URL(fileURLWithPath: builtProgram("crashwriter"))
-                process.arguments = [folder.path]
-                try process.run()
+                let writer = try Subprocess([builtProgram("crashwriter"), folder.path])
                 // Wait until the process has made new data durable, so that each round makes progress. Then kill it at
                 // a random time.
-                let end = SystemClock.monotonicNanoseconds + 20_000_000_000
-                while try promised(folder).effect <= before.effect {
-                    try #require(process.isRunning, "round \(round): the process ended by itself")
-                    try #require(SystemClock.monotonicNanoseconds < end, "round \(round): no new data became durable")
-                    usleep(500)
+                try writer.wait(for: "new durable data in round \(round)", every: 0.0005) {
+                    try promised(folder).effect > before.effect
                 }
                 usleep(UInt32.random(in: 0..<60_000))
-                kill(process.processIdentifier, SIGKILL)
-                process.waitUntilExit()
-                #expect(process.terminationReason == .uncaughtSignal)
+                let end = writer.stop(SIGKILL)
+                #expect(end.bySignal && end.status == SIGKILL, "round \(round): \(end.errors)")
 
                 let now = try promised(folder)
                 #expect(now.entry >= before.entry && now.effect > before.effect)
@@ -75,7 +68,7 @@ extension OnRealFiles {
         }
 
         /// Checks the log and the tree. Returns the index of the snapshot at which reading the log started.
-        private func check(_ folder: Folder, _ promised: Promised, _ note: Comment) throws -> Int {
+        private func check(_ folder: TemporaryDirectory, _ promised: Promised, _ note: Comment) throws -> Int {
             let disk = FileSystem()
             let recorded = try LogReader.survey(folder["member/wal"], on: disk)
             let newest = try SnapshotFiles.newest(among: recorded, in: folder["member/snap"], on: disk)

@@ -1,4 +1,4 @@
-// Support.swift: temporary folders, waiting for reports of the threads, and running programs.
+// Support.swift: data directories for tests, and a way to wait for the storage threads' reports.
 
 import BoltFile
 import Bytes
@@ -11,6 +11,7 @@ import Raft
 import RaftMessages
 import StorageThreads
 import Synchronization
+import TestSupport
 import Testing
 import WriteAheadLog
 
@@ -30,19 +31,7 @@ enum Settings {
     }
 }
 
-/// A temporary folder. It is deleted after the test.
-final class Folder {
-    let path: String
-
-    init() throws {
-        path = FileManager.default.temporaryDirectory.appendingPathComponent("storage-\(UUID().uuidString)").path
-        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-    }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
-
-    subscript(name: String) -> String { "\(path)/\(name)" }
-
+extension TemporaryDirectory {
     /// This folder as the data directory of a member.
     func directory(segmentBytes: Int = 1 << 20) -> DataDirectory<FileSystem> {
         DataDirectory(path, on: FileSystem(), reserving: 1 << 30, segmentBytes: segmentBytes)
@@ -105,26 +94,6 @@ final class Inbox: Sendable {
 
     func failure() throws -> String {
         try wait { if case .failed(let failure) = $0 { failure } else { nil } }
-    }
-}
-
-enum Programs {
-    /// Runs a program and waits until it exits.
-    @discardableResult
-    static func run(
-        _ program: String, _ arguments: [String], environment: [String: String] = [:]
-    ) throws -> (status: Int32, output: String) {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = [program] + arguments
-        process.environment = Settings.environment.merging(environment) { $1 }
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        process.standardError = pipe
-        try process.run()
-        let output = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
     }
 }
 

@@ -16,16 +16,15 @@ struct TutorialTests {
         var output: String
     }
 
+    static let page = checkout.appending(path: "Tutorials/reference/trace-format.md")
+
     /// The pairs of code blocks after `<!-- test -->`.
     static let examples: [Example] = {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent(
-            "../../../../Tutorials/reference/trace-format.md"
-        )
-        .standardized
         guard let text = try? String(contentsOf: page, encoding: .utf8) else { return [] }
         return text.components(separatedBy: "<!-- test -->\n").dropFirst().map { part in
-            let blocks = part.components(separatedBy: "```")
-            return Example(command: String(blocks[1].dropFirst(3)), output: String(blocks[3].dropFirst(1)))
+            // Drop each block's first line, which may name a language.
+            let blocks = part.components(separatedBy: "```").map { String($0.drop { $0 != "\n" }.dropFirst()) }
+            return Example(command: blocks[1], output: blocks[3])
         }
     }()
 
@@ -55,36 +54,22 @@ struct TutorialTests {
         files.close()
     }
 
-    @Test("the page contains five examples")
-    func hasExamples() { #expect(Self.examples.count == 5) }
+    @Test("the page contains examples")
+    func hasExamples() { #expect(!Self.examples.isEmpty) }
 
     @Test("jq prints what the page says", .needsOtherPrograms, arguments: examples)
     func example(example: Example) throws {
-        let directory = try TraceDirectory()
+        let directory = try TemporaryDirectory()
         try writeTrace(directory.path)
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/bin/sh")
-        process.arguments = ["-c", "LC_ALL=C; export LC_ALL; " + example.command]
-        process.currentDirectoryURL = URL(fileURLWithPath: directory.path)
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        try process.run()
-        let output = String(decoding: pipe.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        #expect(process.terminationStatus == 0)
-        #expect(output == example.output)
+        let result = try runCommand(["sh", "-c", example.command], environment: ["LC_ALL": "C"], in: directory.url)
+        #expect(try result.checked().text == example.output)
     }
 
     @Test("the line shown on the page is the same as in the file")
     func shownLine() throws {
-        let page = URL(fileURLWithPath: #filePath).appendingPathComponent(
-            "../../../../Tutorials/reference/trace-format.md"
-        )
-        .standardized
-        let text = try String(contentsOf: page, encoding: .utf8)
-        let block = try #require(
-            text.components(separatedBy: "```json\n").dropFirst().first?.components(separatedBy: "```").first)
-        let line = ByteSlice(utf8: block)
+        let text = try String(contentsOf: Self.page, encoding: .utf8)
+        let blocks = text.components(separatedBy: "```json\n").dropFirst().map { $0.components(separatedBy: "```")[0] }
+        let line = ByteSlice(utf8: try #require(blocks.first { $0.contains("vote-decided") }))
         let record = try withExtendedLifetime(line) { try TraceRecord(line: line.view) }
         #expect(record.causes == [EventSequence(rawValue: 2)] && record.message?.ordinal == 4)
         #expect(

@@ -67,32 +67,15 @@ private struct RandomMessages {
 
 @Suite("Raft messages and protoc", .needsOtherPrograms)
 struct ProtocTests {
-    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().deletingLastPathComponent()
-
-    private func protoc(_ action: String, in folder: URL, from input: String, to output: String) throws {
-        let files = [input, output, "errors"].map { folder.appendingPathComponent($0) }
-        for file in files[1...] { try Data().write(to: file) }
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        let protos = ["Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
-        process.arguments =
-            ["protoc", action, "-I", folder.path]
-            + protos.flatMap { ["-I", Self.root.appendingPathComponent($0).path] } + ["batch.proto"]
-        process.standardInput = try FileHandle(forReadingFrom: files[0])
-        process.standardOutput = try FileHandle(forWritingTo: files[1])
-        process.standardError = try FileHandle(forWritingTo: files[2])
-        try process.run()
-        process.waitUntilExit()
-        let errors = String(decoding: try Data(contentsOf: files[2]), as: UTF8.self)
-        try #require(process.terminationStatus == 0, "protoc \(action): \(errors)")
+    private func protoc(_ action: String, _ input: Data, in folder: TemporaryDirectory) throws -> Data {
+        let includes = [folder.path, "Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
+        let command = ["protoc", action, "batch.proto"] + includes.flatMap { ["-I", $0] }
+        return try runCommand(command, input: input, in: checkout).checked().output
     }
 
     @Test("40 random messages of each kind are encoded in the same way as by protoc")
     func roundTrip() throws {
-        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("raft-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
+        let folder = try TemporaryDirectory()
         var proto = "syntax = \"proto2\";\npackage batch;\n"
         for name in ["raft", "snap", "wal"] { proto += "import \"\(name).proto\";\n" }
         proto += "message Batch {\n"
@@ -109,11 +92,9 @@ struct ProtocTests {
             }
         }
         #expect(RaftMessagesSchema.codecs.count == 13)
-        try Data((proto + "}\n").utf8).write(to: folder.appendingPathComponent("batch.proto"))
-        try Data(batch.view.array).write(to: folder.appendingPathComponent("bytes"))
-        try protoc("--decode=batch.Batch", in: folder, from: "bytes", to: "text")
-        try protoc("--encode=batch.Batch", in: folder, from: "text", to: "again")
-        let again = [UInt8](try Data(contentsOf: folder.appendingPathComponent("again")))
+        try Data((proto + "}\n").utf8).write(to: folder.url.appendingPathComponent("batch.proto"))
+        let text = try protoc("--decode=batch.Batch", Data(batch.view.array), in: folder)
+        let again = [UInt8](try protoc("--encode=batch.Batch", text, in: folder))
         #expect(again.count == batch.count && again == batch.view.array)
     }
 }
