@@ -1,4 +1,4 @@
-# Runs the three sizes of Tests/run.sh as a person would on Debian 12. release.yml calls this workflow, too.
+# Runs the tests on Debian 12: CI for every change, the pre-release check when release.yml calls it for a tag, and a nightly soak test.
 # The containers are privileged, because some tests create network namespaces or run an image.
 name: tests
 on:
@@ -11,42 +11,45 @@ on:
 permissions:
   contents: read
 jobs:
-  essential:
+  ci:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: debian:12
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
-      - run: bash Tests/run.sh
+      - run: bash .ci/run
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: results-essential
+          name: results-ci
           path: |
             .build/tests
             .build/long
           include-hidden-files: true
 
-  # Together with the first job, this is `Tests/run.sh all`.
-  rest:
-    if: github.event_name != 'schedule'
+  prerelease:
+    if: github.ref_type == 'tag'
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [modules, server, tools, book]
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
     container:
       image: debian:12
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
-      - run: bash Tests/run.sh rest
+      - run: bash Tests/run.sh all ${{ matrix.part }}
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: results-rest
+          name: results-${{ matrix.part }}
           path: |
             .build/tests
             .build/long

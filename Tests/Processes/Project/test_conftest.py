@@ -1,5 +1,6 @@
 """test_conftest.py: gives a second pytest tests that misbehave. If conftest.py overlooked one of them, it would hide real failures."""
 import os
+import re
 import subprocess
 import sys
 import textwrap
@@ -90,3 +91,10 @@ def test_a_server_is_killed_after_its_test_and_its_directory_is_removed(monkeypa
 @pytest.mark.parametrize("version", ["3.7", pytest.param("3.7", marks=pytest.mark.etcd_tools), pytest.param("3.5", marks=pytest.mark.etcd)])
 def test_only_an_older_etcd_lowers_the_version_of_our_servers(cluster, version):
     assert cluster.leader().ask("Status").version.startswith(os.environ.get("ETCD_TEST_VERSION", version))
+
+
+def test_the_parts_of_the_prerelease_check_cover_every_directory_once():
+    parts = dict(re.findall(r"(?m)^ +\[(\w+)\]='(.*)'$", Path(CHECKOUT, "Tests/run.sh").read_text()))
+    top = Path(CHECKOUT, "Tests/Processes")
+    assert sorted(" ".join(parts.values()).split()) == sorted({file.relative_to(top).parts[0] for file in top.rglob("test_*.py")})
+    assert f"part: [{', '.join(parts)}]" in Path(CHECKOUT, ".github/workflows/tests.yml").read_text()
