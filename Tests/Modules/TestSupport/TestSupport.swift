@@ -15,7 +15,8 @@ extension Trait where Self == ConditionTrait {
         .enabled(if: ProcessInfo.processInfo.environment["ETCD_OTHER_PROGRAMS"] != nil, "runs in `Tests/run.sh ci`")
     }
 
-    /// It takes more than three seconds in the quick build. `Tests/run.sh all` and `swift test -c release` run it.
+    /// The test is too slow for the debug build, so CI skips it and `Tests/run.sh all modules` runs it. For a test that
+    /// guards against data loss, use `isOptimized` to pick fewer seeds instead.
     package static var needsOptimizer: Self { .enabled(if: isOptimized, "runs in the optimized build") }
 }
 

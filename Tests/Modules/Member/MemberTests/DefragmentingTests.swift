@@ -8,7 +8,6 @@ import Identifiers
 import MVCC
 import Member
 import MemoryShell
-import TestSupport
 import Testing
 
 @Suite("Making the database file smaller")
@@ -70,7 +69,7 @@ struct DefragmentingTests {
         #expect(shell.responses().contains("#\(request.rawValue) done"))
     }
 
-    @Test("a compaction is followed by a defragmentation if enough space is free", .needsOptimizer)
+    @Test("a compaction is followed by a defragmentation if enough space is free")
     func background() throws {
         for (threshold, isExpected) in [(1 << 20, true), (100 << 20, false), (0, false)] {
             var options = TestShell.options

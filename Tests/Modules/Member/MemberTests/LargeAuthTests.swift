@@ -7,7 +7,6 @@ import MVCC
 import Member
 import Protobuf
 import StateMachine
-import TestSupport
 import Testing
 import Work
 
@@ -31,7 +30,7 @@ struct LargeAuthTests {
         return shell
     }
 
-    @Test("a change of a role reaches its users in a job", .needsOptimizer, arguments: [false, true])
+    @Test("a change of a role reaches its users in a job", arguments: [false, true])
     func changeOfRole(deletes: Bool) throws {
         let shell = try Self.crowded()
         shell.counts = [:]
@@ -41,7 +40,7 @@ struct LargeAuthTests {
         #expect(shell.responses().count { $0.hasPrefix("#\(id.rawValue) ") && $0.hasSuffix(" bytes") } == 1)
     }
 
-    @Test("after a crash during the deletion of a role, none of its users keeps it", .needsOptimizer)
+    @Test("after a crash during the deletion of a role, none of its users keeps it")
     func crash() throws {
         let shell = try Self.crowded()
         shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web"))

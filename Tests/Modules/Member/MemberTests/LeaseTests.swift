@@ -8,7 +8,6 @@ import Member
 import MemoryShell
 import RaftMessages
 import StateMachine
-import TestSupport
 import Testing
 import Work
 
@@ -316,7 +315,7 @@ struct LeaseTests {
         #expect(last(old) == "renewed, 60 s")
     }
 
-    @Test("a new leader continues from the last checkpoint, which a renewal deletes", .needsOptimizer)
+    @Test("a new leader continues from the last checkpoint, which a renewal deletes")
     func checkpoints() throws {
         var options = TestShell.options
         options.checkpointsLeases = true

@@ -13,7 +13,6 @@ import Protobuf
 import Raft
 import RaftMessages
 import StateMachine
-import TestSupport
 import Testing
 import Watch
 import Work
@@ -357,7 +356,7 @@ struct PlumbingTests {
         #expect(log.sizeBytes <= 10_000 && log.sizeBytes == log.entries.reduce(0) { $0 + $1.data.count })
     }
 
-    @Test("while clients write, a long compaction is slow; otherwise it is fast", .needsOptimizer)
+    @Test("while clients write, a long compaction is slow; otherwise it is fast")
     func compactionPace() throws {
         let shell = try FirstStepsTests.ready()
         for number in 0..<20_000 {

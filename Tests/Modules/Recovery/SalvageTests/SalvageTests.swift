@@ -150,7 +150,7 @@ struct SalvageTests {
     }
 
     @Test(
-        "the trials that longer campaigns have found", .needsOptimizer,
+        "the trials that longer campaigns have found",
         arguments: [
             // A key was deleted after the last anchor, and rows may be missing after that.
             13_000,
@@ -184,7 +184,7 @@ struct SalvageTests {
         _ = try run(trial, of: history, named: "\(trial)")
     }
 
-    @Test("the campaign fails if the findings hide their doubts", .needsOptimizer)
+    @Test("the campaign fails if the findings hide their doubts")
     func hiddenDoubts() throws {
         let history = try KnownHistory(seed: 1, size: 1)
         let isNoticed = (0..<UInt64(50)).contains { number in

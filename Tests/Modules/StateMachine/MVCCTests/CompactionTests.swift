@@ -7,7 +7,6 @@ import Identifiers
 import MVCC
 import Protobuf
 import RandomGenerator
-import TestSupport
 import Testing
 
 @Suite("Compaction")
@@ -170,7 +169,7 @@ struct CompactionTests {
         }
     }
 
-    @Test("after many insertions and deletions, order and history are still correct", .needsOptimizer)
+    @Test("after many insertions and deletions, order and history are still correct")
     func many() throws {
         let fixture = try Fixture(MemoryFile(capacity: 512 << 20))
         var random = RandomGenerator(seed: 11)

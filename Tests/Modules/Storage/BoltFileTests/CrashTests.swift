@@ -33,7 +33,7 @@ struct CrashTests {
         if isOptimized { #expect(defragmentations > 0 && shortened > 0) }
     }
 
-    @Test("each planted bug is detected", .needsOptimizer, arguments: PlantedBug.allCases)
+    @Test("each planted bug is detected", arguments: PlantedBug.allCases)
     func planted(bug: PlantedBug) {
         var detected: (seed: UInt64, error: any Error)?
         for seed in 1...60 as ClosedRange<UInt64> where detected == nil {

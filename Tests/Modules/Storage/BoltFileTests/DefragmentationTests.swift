@@ -6,7 +6,6 @@ import BoltFile
 import Bytes
 import RandomGenerator
 import Simulation
-import TestSupport
 import Testing
 import Work
 
@@ -103,7 +102,7 @@ struct DefragmentationTests {
     }
 
     @Test(
-        "half-empty leaves are packed, and the file never needs much more space", .needsOptimizer,
+        "half-empty leaves are packed, and the file never needs much more space",
         arguments: [2, 3, 30])
     func packing(step: Int) throws {
         let disk = MemoryFile()

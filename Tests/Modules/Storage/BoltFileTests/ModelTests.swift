@@ -9,7 +9,6 @@ import BoltFile
 import Bytes
 import RandomGenerator
 import Simulation
-import TestSupport
 import Testing
 
 /// The expected content: a dictionary for each bucket, by path.
@@ -95,7 +94,7 @@ struct ModelTests {
     }
 
     @Test(
-        "the tree has the same content as a dictionary after every commit", .needsOptimizer,
+        "the tree has the same content as a dictionary after every commit",
         arguments: Shape.all.indices)
     func dictionary(shape: Int) throws {
         try Seeds.each(6) { seed in try run(Shape.all[shape], seed) }

@@ -350,11 +350,11 @@ struct CrashTests {
         return (disk.crashPoints, checker.value.checked)
     }
 
-    @Test("a crash at any write, sync or rename loses no acknowledged record", .needsOptimizer)
+    @Test("a crash at any write, sync or rename loses no acknowledged record")
     func everywhere() {
         var points = Counts<DiskOperation>()
         var checked = 0
-        let seeds = Settings.seeds(usually: 40)
+        let seeds = Settings.seeds(usually: isOptimized ? 40 : 4)
         for seed in seeds {
             do {
                 let (more, states) = try run(seed: seed) { $0 }

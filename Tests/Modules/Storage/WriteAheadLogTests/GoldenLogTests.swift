@@ -61,7 +61,7 @@ struct GoldenLogTests {
     }
 
     @Test(
-        "logs of 3.4, 3.5 and 3.6 are read completely", .needsOptimizer,
+        "logs of 3.4, 3.5 and 3.6 are read completely",
         arguments: ["single", "single-3.4", "single-3.6"])
     func single(folder: String) throws {
         let disk = try LogFixture.disk()
@@ -141,7 +141,7 @@ struct GoldenLogTests {
 
     /// Ten logs, intact and damaged, with the result of starting etcd 3.5.1 on each.
     @Test(
-        "a damaged log is accepted, repaired or rejected, as by a real etcd", .needsOptimizer,
+        "a damaged log is accepted, repaired or rejected, as by a real etcd",
         arguments: try! Golden.table("damaged/verdicts.txt"))
     func damaged(row: [String]) throws {
         let length = try #require(Int(row[1]))
@@ -180,7 +180,7 @@ struct GoldenLogTests {
     }
 
     @Test(
-        "a lost sector in a log of etcd is damage if a later write shows that it had been synced", .needsOptimizer,
+        "a lost sector in a log of etcd is damage if a later write shows that it had been synced",
         arguments: ["single", "single-3.4", "single-3.6"])
     func lostSector(folder: String) throws {
         let golden = try Golden.bytes("\(folder)/log.bytes").array
