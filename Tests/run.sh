@@ -78,16 +78,12 @@ case $tier in
         run_tests 'essential or generated' "$@"
         ;;
     ci)
-        # Reuse the debug build's Swift tests, since compiling them again would add almost half to the release build.
         install
-        build debug --build-tests
-        export ETCD_SWIFT_TESTS=$ETCD_PROGRAMS
-
         # Installing mostly waits for downloads, so it can overlap with the compiler. So can the browser page, which would
         # otherwise hold up several test workers.
         (bash Tests/install.sh all && Visualizer/Page/Browser/build --quick) &
         trap wait EXIT
-        build release
+        build release # without the Swift tests, which already ran in the debug build
         wait $!
         run_tests '(both_builds or not (essential or generated)) and not (prerelease or night)' "$@"
         ;;

@@ -9,10 +9,10 @@ package import Foundation
 package import Testing
 
 extension Trait where Self == ConditionTrait {
-    /// It needs etcd, protoc, openssl or another program that the build does not need. `Tests/run.sh ci` installs them,
+    /// It needs etcd, protoc, openssl or another program that the build does not need. `Tests/run.sh all` installs them,
     /// and a program that is missing then is a failure.
     package static var needsOtherPrograms: Self {
-        .enabled(if: ProcessInfo.processInfo.environment["ETCD_OTHER_PROGRAMS"] != nil, "runs in `Tests/run.sh ci`")
+        .enabled(if: ProcessInfo.processInfo.environment["ETCD_OTHER_PROGRAMS"] != nil, "runs in `Tests/run.sh all`")
     }
 
     /// The test is too slow for the debug build, so CI skips it and `Tests/run.sh all modules` runs it. For a test that

@@ -10,8 +10,6 @@ import pytest
 
 from harness.servers import CHECKOUT, IS_LONG, program, work_directory
 
-pytestmark = pytest.mark.slow
-
 DECODERS = [line.split()[0] for line in Path(__file__).with_name("floors.txt").read_text().splitlines() if line and not line.startswith("#")]
 PLANTED = ["planted-trap", "planted-overread", "planted-memory"]
 #: Damaged copies of each byte string.
@@ -43,10 +41,11 @@ def test_a_planted_bug_stops_the_process(seeds, decoder):
 
 
 @pytest.mark.parametrize("decoder", DECODERS)
-def test_a_decoder_survives_golden_bytes_and_damaged_copies(seeds, decoder):
+@pytest.mark.parametrize("copies", [2, pytest.param(COPIES, marks=pytest.mark.prerelease)])
+def test_a_decoder_survives_golden_bytes_and_damaged_copies(seeds, decoder, copies):
     finding = Path(CHECKOUT, ".build/findings", decoder)
     finding.parent.mkdir(parents=True, exist_ok=True)
-    done = fuzz("replay", decoder, seeds, COPIES, finding)
+    done = fuzz("replay", decoder, seeds, copies, finding)
     assert done.returncode == 0, f"The input is in {finding}, after 8 bytes with its length.\n{done.stderr[-1000:]}"
     assert int(done.stdout) > 1000
     finding.unlink()

@@ -26,6 +26,8 @@ from harness.members import PATIENCE
 from harness.servers import IS_LONG, JUDGES_TIMES, Server
 from harness.workloads.expensive import anonymous_memory, call, everything, main_thread_seconds, nested, post, put_all, repeating
 
+pytestmark = pytest.mark.prerelease
+
 KEYS = 200_000 if IS_LONG or JUDGES_TIMES else 100_000
 ALL = pb.RangeRequest(**everything(b"k")).SerializeToString()
 AS_JSON = {"key": "aw==", "range_end": "bA==", "limit": 40_000}

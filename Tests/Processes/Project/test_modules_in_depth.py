@@ -5,7 +5,7 @@ import pytest
 
 from harness.swift_tests import MODULES, files_that_mention, run_swift_files, run_swift_tests
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 
 def files_that_need_programs(module):
@@ -18,7 +18,6 @@ def test_the_swift_tests_with_other_programs_pass(module):
     assert " skipped" not in run_swift_files(module, files_that_need_programs(module), ETCD_OTHER_PROGRAMS="1")
 
 
-@pytest.mark.prerelease
 def test_simulated_clusters_keep_their_guarantees_with_a_thousand_seeds():
     seeds = os.environ.get("ETCD_TEST_SEEDS", "1000")
     run_swift_tests(r"^SimulationTests\.(RandomFaultTests/(rules|versions)\(|DamagedLogTests)", ETCD_TEST_SEEDS=seeds)

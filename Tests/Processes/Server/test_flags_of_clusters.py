@@ -21,7 +21,7 @@ from harness.clients.flags import is_accepted, read_frames, request
 from harness.members import Cluster, wait_for
 from harness.servers import Server, certificates, free_ports
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 
 def at_once(function, *arguments):
@@ -91,7 +91,6 @@ def clusters():
                                      "--experimental-early-election=false", "--raft-read-timeout=9s", "--raft-write-timeout=6s"], [])
 
 
-@pytest.mark.prerelease
 def test_the_first_election_can_wait_for_a_whole_timeout(clusters):
     """--initial-election-tick-advance"""
     other, usual = clusters

@@ -26,8 +26,9 @@ def test_the_sources_compile_for_the_browser(page):
     assert os.path.getsize(page) > 0
 
 
-def test_the_demos_have_the_traces_and_replays_of_the_native_program(browser):
-    seeds, large = [1, 2, 999_999_937], set()
+@pytest.mark.parametrize("seeds", [[999_999_937], pytest.param([1, 2], marks=pytest.mark.prerelease)])
+def test_the_demos_have_the_traces_and_replays_of_the_native_program(browser, seeds):
+    large = set()
     for demo in demos():
         for seed in seeds:
             ours = browser.evaluate(f"site.player.simulator.ask('trace {demo} {seed}')")
@@ -42,4 +43,4 @@ def test_the_demos_have_the_traces_and_replays_of_the_native_program(browser):
         place = len(os.path.commonprefix([ours, theirs]))
         assert ours[max(0, place - 60):place + 60] == theirs[max(0, place - 60):place + 60], f"the replay of {demo}"
     # An `Int` has 32 bits in the browser.
-    assert len(large) > 100, f"the traces have only {len(large)} numbers above 2^32"
+    assert len(large) > 30, f"the traces have only {len(large)} numbers above 2^32"

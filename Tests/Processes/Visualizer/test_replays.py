@@ -20,7 +20,7 @@ from harness.members import PATIENCE, wait_for
 from harness.servers import CHECKOUT, Server, at_end
 from harness.ui.visualizer import pictures_folder, printed
 
-pytestmark = [pytest.mark.browser, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.slow]
 
 DATA = re.compile(r'<script type="application/json">(.*?)</script>\n')
 

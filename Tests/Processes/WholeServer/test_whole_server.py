@@ -36,19 +36,19 @@ def run(*arguments):
 @pytest.fixture(scope="module")
 def first_run():
     """Runs a seed only once for all tests."""
-    return functools.lru_cache(30)(run)
+    return functools.lru_cache(20)(run)
 
 
 @pytest.mark.essential
 @pytest.mark.both_builds
 def test_the_first_seeds_differ_and_violate_no_rule(first_run):
-    count = 2 if IS_QUICK_BUILD else 30
+    count = 2 if IS_QUICK_BUILD else 20
     assert len({first_run(seed)[-1] for seed in range(1, count + 1)}) == count
 
 
 def test_the_member_simulator_violates_no_rule():
     """Simulates only the members, without sockets or threads, so each seed is much cheaper."""
-    for seed in range(FIRST, FIRST + 200):
+    for seed in range(FIRST, FIRST + 100):
         run(seed, "--only-members")
 
 

@@ -4,10 +4,8 @@ import re
 import subprocess
 from pathlib import Path
 
-from harness.servers import BUILT, CHECKOUT
+from harness.servers import BUILT, CHECKOUT, program
 
-#: The build directory that has the Swift tests. CI uses the debug build's, even while it tests the release binaries.
-BUILD = Path(os.environ.get("ETCD_SWIFT_TESTS", BUILT))
 #: The folder of each test target.
 MODULES = {
     name: Path(CHECKOUT, folder)
@@ -20,12 +18,12 @@ def files_that_mention(pattern, module):
 
 def run_swift_tests(pattern, *options, **variables):
     """Runs the tests whose IDs match, and returns their output."""
-    done = subprocess.run([BUILD / "etcdPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern, *options],
+    done = subprocess.run([program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern, *options],
                           cwd=CHECKOUT, env=os.environ | variables | {"NO_COLOR": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, errors="replace")
     print(*(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)), sep="\n")
     settings = " ".join(f"{name}={value}" for name, value in {"ETCD_TEST_PROGRAMS": 1, **variables}.items())
-    assert done.returncode == 0, f"`{settings} swift test -c {BUILD.name} --filter '{pattern}'` repeats this"
+    assert done.returncode == 0, f"`{settings} swift test -c {Path(BUILT).name} --filter '{pattern}'` repeats this"
     assert re.search(r"Test run with [1-9]\d* test", done.stdout), "no test ran"
     return done.stdout
 

@@ -50,7 +50,7 @@ struct Options {
     var skippedEvent: String?
     var listsEvents = false
     private var missingRule: String?
-    /// The files that `--without-rule` replays its steps from and saves them to.
+    /// The files that a disaster's steps are replayed from and saved to.
     var stepsInput: String?
     var stepsOutput: String?
     var redacts = false
