@@ -5,7 +5,7 @@
 // This is the table of who may import what. A module imports only its dependencies, which come before it in this file;
 // Tests/Modules/Architecture checks both. Tutorials/source/modules.md says what each module is for.
 //
-// Everything comes from the toolchain and from Debian's C libraries. No Swift package is fetched.
+// Everything comes from the toolchain and from C libraries found with pkg-config. No Swift package is fetched.
 //
 // There are two builds, whose settings are at the end of this file (Tutorials/project/building.md):
 //
@@ -153,14 +153,28 @@ let recovery: [Target] = [
 
 let system: [Target] = [
     .target(name: "CFiles", path: "Sources/System/CFiles"),
-    .systemLibrary(name: "COpenSSL", path: "Sources/System/COpenSSL", providers: [.apt(["libssl-dev"])]),
-    .systemLibrary(name: "CZlib", path: "Sources/System/CZlib", providers: [.apt(["zlib1g-dev"])]),
-    .systemLibrary(name: "CYAML", path: "Sources/System/CYAML", providers: [.apt(["libyaml-dev"])]),
-    .systemLibrary(name: "CCrypt", path: "Sources/System/CCrypt", providers: [.apt(["libcrypt-dev"])]),
-    .systemLibrary(name: "CUV", path: "Sources/System/CUV", providers: [.apt(["libuv1-dev"])]),
-    .systemLibrary(name: "CResolver", path: "Sources/System/CResolver", providers: [.apt(["libc6-dev"])]),
-    .systemLibrary(name: "CNGHTTP2", path: "Sources/System/CNGHTTP2", providers: [.apt(["libnghttp2-dev"])]),
-    .systemLibrary(name: "CCiphers", path: "Sources/System/CCiphers", providers: [.apt(["libssl-dev"])]),
+    .systemLibrary(
+        name: "COpenSSL", path: "Sources/System/COpenSSL", pkgConfig: "openssl",
+        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"])]),
+    .systemLibrary(
+        name: "CZlib", path: "Sources/System/CZlib", pkgConfig: "zlib",
+        providers: [.apt(["zlib1g-dev"]), .yum(["zlib-devel"])]),
+    .systemLibrary(
+        name: "CYAML", path: "Sources/System/CYAML", pkgConfig: "yaml-0.1",
+        providers: [.apt(["libyaml-dev"]), .yum(["libyaml-devel"])]),
+    .systemLibrary(
+        name: "CCrypt", path: "Sources/System/CCrypt", pkgConfig: "libxcrypt",
+        providers: [.apt(["libcrypt-dev"]), .yum(["libxcrypt-devel"])]),
+    .systemLibrary(
+        name: "CUV", path: "Sources/System/CUV", pkgConfig: "libuv",
+        providers: [.apt(["libuv1-dev"]), .yum(["libuv-devel"])]),
+    .systemLibrary(name: "CResolver", path: "Sources/System/CResolver"),
+    .systemLibrary(
+        name: "CNGHTTP2", path: "Sources/System/CNGHTTP2", pkgConfig: "libnghttp2",
+        providers: [.apt(["libnghttp2-dev"]), .yum(["libnghttp2-devel"])]),
+    .systemLibrary(
+        name: "CCiphers", path: "Sources/System/CCiphers", pkgConfig: "libcrypto",
+        providers: [.apt(["libssl-dev"]), .yum(["openssl-devel"])]),
     .target(
         name: "Files", dependencies: ["Bytes", "CFiles", "Disk"], path: "Sources/System/Files"),
     .target(name: "Faults", dependencies: ["Files", "Identifiers"], path: "Sources/System/Faults"),
@@ -288,7 +302,7 @@ let visualizer: [Target] = [
         path: "Visualizer/History/TLAExport", swiftSettings: unoptimized),
     .systemLibrary(
         name: "CGraphviz", path: "Visualizer/Drawing/CGraphviz", pkgConfig: "libgvc",
-        providers: [.apt(["libgraphviz-dev"])]),
+        providers: [.apt(["libgraphviz-dev"]), .yum(["graphviz-devel"])]),
     .target(
         name: "Graphviz", dependencies: ["Bytes", "CGraphviz"], path: "Visualizer/Drawing/Graphviz",
         swiftSettings: unoptimized),
@@ -384,16 +398,18 @@ let tools: [Target] = [
 
 // MARK: Tests
 
-/// The functions that the simulated kernel replaces.
+/// The linker redirects these functions to the simulated kernel. It can't redirect calls inside a shared library, so
+/// `whole-server` has its own copy of the Swift runtime.
 let simulatedFunctions = [
-    "malloc", "calloc", "realloc", "free", "aligned_alloc", "posix_memalign", "malloc_usable_size", "swift_allocObject",
-    "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
+    "swift_allocObject", "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
 ]
 
 /// Programs that the tests of processes start. Only Tests/run.sh builds them.
 let testPrograms: [Target] = [
     .target(name: "AllocationCounter", path: "Tests/Processes/Benchmarks/AllocationCounter"),
-    .target(name: "SystemCalls", path: "Tests/Processes/WholeServer/SystemCalls"),
+    .target(
+        name: "SystemCalls", path: "Tests/Processes/WholeServer/SystemCalls",
+        cSettings: [.unsafeFlags(["-fno-builtin"])]),
     .target(
         name: "SimulatedKernel",
         dependencies: ["Bytes", "Disk", "EventLoop", "RandomGenerator", "Simulation", "SystemCalls"],
@@ -407,7 +423,9 @@ let testPrograms: [Target] = [
             "RandomGenerator", "ServerSettings", "SimulatedKernel", "Simulation", "StateMachine", "TLS", "Trace",
             "V2Server", "Work", "WriteAheadLog",
         ], path: "Tests/Processes/WholeServer/whole-server",
-        linkerSettings: [.unsafeFlags(simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })]),
+        linkerSettings: [
+            .unsafeFlags(["-static-stdlib"] + simulatedFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] })
+        ]),
     .executableTarget(
         name: "netserver",
         dependencies: [
@@ -653,6 +671,9 @@ let layers = [
 // Swift's `InlineArray`, and the `span` of an array, need macOS 26.
 let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })
 
+// A sanitizer and the simulated kernel both replace `malloc`, so they can't share a binary.
+if isSanitized { package.targets.removeAll { $0.name == "whole-server" } }
+
 // MARK: Other systems, and the products
 
 extension Target {
@@ -698,7 +719,7 @@ for target in package.targets {
 // MARK: Settings for all targets
 
 let strict: [SwiftSetting] = [
-    .swiftLanguageMode(.v6), .strictMemorySafety(), .treatAllWarnings(as: .error),
+    .swiftLanguageMode(.v6), .strictMemorySafety(),
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
     // This pass of Swift 6.3 can free a value that is still in use (Tests/Processes/Project/test_builds.py).
@@ -728,15 +749,13 @@ let withoutAccessChecks = [
     "EtcdServer", "SimulatedKernel",
 ]
 
-/// A program that is linked statically runs on any Linux, and starts in a third of the time. The files in `Static`
-/// name the static version of each C library. A sanitizer needs shared libraries.
-let linking =
-    isSanitized
-    ? ["-Xlinker", "--export-dynamic"] : ["-static-stdlib", "-L\(Context.packageDirectory)/Sources/System/Static"]
+/// A newer compiler may add warnings. They should fail our CI, but not a user's build.
+let isCI = !Context.environment["CI", default: ""].isEmpty
 
 let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "SystemCalls"]
 for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
     var settings = strict + (target.swiftSettings ?? [])
+    if isCI { settings.append(.treatAllWarnings(as: .error)) }
     let quick = alwaysOptimized.contains(target.name) ? byModule + ["-O"] : byModule
     settings.append(.unsafeFlags(quick, .when(platforms: [.linux], configuration: .debug)))
     if target.type == .test, !busyTests.contains(target.name) { settings += unoptimized }
@@ -750,8 +769,8 @@ for target in package.targets where target.type != .system && !cTargets.contains
     if !isSanitized { settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], .when(platforms: [.linux]))) }
     if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }
     target.swiftSettings = settings
-    if target.type == .executable {
-        target.linkerSettings = (target.linkerSettings ?? []) + [.unsafeFlags(linking)]
+    if target.type == .executable, isSanitized {
+        target.linkerSettings = [.unsafeFlags(["-Xlinker", "--export-dynamic"])]
     }
 }
 

@@ -32,7 +32,7 @@ Tutorials/labs/labs handout "$folder" >/dev/null
 mkdir -p "$folder/bin" "$folder/lib/graphviz" "$folder/lib/fonts" "$folder/lib/loader"
 
 # copy_libraries FILE...: copies the libraries that these files need.
-copy_libraries() { ldd "$@" 2>/dev/null | grep -oE '/[^ )]+' | grep -v ':$' | sort -u | xargs -I{} cp -Lu {} "$folder/lib/"; }
+copy_libraries() { ldd "$@" 2>/dev/null | sed -nE 's|^[^/]*(/.*) \(0x.*|\1|p' | sort -u | xargs -d '\n' -I{} cp -Lu {} "$folder/lib/"; }
 
 for program in etcd etcdctl etcdutl playground visualizer examiner; do
     [[ -x $programs/$program ]] || continue
@@ -68,13 +68,14 @@ complete zsh zsh/site-functions/_TOOL
 complete fish fish/vendor_completions.d/TOOL.fish
 
 # Graphviz loads its plugins by name, and they load the fonts.
-plugins=$(dirname "$(find /usr/lib -name 'libgvplugin_core.so*' | head -n 1)")
-cp -L "$plugins"/libgvplugin_{core,dot_layout,neato_layout,pango}.so.6 "$folder/lib/graphviz/"
-copy_libraries "$folder"/lib/graphviz/*.so.6
-# The list of plugins has a block for each one, which begins with its file name and ends with a brace.
-awk '/^libgvplugin/ { kept = /_(core|dot_layout|neato_layout|pango)\./ } kept' "$plugins/config6a" >"$folder/lib/graphviz/config6a"
-# Two versions of the font can be installed, and one cp would refuse to copy two files with the same name.
-for font in /usr/share/fonts/truetype/liberation*/LiberationSans-*.ttf; do cp "$font" "$folder/lib/fonts/"; done
+# Its config file has a block for each plugin, which starts with the plugin's file name. Both names vary between versions.
+plugins=$(pkg-config --variable=libdir libgvc)/graphviz
+for config in "$plugins"/config[0-9]*; do
+    awk '/^libgvplugin/ { kept = /_(core|dot_layout|neato_layout|pango)\./ } kept' "$config" >"$folder/lib/graphviz/${config##*/}"
+done
+for plugin in $(grep -oh '^libgvplugin[^ ]*' "$folder"/lib/graphviz/config*); do cp -L "$plugins/$plugin" "$folder/lib/graphviz/"; done
+copy_libraries "$folder"/lib/graphviz/*.so.*
+find /usr/share/fonts -name 'LiberationSans-*.ttf' -exec cp {} "$folder/lib/fonts/" ';'
 cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
 <?xml version="1.0"?>
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">

@@ -104,7 +104,7 @@ enum Checkout {
         // Use a separate build folder, because `swift test` has locked the usual one.
         let scratch = try TemporaryDirectory()
         let command = ["swift", "package", "--scratch-path", scratch.path, "dump-package"]
-        let json = try runCommand(command, in: checkout).checked().text.drop { $0 != "{" }
+        let json = try runCommand(command, environment: ["CI": "true"], in: checkout).checked().text.drop { $0 != "{" }
         let package = try JSONSerialization.jsonObject(with: Data(json.utf8)) as? [String: Any]
         let targets = try #require(package?["targets"] as? [[String: Any]])
         return targets.map { target in

@@ -6,7 +6,7 @@
 // READ NEXT  CommentNames.swift: the names in comments.
 
 enum PackageRules {
-    /// The compiler settings of every Swift target.
+    /// The compiler settings of every Swift target in CI.
     static let settings: Set<String> = [
         "swiftLanguageMode 6", "strictMemorySafety", "treatAllWarnings error", "enableUpcomingFeature ExistentialAny",
         "enableUpcomingFeature InternalImportsByDefault", "enableUpcomingFeature MemberImportVisibility",

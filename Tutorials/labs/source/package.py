@@ -86,15 +86,13 @@ def manifest(modules, imports):
         return ", ".join(f'"{name}"' for name in sorted(names))
 
     text = (CHECKOUT / "Package.swift").read_text()
-    text = replace(text, " .treatAllWarnings(as: .error),", "")
-    text = replace(text, "// SwiftPM compiles a module again", f"""// Only what this exercise needs.
+    return replace(text, "// SwiftPM compiles a module again", f"""// Only what this exercise needs.
 let modulesOfExercise: Set<String> = [{strings(modules)}]
 package.products = []
 package.targets.removeAll {{ !modulesOfExercise.contains($0.name) }}
 package.targets.append(.executableTarget(name: "checks", dependencies: [{strings(imports)}], path: "Checks"))
 
 // SwiftPM compiles a module again""")
-    return text + "\n// Only Linux can link statically.\npackage.targets.last?.linkerSettings = nil\n"
 
 
 def read(root, folder):
@@ -109,8 +107,6 @@ def cut(checks, with_server=False):
     folders = folders_of(imports | {"etcd"} if with_server else imports)
     for folder in folders.values():
         files.update(read(CHECKOUT, folder))
-    if with_server:
-        files.update(read(CHECKOUT, "Sources/System/Static"))
     for path in files:
         if path.startswith(FOLDERS_WITH_FLAWS) and path.endswith(".swift"):
             files[path] = without_flaws(path, files[path].decode()).encode()
@@ -138,7 +134,7 @@ def built(files, product, place):
     with open(place / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         write(files, place)
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD")}
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD") and name != "CI"}
         result = subprocess.run(["swift", "build", "--disable-index-store", "--product", product], cwd=place, env=environment,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
         if result.returncode != 0:

@@ -77,7 +77,7 @@ def write_settings(directory, programs, tools, **settings):
 def files_of(programs):
     """What a container needs instead of an image: the programs, their libraries, and a shell for the scripts of an archive."""
     listed = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
-    folders = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/\S+) \(0x", listed)]}
+    folders = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/.+) \(0x", listed)]}
     folders |= {os.path.normpath(f"{folder}/../lib") for folder in folders if os.path.isdir(f"{folder}/../lib/loader")}
     folders |= {path for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64") if os.path.isdir(path)}
     return sorted(folder for folder in folders if not any(other != folder and namespaces.is_below(folder, other) for other in folders))

@@ -119,16 +119,21 @@ package enum Graphviz {
         defer { if laid == 0 { _ = unsafe gvFreeLayout(context, graph) } }
         try check("laying out the graph", failed: laid != 0)
         var data: UnsafeMutablePointer<CChar>?
-        var count: UInt32 = 0
-        // SAFETY: on success, `data` points to `count` bytes. They are copied and then freed below.
-        let rendered = unsafe gvRenderData(context, graph, format.rawValue, &data, &count)
+        // SAFETY: on success, `data` points to `length` bytes. They are copied and then freed below.
+        let (rendered, length) = withLength { unsafe gvRenderData(context, graph, format.rawValue, &data, &$0) }
         defer { if let data = unsafe data { unsafe gvFreeRenderData(data) } }
         try check("rendering \(format.rawValue)", failed: rendered != 0)
         guard let data = unsafe data else { throw GraphvizError(step: "rendering", words: "no bytes") }
-        let length = Int(count)
         unsafe output.appendUnsafely(upTo: length) { space in
             unsafe space.baseAddress?.copyMemory(from: UnsafeRawPointer(data), byteCount: length)
             return length
         }
+    }
+
+    /// Calls a function that reports a length through a pointer. The length is an `unsigned int` in older versions of
+    /// Graphviz and a `size_t` in newer ones, so we let the compiler infer its type.
+    private static func withLength<Length: BinaryInteger>(_ call: (inout Length) -> Int32) -> (Int32, Int) {
+        var length: Length = 0
+        return (call(&length), Int(length))
     }
 }

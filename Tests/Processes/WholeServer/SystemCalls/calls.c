@@ -16,9 +16,8 @@ extern int setenv(const char *name, const char *value, int overwrite);
 extern int sched_getcpu(void);
 extern int sched_setaffinity(int process, size_t bytes, const void *processors);
 extern int sched_setscheduler(int process, int policy, const int *priority);
-extern void *__real_calloc(size_t count, size_t bytes);
+extern void *__libc_calloc(size_t count, size_t bytes);
 extern size_t strlen(const char *text);
-#define NEXT_LIBRARY ((void *)-1)
 
 _Thread_local int running_process;
 static KernelEntry kernel;
@@ -56,6 +55,11 @@ SYSTEM_CALLS(DEFINE)
 long syscall(long number, long a, long b, long c, long d, long e, long f) {
     static long (*real)(long, long, long, long, long, long, long);
     if (number == SYS_close) return replaced_close(a, b, c, d, e, f);
+    // Since 1.45, libuv bypasses `epoll_ctl` if the kernel has io_uring. The simulated one doesn't.
+    if (number == SYS_io_uring_setup) {
+        errno = ENOSYS;
+        return -1;
+    }
     if (!real) real = dlsym(NEXT_LIBRARY, "syscall");
     return real(number, a, b, c, d, e, f);
 }
@@ -76,8 +80,6 @@ int __wrap_RAND_bytes(void *bytes, int count) {
 __attribute__((constructor)) static void remove_chance(int count, char **arguments) {
     if (getenv("SWIFT_DETERMINISTIC_HASHING")) return;
     setenv("SWIFT_DETERMINISTIC_HASHING", "1", 1);
-    // Newer versions of libuv would bypass `epoll_ctl`.
-    setenv("UV_USE_IO_URING", "0", 1);
     execv("/proc/self/exe", arguments);
 }
 
@@ -118,7 +120,7 @@ static _Thread_local Runner *this_runner;
 
 static Runner *new_runner(void) {
     extern int sem_init(void *semaphore, int is_shared, unsigned value);
-    Runner *runner = __real_calloc(1, sizeof(Runner));
+    Runner *runner = __libc_calloc(1, sizeof(Runner));
     sem_init(runner->wakeup, 0, 0);
     return runner;
 }

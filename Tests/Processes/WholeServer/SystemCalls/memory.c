@@ -7,10 +7,13 @@
 //
 //     | head | block | head | block | ... | unused addresses
 //
-// The linker sends the calls here (Package.swift). The kernel itself uses the C library's allocator.
+// A binary's own `malloc` overrides the C library's, even for shared libraries such as libuv and nghttp2. Calls from the
+// simulated kernel itself are passed on to the C library.
 
 #include "inside.h"
 
+#include <dlfcn.h>
+#include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,11 +33,10 @@ static char *arena, *unused;
 static Head *free_blocks[128];
 static long in_use[process_limit], allocations[process_limit];
 
-void *__real_malloc(size_t), *__real_calloc(size_t, size_t), *__real_realloc(void *, size_t);
-void *__real_aligned_alloc(size_t, size_t), *__real_swift_allocObject(const void *, size_t, size_t);
-int __real_posix_memalign(void **, size_t, size_t);
-size_t __real_malloc_usable_size(void *);
-void __real_free(void *);
+// glibc also exports its allocator under these names.
+void *__libc_malloc(size_t), *__libc_calloc(size_t, size_t), *__libc_realloc(void *, size_t);
+void *__libc_memalign(size_t, size_t), __libc_free(void *);
+void *__real_swift_allocObject(const void *, size_t, size_t);
 
 /// 32, 48, 64, 96, 128, 192...
 static size_t bytes_of_class(int size_class) { return (size_t)(size_class % 2 ? 48 : 32) << size_class / 2; }
@@ -44,8 +46,8 @@ static Head *head_of(void *block) {
     return (char *)block >= arena && (char *)block < unused ? (Head *)block - 1 : NULL;
 }
 
-void *__wrap_malloc(size_t bytes) {
-    if (!running_process) return __real_malloc(bytes);
+void *malloc(size_t bytes) {
+    if (!running_process) return __libc_malloc(bytes);
     if (!arena) {
         int process = running_process;
         running_process = 0;
@@ -71,9 +73,9 @@ void *__wrap_malloc(size_t bytes) {
     return head + 1;
 }
 
-void __wrap_free(void *block) {
+void free(void *block) {
     Head *head = head_of(block);
-    if (!head) return __real_free(block);
+    if (!head) return __libc_free(block);
     if (!head->owner) abort();
     in_use[head->owner] -= head->bytes;
     // Code that still uses the block then finds nonsense.
@@ -83,33 +85,35 @@ void __wrap_free(void *block) {
     free_blocks[head->size_class] = head;
 }
 
-void *__wrap_calloc(size_t count, size_t bytes) {
-    if (!running_process) return __real_calloc(count, bytes);
-    char *untouched = unused, *block = __wrap_malloc(count * bytes);
+void *calloc(size_t count, size_t bytes) {
+    if (!running_process) return __libc_calloc(count, bytes);
+    char *untouched = unused, *block = malloc(count * bytes);
     return block < untouched ? memset(block, 0, count * bytes) : block;
 }
 
-void *__wrap_realloc(void *block, size_t bytes) {
-    if (!block) return __wrap_malloc(bytes);
+void *realloc(void *block, size_t bytes) {
+    if (!block) return malloc(bytes);
     Head *head = head_of(block);
-    if (!head) return __real_realloc(block, bytes);
-    void *moved = memcpy(__wrap_malloc(bytes), block, head->bytes < bytes ? head->bytes : bytes);
-    __wrap_free(block);
+    if (!head) return __libc_realloc(block, bytes);
+    void *moved = memcpy(malloc(bytes), block, head->bytes < bytes ? head->bytes : bytes);
+    free(block);
     return moved;
 }
 
-size_t __wrap_malloc_usable_size(void *block) {
-    return head_of(block) ? head_of(block)->bytes : __real_malloc_usable_size(block);
+size_t malloc_usable_size(void *block) {
+    static size_t (*real)(void *);
+    if (head_of(block)) return head_of(block)->bytes;
+    if (!real) real = dlsym(NEXT_LIBRARY, "malloc_usable_size");
+    return real(block);
 }
 
-void *__wrap_aligned_alloc(size_t alignment, size_t bytes) {
-    return alignment <= sizeof(Head) ? __wrap_malloc(bytes) : __real_aligned_alloc(alignment, bytes);
+void *aligned_alloc(size_t alignment, size_t bytes) {
+    return alignment <= sizeof(Head) ? malloc(bytes) : __libc_memalign(alignment, bytes);
 }
 
-int __wrap_posix_memalign(void **block, size_t alignment, size_t bytes) {
-    if (alignment > sizeof(Head)) return __real_posix_memalign(block, alignment, bytes);
-    *block = __wrap_malloc(bytes);
-    return 0;
+int posix_memalign(void **block, size_t alignment, size_t bytes) {
+    *block = aligned_alloc(alignment, bytes);
+    return *block ? 0 : ENOMEM;
 }
 
 void *__wrap_swift_allocObject(const void *type, size_t bytes, size_t alignment_mask) {
