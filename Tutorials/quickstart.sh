@@ -134,8 +134,8 @@ echo
 echo "No confirmed write was lost. $(grep 'longest time' "$work/load")"
 echo "The pictures are $pictures/election.svg and $pictures/write.svg. Open them in a browser."
 echo
-echo "Now try it yourself, with a prompt:  $programs/playground"
+printf 'Now try it yourself, with a prompt:  %q\n' "$programs/playground"
 if [[ -e .toolchain/usr && -z $archive ]]; then
-    echo "If you want to use \`swift\` in this terminal, type:  export PATH=$PWD/.toolchain/usr/bin:\$PATH"
+    printf 'If you want to use `swift` in this terminal, type:  export PATH=%q:$PATH\n' "$PWD/.toolchain/usr/bin"
 fi
 echo 'To learn etcd step by step, begin with Tutorials/lessons/01-first-keys.md.'

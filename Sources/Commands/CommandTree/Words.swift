@@ -75,3 +75,12 @@ extension Invocation {
     /// An argument as a key or a value.
     package func bytes(_ index: Int) -> ByteSlice { Words.bytes(arguments[index]) }
 }
+
+/// Joins words into a command that can be pasted into a shell, quoting them where needed.
+package func commandLine(_ words: [String]) -> String { words.map(shellWord).joined(separator: " ") }
+
+private func shellWord(_ word: String) -> String {
+    let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_./:,=@%+[]".contains($0) }
+    guard word.isEmpty || !isPlain else { return word }
+    return "'" + word.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''") + "'"
+}

@@ -2,6 +2,7 @@
 //
 // This is the last file of the module.
 
+internal import CommandTree
 internal import Membership
 
 /// `urls` is where the other members reach this one, and `clientURLs` where clients do.
@@ -21,19 +22,10 @@ func startCommand(
     return commandLine(words)
 }
 
-/// The words of a command as a shell reads them.
-package func commandLine(_ words: [String]) -> String { words.map(shellWord).joined(separator: " ") }
-
 /// A server cannot listen on the name of a host, so it listens on all interfaces instead.
 private func listener(_ text: String) -> String {
     guard let url = try? MemberURL(text), !url.isLoopback else { return text }
     let isAddress = url.host.contains(":") || url.host.allSatisfy { $0.isNumber || $0 == "." }
     guard !isAddress, let port = url.address.split(separator: ":").last else { return text }
     return "\(url.scheme.rawValue)://0.0.0.0:\(port)"
-}
-
-private func shellWord(_ word: String) -> String {
-    let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_./:,=@%+[]".contains($0) }
-    guard word.isEmpty || !isPlain else { return word }
-    return "'" + word.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''") + "'"
 }

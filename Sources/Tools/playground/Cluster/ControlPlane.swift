@@ -8,6 +8,7 @@
 //
 // READ NEXT  Tutorials/scripts/control-plane
 
+import CommandTree
 import Disk
 import Files
 
@@ -86,7 +87,7 @@ extension Session {
     func startKubernetes(_ plane: ControlPlane) throws(Problem) {
         say("Starting the API server, the controllers and the scheduler of Kubernetes. This takes about 15 seconds.")
         try plane.start()
-        say("Kubernetes is ready. From another terminal:\n  \((plane.kubectl ?? []).joined(separator: " ")) get nodes")
+        say("Kubernetes is ready. From another terminal:\n  \(commandLine(plane.kubectl ?? [])) get nodes")
         say("Try `kubectl create deployment web --image=nginx --replicas=3` and `draw kubernetes`.")
     }
 

@@ -21,6 +21,7 @@
 //
 // READ NEXT  TemporaryCluster.swift
 
+import CommandTree
 import Disk
 import EtcdCaller
 import EventLoop
@@ -181,6 +182,7 @@ struct Cluster: Sendable {
     /// The command line that runs an `etcdctl` command on this cluster.
     func etcdctl(_ command: String) -> String {
         let endpoints = members.map { hasTLS ? $0.clientURL : "127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
-        return "\(Self.client) --endpoints=\(endpoints) " + (hasTLS ? "--cacert=\(certificate) " : "") + command
+        let words = [Self.client, "--endpoints=\(endpoints)"] + (hasTLS ? ["--cacert=\(certificate)"] : [])
+        return "\(commandLine(words)) \(command)"
     }
 }
