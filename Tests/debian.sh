@@ -21,8 +21,8 @@ mkdir -p "$work"/apt/{lists/partial,archives/partial}
 trap 'rm -rf "$work"' EXIT
 
 # The mirror that this machine uses for its own release.
-mirror=$(apt-cache policy | sed -nE 's|.* (https?://[^ ]*/debian) .*|\1|p' | head -n 1)
-[[ -n $mirror ]] || { echo 'No Debian mirror is known. Run `apt-get update` first.' >&2; exit 1; }
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' 2>/dev/null | sed -n 1p) || true
+[[ -n $mirror ]] || { echo 'This machine has no Debian mirror. If it runs Debian, try `sudo apt-get update`.' >&2; exit 1; }
 echo "deb $mirror $release main" >"$work/apt/sources.list"
 touch "$work/apt/status"
 options=(

@@ -4,7 +4,8 @@
 #     bash Tests/install.sh        for the essential tests: a few packages, pytest in .venv, and etcd 3.5.16 in .debian
 #     bash Tests/install.sh all    for all others, too
 #
-# If nothing is missing, this needs neither the network nor root.
+# If nothing is missing, this needs neither the network nor root. The first form only insists on Python and pytest, except in CI.
+# The second form needs Debian.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DEBIAN_FRONTEND=noninteractive
@@ -14,6 +15,7 @@ essential=(
     python3-venv      # pytest and grpcio
     protobuf-compiler # reads .proto files, and checks our encoding against its own
     iproute2          # networks for single tests
+    procps            # pgrep and ps
     xz-utils zstd     # recorded data
 )
 others=(
@@ -22,11 +24,11 @@ others=(
     dnsmasq-base                      # discovery in DNS
     prometheus postgresql vip-manager # programs that use etcd; PostgreSQL is for Patroni
     systemd busybox-static buildah    # the unit file, the archive and the image
-    mmdebstrap                        # the base of the image for the classroom
+    mmdebstrap                        # fresh Debian systems, and the base of the classroom image
     bubblewrap                        # the sandbox for students' programs
     gpg                               # signs a toolchain, for a test of its installation
     chromium firefox-esr              # replays, the book, and the cluster in a browser tab
-    wasi-libc libclang-rt-14-dev-wasm32 # WebAssembly
+    wasi-libc libclang-rt-dev-wasm32  # WebAssembly
     qemu-user libc6-dev-arm64-cross   # the C files on arm64
     git                               # a tag, on which the examples for Swift depend
     strace valgrind                   # kill a program at a chosen system call, and count instructions
@@ -39,9 +41,16 @@ quietly() {
     "${@:2}" >"$log" 2>&1 </dev/null || { tail -n 15 "$log"; echo "Could not install $1. See $log."; exit 1; }
 }
 
+# optional COMMAND...: outside CI, carries on if the command fails.
+optional() {
+    ("$@") && return
+    [[ -z ${CI:-} ]] || exit 1
+    echo 'Continuing without it. The tests that need it will be skipped.'
+}
+
 apt_install() {
     local root=() policy=/usr/sbin/policy-rc.d ours= status=0
-    if ((EUID != 0)); then root=(sudo); fi
+    if ((EUID != 0)); then root=(sudo DEBIAN_FRONTEND=noninteractive); fi
     # Debian starts the servers that it installs, unless a policy file forbids it. The tests start their own.
     if [[ ! -e $policy ]]; then
         ours=yes
@@ -85,15 +94,18 @@ print(*(project | project["optional-dependencies"])[sys.argv[1]], sep="\n")' "$1
     printf '%s\n' "${names[@]}" >>"$folder/installed"
 }
 
-command -v dpkg-query >/dev/null || { echo 'The tests of processes need Debian 12. `swift test` runs without it.'; exit 1; }
 mkdir -p .build/tests
-bash Tutorials/scripts/install.sh >"$log" || { cat "$log"; exit 1; }
-packages "${essential[@]}"
-# Debian's own Python, because tests run Patroni as another user, who may not be able to read a private one.
-[[ -e .venv/bin/pip ]] || quietly 'a virtual environment for Python' /usr/bin/python3 -m venv .venv
+bash Tutorials/scripts/install.sh
+if command -v apt-get >/dev/null; then optional packages "${essential[@]}"; fi
+# Prefer the system's Python, because tests run Patroni as another user, who may not be able to read a private one.
+if [[ ! -e .venv/bin/pip ]]; then
+    for python in /usr/bin/python3 python3 python3.{14..11} ''; do "$python" -c 'import ensurepip, tomllib' 2>/dev/null && break; done
+    [[ -n $python ]] || { echo 'The tests need Python 3.11 or later with venv (apt: python3-venv or python3.11-venv; dnf: python3).'; exit 1; }
+    quietly 'a virtual environment for Python' "$python" -m venv .venv
+fi
 python_packages dependencies
 if [[ ${1:-} != all ]]; then
-    release trixie etcd-server etcd-client
+    optional release trixie etcd-server etcd-client
     exit
 fi
 

@@ -3,7 +3,7 @@
 #
 #     bash Tests/run.sh               the essential tests, with the debug build
 #     bash Tests/run.sh ci            what CI runs next, with the release build: faults, etcd, recipes, labs, a browser
-#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools or book
+#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, platforms, workflow
 #     bash Tests/run.sh refresh       regenerates the checked-in golden files, diagrams, excerpts and reference pages
 #     bash Tests/run.sh night HOURS   more seeds, the fuzzer, sanitizers and timed benchmarks (Tests/long.sh)
 #
@@ -16,12 +16,14 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export LC_ALL=C.UTF-8 PATH=$PWD/.toolchain/usr/bin:$PATH ETCD_TEST_PROGRAMS=1
 
-# The parts of the pre-release check, and the directories in Tests/Processes that each one runs.
+# The parts of the pre-release check, and what each one runs in Tests/Processes.
 declare -A parts=(
     [modules]='Project WholeServer Fuzzing Client'
     [server]='API Cluster Compatibility Limits Net Server Storage'
     [tools]='Tools Visualizer Benchmarks Release'
     [book]='Tutorials'
+    [platforms]='Platforms/test_debian_12.py Platforms/test_debian_13.py'
+    [workflow]='Platforms/test_workflow.py'
 )
 paths=(Tests/Processes)
 
@@ -88,14 +90,20 @@ case $tier in
         run_tests '(both_builds or not (essential or generated)) and not (prerelease or night)' "$@"
         ;;
     all)
+        if (($# == 0)); then
+            failed=()
+            for part in $(printf '%s\n' "${!parts[@]}" | sort); do bash Tests/run.sh all "$part" || failed+=("$part"); done
+            begin "failed parts: ${failed[*]:-none}"
+            exit ${#failed[@]}
+        fi
         if [[ ${1:-} =~ ^[a-z]+$ ]]; then
             [[ -v parts[$1] ]] || usage
             tier=all-$1 paths=()
-            for directory in ${parts[$1]}; do paths+=("Tests/Processes/$directory"); done
+            for path in ${parts[$1]}; do paths+=("Tests/Processes/$path"); done
             shift
         fi
         install all
-        build release --build-tests
+        [[ ${paths[0]} == */Platforms/* ]] || build release --build-tests # A fresh system does its own build.
         run_tests 'not night' "$@"
         ;;
     refresh)

@@ -11,6 +11,27 @@ on:
 permissions:
   contents: read
 jobs:
+  essential:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+      - run: bash Tests/run.sh
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: results-essential
+          path: |
+            .build/tests
+            .build/long
+          include-hidden-files: true
+
+  # Together with the first job, this is .ci/run.
   ci:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
@@ -21,7 +42,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
-      - run: bash .ci/run
+      - run: bash Tests/run.sh ci
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
@@ -36,13 +57,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [modules, server, tools, book]
+        part: [modules, server, tools, book, platforms, workflow]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
       image: debian:12
       options: --privileged --init
     steps:
+      # Without git, the checkout action only downloads the files, but the fresh systems need a repository to clone.
+      - run: apt-get update
+      - run: apt-get install -y git
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh all ${{ matrix.part }}

@@ -1,5 +1,6 @@
 """conftest.py: what pytest lacks for tests of processes. Tests/README.md explains how to run them.
 
+    before each test    it's skipped if a prerequisite is missing, or fails in CI
     after each test     the servers that it started are killed, and its work directory is removed
     after a failure     the report has the last lines of their logs
     after each file     a process that still runs is killed, and is an error
@@ -19,6 +20,7 @@ pytest.register_assert_rewrite("harness")
 
 from harness import servers  # noqa: E402
 from harness.fixtures import *  # noqa: E402, F403
+from harness.prerequisites import UNSHARE, require_marks  # noqa: E402
 
 
 def pytest_configure():
@@ -33,7 +35,7 @@ def pytest_configure():
 
 
 def pytest_report_header():
-    return f"programs: {servers.BUILT}"
+    return [f"binaries: {servers.BUILT}", f"work directories: {servers.SCRATCH}"]
 
 
 def pytest_collection_modifyitems(items):
@@ -42,6 +44,11 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if item.get_closest_marker("own_network") and "TEST_HAS_OWN_NETWORK" not in os.environ:
             move_to_own_network(item)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    require_marks({mark.name for mark in item.iter_markers()})
 
 
 def version_for(test_or_file):
@@ -101,9 +108,8 @@ def command_and_environment(process):
 
 
 def move_to_own_network(item):
-    unshare = ["unshare", "--net", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"])]
     name = f"{item.path}::{item.nodeid.partition('::')[2]}"
-    command = [*unshare, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]
+    command = [*UNSHARE, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]
 
     def run():
         done = subprocess.run(command, env=os.environ | {"TEST_HAS_OWN_NETWORK": "1"}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tutorials/scripts/install.sh: installs what a build needs: Debian packages, and a Swift toolchain if it is missing.
+# Tutorials/scripts/install.sh: installs what a build needs: system packages, and a Swift toolchain if it is missing.
 #
 #     bash Tutorials/scripts/install.sh        does nothing if everything is installed
 #     rm -r .toolchain                 removes the toolchain again
@@ -10,7 +10,7 @@
 #     download.swift.org   swift-6.3.1-RELEASE-debian12.tar.gz  ---- signed with this key? ----> .toolchain/usr/bin/swift
 #     www.swift.org        release-key-swift-6.x.asc            ---- this fingerprint? ----'
 #
-# On systems that it does not know, and without root rights, it explains how to continue without a build.
+# It only installs packages with apt. Elsewhere, or without root, it names what's missing before anything is compiled.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -20,11 +20,23 @@ downloads=${SWIFT_DOWNLOADS:-https://download.swift.org}
 key=${SWIFT_KEY:-https://www.swift.org/keys/release-key-swift-6.x.asc}
 fingerprint=${SWIFT_FINGERPRINT:-52BB7E3DE28A71BE22EC05FFEF80A866B47A981F} # as on https://www.swift.org/keys/active
 
-packages=(libuv1-dev libnghttp2-dev libssl-dev zlib1g-dev libcrypt-dev libyaml-dev libgraphviz-dev pkg-config)
-packages+=(fonts-liberation) # archive.sh needs it.
-packages+=(curl jq openssl fonts-dejavu-core) # The pages of the tutorial use them.
+# What the build and the lessons need: a command or a pkg-config library, its package for apt, and its package for dnf.
+requirements='pkg-config  pkg-config       pkgconf-pkg-config
+libuv       libuv1-dev       libuv-devel
+libnghttp2  libnghttp2-dev   libnghttp2-devel
+libssl      libssl-dev       openssl-devel
+zlib        zlib1g-dev       zlib-devel
+libxcrypt   libcrypt-dev     libxcrypt-devel
+yaml-0.1    libyaml-dev      libyaml-devel
+libgvc      libgraphviz-dev  graphviz-devel
+dot         graphviz         graphviz
+curl        curl             curl
+jq          jq               jq
+openssl     openssl          openssl
+python3     python3          python3'
+fonts=(fonts-liberation fonts-dejavu-core)
 # For a new toolchain: programs that download and check it, and what it uses itself.
-toolchain_packages=(ca-certificates gpg git g++ libcurl4-openssl-dev libncurses-dev libsqlite3-dev libxml2-dev)
+toolchain_packages=(ca-certificates gpg git g++ binutils-gold libcurl4-openssl-dev libncurses-dev libsqlite3-dev libxml2-dev)
 
 # fail REASON: explains how to continue without a build.
 fail() {
@@ -36,8 +48,8 @@ On Linux, you can also use programs that were built on another machine:
 
     bash Tutorials/quickstart.sh --archive FILE
 
-FILE is an archive such as etcd-v3.7.1-linux-amd64.tar.gz. In a class, your teacher has it. To make one, run quickstart.sh and
-then \`bash Tutorials/project/archive.sh\` on a machine with Debian 12 where you may install packages.
+FILE is an archive such as etcd-v3.7.1-linux-amd64.tar.gz. In a class, your teacher has it. Tutorials/install.md explains
+how to make one.
 
 On macOS and Windows, use a container: open this folder in VS Code and choose "Reopen in Container". GitHub Codespaces does the
 same in a browser.
@@ -53,19 +65,35 @@ has_swift() {
     [[ -n $found ]] && printf '%s\n' "$wanted" "$found" | sort --version-sort --check=quiet
 }
 
-install_packages() {
-    local package missing=() root=()
+# A toolchain can report its version and still lack the libraries or the linker that a build needs.
+can_build() {
+    mkdir -p .build
+    swift build --version >/dev/null && swiftc - -o .build/link-check <<<'import Glibc'
+}
+
+# Prints the rows of `requirements` that this machine lacks.
+missing_requirements() {
+    local name apt dnf
+    while read -r name apt dnf; do
+        if [[ $apt == *-dev ]]; then pkg-config --exists "$name"; else command -v "$name"; fi &>/dev/null || echo "$name $apt $dnf"
+    done <<<"$requirements"
+}
+
+# missing COLUMN: prints one column of those rows on a single line.
+missing() { missing_requirements | cut -d' ' -f"$1" | paste -sd' '; }
+
+# Installs packages if this machine has apt and we can become root. The caller checks whether anything is still missing.
+try_to_install() {
+    local package wanted=() root=()
+    if ((EUID != 0)); then root=(sudo DEBIAN_FRONTEND=noninteractive); fi
+    hash apt-get "${root[@]:0:1}" 2>/dev/null || return 0
     for package in "$@"; do
-        [[ $(dpkg-query -W -f='${Status}' "$package" 2>/dev/null) == 'install ok installed' ]] || missing+=("$package")
+        [[ $(dpkg-query -W -f='${Status}' "$package" 2>/dev/null) == 'install ok installed' ]] || wanted+=("$package")
     done
-    if ((${#missing[@]} == 0)); then return; fi
-    if ((EUID != 0)); then
-        command -v sudo >/dev/null || fail "these packages are missing, and only root can install them: ${missing[*]}"
-        root=(sudo)
-    fi
-    echo "Installing the packages ${missing[*]}"
-    "${root[@]}" apt-get update -qq && "${root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null \
-        || fail "the package manager could not install ${missing[*]}"
+    if ((${#wanted[@]} == 0)); then return; fi
+    echo "Installing the packages ${wanted[*]}"
+    # One unreachable repository makes the update fail, but rarely matters for our packages.
+    "${root[@]}" sh -c 'apt-get update -qq; apt-get install -y -qq --no-install-recommends "$@"' - "${wanted[@]}" >/dev/null || true
 }
 
 # Prints the address of the toolchain for this system.
@@ -74,10 +102,11 @@ toolchain() {
     # Systems that are based on Ubuntu name its release in a field of its own.
     system=$(. /etc/os-release && echo "${UBUNTU_CODENAME:-${VERSION_CODENAME:-}}") || true
     case $system in
-        bookworm) system=debian12 ;;
+        bookworm | trixie) system=debian12 ;; # Debian 12's toolchain also runs on 13.
         jammy) system=ubuntu22.04 ;;
         noble) system=ubuntu24.04 ;;
-        *) fail 'there is no Swift toolchain. This script can install one on Debian 12, Ubuntu 22.04 and Ubuntu 24.04.' ;;
+        *) fail "no working Swift $version was found, and this script can't install it on this distribution.
+Install it with swiftly (https://www.swift.org/install/linux), then run this command again." ;;
     esac
     case $(uname -m) in
         x86_64) machine= ;;
@@ -119,18 +148,28 @@ install_toolchain() {
     rm -rf .toolchain/usr
     mv "$work/unpacked/usr" .toolchain/usr
     rm -r "$work"
-    has_swift || fail "the new toolchain does not work: $(swift --version 2>&1)"
 }
 
 PATH=$PWD/.toolchain/usr/bin:$PATH
 [[ $(uname -s) == Linux ]] || fail "this is $(uname -s), and the programs need Linux."
-if ! has_swift; then
-    url=$(toolchain) || exit 1
-    install_packages "${packages[@]}" "${toolchain_packages[@]}"
-    install_toolchain "$url"
-elif command -v dpkg-query >/dev/null; then
-    install_packages "${packages[@]}"
-else
-    echo 'This is not Debian, so the libraries that Tutorials/project/building.md lists must be installed already.'
+
+try_to_install $(missing 2) "${fonts[@]}"
+[[ -z $(missing 1) ]] || fail "these are missing: $(missing 1). Install them, then run this command again:
+
+    sudo apt-get install $(missing 2)     # Debian, Ubuntu
+    sudo dnf install $(missing 3)     # Fedora"
+
+if ! { has_swift && can_build; } 2>/dev/null; then
+    try_to_install "${toolchain_packages[@]}"
+    if ! has_swift; then
+        url=$(toolchain) || exit 1
+        hash gpg g++ 2>/dev/null || fail "Swift needs more packages: sudo apt-get install ${toolchain_packages[*]}"
+        install_toolchain "$url"
+    fi
+    can_build || fail "this Swift toolchain can't build a program, for the reason above. On Debian and Ubuntu, it needs:
+
+    sudo apt-get install ${toolchain_packages[*]}
+
+Elsewhere, swiftly (https://www.swift.org/install/linux) installs a matching toolchain and lists the packages it needs."
 fi
 echo 'Everything is installed.'

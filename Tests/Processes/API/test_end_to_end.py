@@ -31,7 +31,8 @@ import pytest
 from harness.clients.go import RELEASE, go
 from harness.servers import IS_LONG, KILLED_WITH_SCRIPT, PROGRAMS, program, work_directory
 
-pytestmark = [pytest.mark.prerelease, pytest.mark.compilers, pytest.mark.releases, pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.compilers, pytest.mark.releases,
+              pytest.mark.slow, pytest.mark.timeout(3600)]
 
 SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
 LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")

@@ -50,6 +50,7 @@ def test_a_process_is_found_while_it_replaces_its_program():
     assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
 
 
+@pytest.mark.namespaces
 def test_own_network_is_another_network_and_reports_a_failure_inside_it():
     outside = os.readlink("/proc/self/ns/net")
     done = second_pytest(f"""
@@ -93,8 +94,9 @@ def test_only_an_older_etcd_lowers_the_version_of_our_servers(cluster, version):
     assert cluster.leader().ask("Status").version.startswith(os.environ.get("ETCD_TEST_VERSION", version))
 
 
-def test_the_parts_of_the_prerelease_check_cover_every_directory_once():
+def test_the_parts_of_the_prerelease_check_cover_every_directory():
     parts = dict(re.findall(r"(?m)^ +\[(\w+)\]='(.*)'$", Path(CHECKOUT, "Tests/run.sh").read_text()))
     top = Path(CHECKOUT, "Tests/Processes")
-    assert sorted(" ".join(parts.values()).split()) == sorted({file.relative_to(top).parts[0] for file in top.rglob("test_*.py")})
+    covered = {path.partition("/")[0] for path in " ".join(parts.values()).split()}
+    assert covered == {file.relative_to(top).parts[0] for file in top.rglob("test_*.py")}
     assert f"part: [{', '.join(parts)}]" in Path(CHECKOUT, ".github/workflows/tests.yml").read_text()

@@ -27,7 +27,7 @@ from harness.clients.web_server import serve_folder
 from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
 
-pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.programs, pytest.mark.slow]
 
 
 def output(*command, **options):

@@ -21,7 +21,7 @@ from harness.members import wait_for
 from harness.servers import CHECKOUT, work_directory
 from harness.ui.cluster_page import ClusterPage
 
-pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.browser, pytest.mark.slow]
+pytestmark = [pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.programs, pytest.mark.browser, pytest.mark.slow]
 
 LABS = TUTORIALS / "labs/labs"
 PAGE = os.environ.get("ETCD_PAGE", f"{CHECKOUT}/Visualizer/Pictures/cluster.html")

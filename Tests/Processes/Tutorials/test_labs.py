@@ -12,7 +12,8 @@ pytestmark = pytest.mark.slow
 KUBERNETES_LABS = ["encrypt-secrets", "exam-address", "exam-restore", "join-control-plane"]
 # A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a private network.
 each_lab = pytest.mark.parametrize(
-    "lab", [pytest.param(name, marks=pytest.mark.kubernetes if name in KUBERNETES_LABS else pytest.mark.own_network) for name in LABS])
+    "lab", [pytest.param(name, marks=[pytest.mark.kubernetes, pytest.mark.namespaces] if name in KUBERNETES_LABS else pytest.mark.own_network)
+            for name in LABS])
 
 
 def labs(*arguments, program=TUTORIALS / "labs/labs", folder="."):

@@ -5,7 +5,7 @@ from tutorials import PAGES, check_page
 pytestmark = pytest.mark.slow
 
 #: Lessons that need more than the essential tests install: etcd3gw, Kubernetes and promtool.
-MARKS = {"07b": pytest.mark.programs, "12": pytest.mark.kubernetes, "13b": pytest.mark.programs}
+MARKS = {"07b": pytest.mark.programs, "12": [pytest.mark.kubernetes, pytest.mark.namespaces], "13b": pytest.mark.programs}
 LESSONS = [page.removeprefix("lessons/") for page in PAGES if page.startswith("lessons/")]
 
 

@@ -21,7 +21,7 @@ from tutorials import TUTORIALS, run
 from harness.clients.web_server import serve
 from harness.servers import BUILT, CHECKOUT, work_directory
 
-pytestmark = pytest.mark.programs
+pytestmark = [pytest.mark.namespaces, pytest.mark.programs]
 
 RELEASE = "swift-6.3.1-RELEASE"
 #: What the downloaded `swift` does.

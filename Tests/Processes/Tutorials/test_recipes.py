@@ -7,7 +7,7 @@ from tutorials import PAGES, TUTORIALS, check_page
 
 from harness.servers import PROGRAMS
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 
 RECIPES = [page for page in PAGES if page.startswith("recipes/")]
 FOR_KUBEADM = [page for page in RECIPES if "kubeadm" in page]

@@ -4,6 +4,7 @@ import subprocess
 from pathlib import Path
 
 from harness.generated import IS_REFRESHING
+from harness.prerequisites import require
 from harness.servers import BUILT, CHECKOUT
 
 TUTORIALS = Path(CHECKOUT, "Tutorials")
@@ -29,4 +30,6 @@ def output(*command, **options):
 
 def check_page(page, **variables):
     """Runs a page's commands and checks its output, diagrams and links. During a refresh, updates the output and diagrams instead."""
-    assert Path(page).name in output(TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", TUTORIALS / page, **variables)
+    status, printed = run(TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", TUTORIALS / page, **variables)
+    require("unshare --net" not in printed, "the page's ports to be free, or permission to create a network namespace")
+    assert status == 0 and Path(page).name in printed, printed

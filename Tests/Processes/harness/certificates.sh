@@ -9,7 +9,7 @@
 #                 alice       a client
 #                 elsewhere   a client, db.example
 #                 revoked     a client called mallory
-#                 expired     a client whose certificate was valid until yesterday
+#                 expired     a client whose certificate expired as soon as it was issued
 #                 bare        no host name
 #                 named       localhost, but no address
 #                 moved       only the address 10.0.0.3
@@ -39,7 +39,7 @@ sign second second DNS:localhost,IP:127.0.0.1 ca
 sign alice alice DNS:alice.example ca
 sign elsewhere db DNS:db.example ca
 sign revoked mallory DNS:alice.example ca
-sign expired bob DNS:alice.example ca -1
+sign expired bob DNS:alice.example ca 0
 sign bare bare email:nobody@alice.example ca
 sign named named DNS:localhost ca
 sign moved moved IP:10.0.0.3 ca

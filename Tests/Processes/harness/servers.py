@@ -98,6 +98,19 @@ GRPC_OPTIONS = [
 RANGE = "/etcdserverpb.KV/Range"
 
 
+def roomy_memory_directory():
+    """Tests run faster in memory, but a container's /dev/shm is often too small for even one WAL segment, or forbids executables."""
+    if os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= 4 << 30 and not os.statvfs("/dev/shm").f_flag & os.ST_NOEXEC:
+        return "/dev/shm"
+    return None
+
+
+#: Where the work directories go.
+SCRATCH = os.environ.get("ETCD_TEST_DIR") or roomy_memory_directory() or tempfile.gettempdir()
+#: The lessons use these ports. Without namespaces, they share the network with the other tests.
+LESSON_PORTS = {12379, 12380, 22379, 22380, 32379, 32380, *range(23790, 23794)}
+
+
 class Scope(contextlib.ExitStack):
     """A work directory, and the servers and ports that are used with it."""
 
@@ -105,9 +118,7 @@ class Scope(contextlib.ExitStack):
         super().__init__()
         #: The version of our servers. Empty for their default.
         self.version = os.environ.get("ETCD_TEST_VERSION", version)
-        # In memory if possible, because these tests do not measure the disk.
-        base = os.environ.get("ETCD_TEST_DIR") or ("/dev/shm" if os.access("/dev/shm", os.W_OK) else None)
-        self.directory, self.servers = tempfile.mkdtemp(prefix="etcd-test-", dir=base), []
+        self.directory, self.servers = tempfile.mkdtemp(prefix="etcd-test-", dir=SCRATCH), []
         if not os.environ.get("ETCD_TEST_KEEP"):
             self.callback(shutil.rmtree, self.directory, ignore_errors=True)
 
@@ -145,6 +156,8 @@ def free_ports(count):
     holders = []
     while len(holders) < count:
         port = random.SystemRandom().randrange(10_000, 32_768)
+        if port in LESSON_PORTS:
+            continue
         holder, mark = socket.socket(), socket.socket(socket.AF_UNIX)
         try:
             # This name is not a file. It tells other tests that the port is taken, also while its server is stopped.

@@ -19,7 +19,7 @@ final class CertificateAuthority {
 
     func path(_ name: String) -> String { folder[name] }
 
-    /// Creates `name`.pem and `name`.key. With negative `days`, the certificate has already expired. Some tools leave out
+    /// Creates `name`.pem and `name`.key. With zero `days`, the certificate has already expired. Some tools leave out
     /// which key of the CA has signed it.
     func issue(
         _ name: String, commonName: String, alternatives: String = "", days: Int = 30, namesKeyOfCA: Bool = true

@@ -203,7 +203,7 @@ struct HandshakeTests {
         hosts.allowedHostNames = ["bob.test"]
         #expect(try outcome(hosts, client: "client", old: true).contains("not valid for any of the hosts"))
 
-        try authority.issue("late", commonName: "late", days: -1)
+        try authority.issue("late", commonName: "late", days: 0)
         #expect(try outcome(required, client: "late").contains("expired"))
         let stranger = try CertificateAuthority()
         try stranger.issue("client", commonName: "alice")

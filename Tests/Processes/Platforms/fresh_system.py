@@ -1,0 +1,76 @@
+"""fresh_system.py: a newly bootstrapped Debian system with a clone of the last commit, to test what a new user would see.
+
+The system starts with little more than apt, sudo and git, so a package that our setup scripts forget will be missing. From the host it
+only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have unpacked it.
+Like a default Docker container, it has 64 MB of /dev/shm.
+"""
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from harness.prerequisites import require
+from harness.servers import CHECKOUT, at_end
+
+#: Runs in new mount and PID namespaces, so all mounts and processes disappear with the command.
+ENTER = """root=$1 toolchain=$2 clone=$3; shift 3
+mount --bind "$root" "$root"
+mount -t proc proc "$root/proc"
+mount --rbind /sys "$root/sys"
+mount --rbind /dev "$root/dev"
+mount -t tmpfs -o size=64m shm "$root/dev/shm"
+mount --bind -o ro "$toolchain" "$root$clone/.toolchain/usr"
+cd "$root"
+"$@"
+"""
+
+
+class FreshSystem:
+    """By default, commands run as an ordinary user who has sudo but can't create namespaces. With `privileged`, they run as root."""
+
+    def __init__(self, release, clone, privileged=False):
+        require(os.geteuid() == 0 and shutil.which("mmdebstrap"), "root and mmdebstrap to bootstrap a system")
+        self.root, self.clone, self.privileged = Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")), clone, privileged
+        if not os.environ.get("ETCD_TEST_KEEP"):
+            at_end(shutil.rmtree, self.root)
+        subprocess.run(["mmdebstrap", "--quiet", "--variant=minbase", "--include=sudo,git,ca-certificates", "--aptopt=" + host_apt_options(),
+                        release, self.root], check=True)
+        self.root.chmod(0o755)
+        for file in "/etc/hosts", "/etc/resolv.conf":
+            self.path(file).write_bytes(Path(file).read_bytes())
+        shutil.copytree("/usr/local/share/ca-certificates", self.path("/usr/local/share/ca-certificates"), dirs_exist_ok=True)
+        self.path("/etc/sudoers.d/student").write_text("student ALL=(ALL) NOPASSWD: ALL\n")
+
+        # Git for Windows converts line endings by default, and a dev container then runs that clone.
+        subprocess.run(["git", "clone", "--quiet", "--no-hardlinks", "--config=core.autocrlf=true", CHECKOUT, self.path(clone)], check=True)
+        self.path(f"{clone}/.toolchain/usr").mkdir(parents=True)
+        setup = "update-ca-certificates; useradd --create-home student; chown -R student: /home/student"
+        subprocess.run(["chroot", self.root, "sh", "-ec", setup], check=True)
+
+    def path(self, inside):
+        return self.root / inside.lstrip("/")
+
+    def run(self, command, **variables):
+        """Runs a shell command in the clone and returns its output. The command must succeed."""
+        if self.privileged:
+            user, home, enter = "root", "/root", ["sh", "-ec", 'pivot_root . mnt; umount --lazy /mnt; exec "$@"', "-"]
+        else:
+            # Linux doesn't allow user namespaces inside a chroot, which has the same effect as Docker's seccomp profile.
+            user, home, enter = "student", "/home/student", ["chroot", "--userspec=student:student", "."]
+        variables |= {"USER": user, "HOME": home, "PATH": "/usr/local/bin:/usr/bin" + ":/usr/sbin" * self.privileged,
+                      "PIP_CERT": "/etc/ssl/certs/ca-certificates.crt"}
+        toolchain = Path(json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]).parents[1]
+        done = subprocess.run(
+            ["unshare", "--mount", "--pid", "--kill-child", "bash", "-ec", ENTER, "-", self.root, toolchain, self.clone, *enter,
+             "env", "-i", f"--chdir={self.clone}", *(f"{name}={value}" for name, value in variables.items()), "bash", "-ec", command],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+        print(f"$ {command}\n{done.stdout}")
+        assert done.returncode == 0, f"`{command}` failed in {self.root}, which ETCD_TEST_KEEP=1 preserves"
+        return done.stdout
+
+
+def host_apt_options():
+    """The settings that the host needs to reach its mirror, such as a proxy."""
+    return subprocess.check_output(["apt-config", "dump", "Acquire::http", "Acquire::Check-Date", "Acquire::Check-Valid-Until"], text=True) or "//"

@@ -1,0 +1,19 @@
+"""test_debian_12.py: the dev container's setup and both README commands work on a fresh Debian 12, the container's base."""
+import json
+import re
+from pathlib import Path
+
+from fresh_system import FreshSystem
+
+from harness.servers import CHECKOUT
+
+
+def test_the_dev_container_starts_and_passes_both_readme_commands():
+    settings = json.loads(re.sub(r"(?m)^ *//.*", "", Path(CHECKOUT, ".devcontainer/devcontainer.json").read_text()))
+    system = FreshSystem(settings["image"].rpartition(":")[2], "/home/student/my projects/etcd")
+    system.run(settings["onCreateCommand"])
+    path = settings["remoteEnv"]["PATH"].replace("${containerWorkspaceFolder}", "$PWD").replace("${containerEnv:PATH}", "$PATH")
+    system.run(f'PATH="{path}"; playground help; Tutorials/labs/labs')
+
+    system.run("bash Tutorials/quickstart.sh")
+    assert "SKIPPED" not in system.run("bash Tests/run.sh")

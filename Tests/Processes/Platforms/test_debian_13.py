@@ -1,0 +1,14 @@
+"""test_debian_13.py: both README commands work on a fresh Debian 13, and the tests also run without a Debian mirror."""
+from fresh_system import FreshSystem
+
+
+def test_both_readme_commands_pass():
+    system = FreshSystem("trixie", "/home/student/my projects/etcd")
+    system.run("! unshare --map-root-user --net true")
+    system.run("bash Tutorials/quickstart.sh")
+    system.run("bash Tests/run.sh")
+
+    # Like Ubuntu, the system now has nowhere to get etcd from.
+    system.run("rm -r .debian; sudo rm /etc/apt/sources.list")
+    assert "Debian mirror" in system.run("bash Tests/run.sh -k 'not test_modules and not test_pages and not test_lessons'").partition("SKIPPED")[2]
+    system.run("! bash Tests/install.sh", CI="true")
