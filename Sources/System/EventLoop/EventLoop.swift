@@ -75,6 +75,7 @@ package final class EventLoop {
     var conversions = LimitedWork(threads: 1)
     /// Whether the idle handle is active, so that the loop does not wait.
     private var skipsWait = false
+    private var isStopping = false
 
     /// All sockets read into this buffer. Its content is valid until the read callback returns.
     let readBuffer: UnsafeMutableRawPointer
@@ -128,18 +129,24 @@ package final class EventLoop {
     package func run() {
         // SAFETY: `uv` exists until `deinit`, and the caller holds a reference to this object.
         _ = unsafe uv_run(uv, UV_RUN_DEFAULT)
+        isStopping = false
     }
 
     /// Runs one turn, without waiting for events. For programs that do not run the loop all the time.
     package func runTurn() {
         // SAFETY: as in `run`.
         _ = unsafe uv_run(uv, UV_RUN_NOWAIT)
+        isStopping = false
     }
 
     /// Makes `run` return at the end of this turn.
-    package func stop() {
+    package func stop() { isStopping = true }
+
+    /// Since version 1.45, libuv runs timers at the end of its iteration. If a timer told libuv to stop right away, the
+    /// timer's output would never be written, so we only pass the request on after finishing the collected work.
+    private func stopIfRequested() {
         // SAFETY: as in `run`.
-        unsafe uv_stop(uv)
+        if isStopping { unsafe uv_stop(uv) }
     }
 
     /// Closes all handles of this loop and frees its resources. The handlers of open sockets are notified that the
@@ -230,11 +237,13 @@ package final class EventLoop {
         if !leftOut.isEmpty { serveLeftOut() }
         finishTurn()
         measureTurn(hasWaited: false)
+        stopIfRequested()
     }
 
     private func finishReading() {
         finishTurn()
         measureTurn(hasWaited: true)
+        stopIfRequested()
     }
 
     /// Runs after the timers and after reading (EventLoop-L3).
