@@ -159,6 +159,11 @@ try_to_install $(missing 2) "${fonts[@]}"
     sudo apt-get install $(missing 2)     # Debian, Ubuntu
     sudo dnf install $(missing 3)     # Fedora"
 
+# Newer releases of Debian and Ubuntu package the layout engine that our diagrams use separately.
+has_neato() { dot -Kneato <<<'graph {}' &>/dev/null; }
+has_neato || try_to_install libgvplugin-neato-layout8
+has_neato || fail "Graphviz lacks its neato layout. On Debian and Ubuntu: sudo apt-get install 'libgvplugin-neato-layout*'"
+
 if ! { has_swift && can_build; } 2>/dev/null; then
     try_to_install "${toolchain_packages[@]}"
     if ! has_swift; then
@@ -170,6 +175,7 @@ if ! { has_swift && can_build; } 2>/dev/null; then
 
     sudo apt-get install ${toolchain_packages[*]}
 
-Elsewhere, swiftly (https://www.swift.org/install/linux) installs a matching toolchain and lists the packages it needs."
+If you have those, it may have been made for another distribution. swiftly (https://www.swift.org/install/linux) installs a
+matching toolchain and lists the packages it needs."
 fi
 echo 'Everything is installed.'

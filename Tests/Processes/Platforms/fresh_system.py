@@ -35,7 +35,7 @@ class FreshSystem:
         self.root, self.clone, self.privileged = Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")), clone, privileged
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.root)
-        subprocess.run(["mmdebstrap", "--quiet", "--variant=minbase", "--include=sudo,git,ca-certificates", "--aptopt=" + host_apt_options(),
+        subprocess.run(["mmdebstrap", "--quiet", "--variant=minbase", "--include=sudo,git,ca-certificates", *host_apt_options(),
                         release, self.root], check=True)
         self.root.chmod(0o755)
         for file in "/etc/hosts", "/etc/resolv.conf":
@@ -73,4 +73,5 @@ class FreshSystem:
 
 def host_apt_options():
     """The settings that the host needs to reach its mirror, such as a proxy."""
-    return subprocess.check_output(["apt-config", "dump", "Acquire::http", "Acquire::Check-Date", "Acquire::Check-Valid-Until"], text=True) or "//"
+    settings = subprocess.check_output(["apt-config", "dump", "Acquire::http", "Acquire::Check-Date", "Acquire::Check-Valid-Until"], text=True)
+    return [f"--aptopt={line}" for line in settings.splitlines()]

@@ -58,7 +58,7 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     assert len(desk.processes()) == 3, "`start` should leave three processes"
     assert "revision 2" in desk.run("put color light blue"), "`put` should print the revision"
     assert desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
-    printed = re.search(r"(.*etcdctl --endpoints=.*)", line).group(1)
+    printed = re.search(r"(.* --endpoints=.*)", line).group(1)
     output = subprocess.run(["/bin/bash", "-c", printed], env={**desk.environment, "PATH": "/none"}, capture_output=True, text=True,
                             check=False).stdout
     assert output == "color\nlight blue\n", f"the printed command should work without our programs in the PATH: {printed}"

@@ -28,7 +28,7 @@ RELEASE = "swift-6.3.1-RELEASE"
 SWIFT = f"""#!/bin/sh
 case $1 in
     --version) echo 'Swift version 6.3.1 (swift-6.3.1-RELEASE)' ;;
-    build) mkdir -p .build && ln -s {BUILT} .build/debug ;;
+    build) [ $# = 2 ] || {{ mkdir -p .build && ln -s "{BUILT}" .build/debug; }} ;;
 esac
 """
 OTHER_WAYS = "quickstart.sh --archive FILE", "Reopen in Container"
@@ -164,12 +164,21 @@ def test_without_linux_the_first_command_explains_other_ways():
 
 
 def test_on_an_unknown_distribution_the_first_command_explains_other_ways():
-    Machine("ID=fedora\nVERSION_ID=43\n").expect("quickstart.sh", 1, "on Debian 12, Ubuntu 22.04 and Ubuntu 24.04", *OTHER_WAYS)
+    Machine("ID=fedora\nVERSION_ID=43\n").expect("quickstart.sh", 1, "swiftly", *OTHER_WAYS)
 
 
-def test_without_root_rights_the_first_command_explains_other_ways():
-    machine = Machine(is_root=False, swift="echo 'Swift version 6.3.1'", dpkg_query="exit 1")
-    machine.expect("quickstart.sh", 1, "only root can install them: libuv1-dev", *OTHER_WAYS)
+def test_without_root_the_first_command_names_the_package_for_a_missing_library():
+    machine = Machine(is_root=False, swift="echo 'Swift version 6.3.1'", pkg_config='[ "$2" != libuv ]')
+    machine.expect("quickstart.sh", 1, "apt-get install libuv1-dev  ", "dnf install libuv-devel  ", *OTHER_WAYS)
+
+
+def test_a_toolchain_that_cannot_link_is_reported_before_the_build():
+    machine = Machine(swift="echo 'Swift version 6.3.1'", swiftc="echo 'invalid linker name' >&2; exit 1")
+    machine.expect("quickstart.sh", 1, "invalid linker name", "binutils-gold")
+
+
+def test_debian_13_gets_the_toolchain_for_debian_12():
+    Machine("ID=debian\nVERSION_CODENAME=trixie\n").expect("scripts/install.sh", 0, f"{RELEASE}-debian12.tar.gz")
 
 
 def test_without_swift_the_first_command_installs_it_and_runs_a_cluster():

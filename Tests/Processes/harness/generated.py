@@ -6,6 +6,7 @@ tests with ETCD_REFRESH=1, which makes them write the file instead, so the check
 import difflib
 import itertools
 import os
+import runpy
 from pathlib import Path
 
 import pytest
@@ -14,13 +15,14 @@ from harness.servers import CHECKOUT
 
 IS_REFRESHING = os.environ.get("ETCD_REFRESH") == "1"
 ADVICE = "If the change is intended, run `bash Tests/run.sh refresh` and review the diff."
+same_diagram = runpy.run_path(f"{CHECKOUT}/Tutorials/scripts/diagrams.py")["same_diagram"]
 
 
 def check_generated(path, text):
     """Fails unless the file contains this text. A relative path starts at the checkout."""
     file = Path(CHECKOUT, path)
     old = file.read_text() if file.exists() else ""
-    if old == text:
+    if old == text or file.suffix == ".svg" and same_diagram(old, text):
         return
     if IS_REFRESHING:
         file.parent.mkdir(parents=True, exist_ok=True)

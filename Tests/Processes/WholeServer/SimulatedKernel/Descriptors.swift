@@ -92,6 +92,10 @@ final class Epoll: Descriptor {
             unsafe events[count] = events[other]
             unsafe events[other] = EpollEvent(events: readiness(place), data: watched[place].wanted.data)
             count += 1
+
+            // Recent versions of libuv never read their `eventfd`. They ask to be told about each write only once.
+            let (descriptor, wanted) = watched[place]
+            if wanted.events & epoll_edge_triggered != 0 { (descriptor as? Wakeup)?.count = 0 }
         }
         return count
     }

@@ -8,6 +8,7 @@ import os
 import pty
 import re
 import select
+import shlex
 import signal
 import struct
 import subprocess
@@ -54,7 +55,7 @@ class Desk:
 
     def etcdctl(self, line, command, seconds=PATIENCE):
         """Runs etcdctl with the options of the line that `playground` has printed."""
-        options = re.search(r"etcdctl (--endpoints=\S+(?: --cacert=\S+)?)", line).group(1).split()
+        options = [word for word in shlex.split(re.search(r"--endpoints=.*", line)[0]) if word.startswith("--")]
         result = subprocess.run([ETCDCTL, *options, f"--command-timeout={seconds}s", *command.split()], env=self.environment,
                                 capture_output=True, text=True, check=False)
         return result.stdout + (result.stderr if result.returncode else "")

@@ -47,6 +47,7 @@ __attribute__((packed))
 EpollEvent;
 
 static const int epoll_delete = 2;
+static const unsigned epoll_edge_triggered = 1u << 31;
 
 // MARK: Threads
 

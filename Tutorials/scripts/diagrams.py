@@ -1,0 +1,35 @@
+"""diagrams.py: compares a checked-in SVG diagram with a freshly drawn one, allowing for differences between distributions."""
+import functools
+import html
+import re
+import subprocess
+
+GEOMETRY = re.compile(r' (?:c?[xy]|d|points|width|height|viewBox|transform)="[^"]*"')
+NUMBER = re.compile(r"-?[\d.]+")
+#: How far anything may move, in points. Each version of a font has slightly different metrics, which can shift the whole diagram.
+TOLERANCE = 2
+
+
+@functools.cache
+def has_reference_graphviz():
+    """The checked-in diagrams come from Graphviz 2, as in Debian 12 and 13."""
+    return subprocess.getoutput("pkg-config --modversion libgvc").startswith("2.")
+
+
+def labels(svg):
+    return sorted(html.unescape(text) for text in re.findall(r">([^<]+)</(?:text|title|desc)>", svg))
+
+
+def coordinates(svg):
+    return map(float, NUMBER.findall("".join(GEOMETRY.findall(svg))))
+
+
+def without_coordinates(svg):
+    return GEOMETRY.sub(lambda attribute: NUMBER.sub("0", attribute[0]), svg)
+
+
+def same_diagram(old, new):
+    if not has_reference_graphviz():
+        # Newer versions write the same shapes differently, so only the text can be compared.
+        return labels(old) == labels(new)
+    return without_coordinates(old) == without_coordinates(new) and all(abs(a - b) <= TOLERANCE for a, b in zip(coordinates(old), coordinates(new)))
