@@ -32,7 +32,7 @@ list() { # list NAME
     openssl crl -in "$1.crl" -outform DER -out "$1.der"
 }
 
-openssl req -x509 "${key[@]}" -keyout ca.key -out ca.pem -days 2 -subj /CN=ca
+openssl req -x509 "${key[@]}" -keyout ca.key -out ca.pem -days 2 -subj /CN=ca -addext keyUsage=keyCertSign,cRLSign
 openssl req -x509 "${key[@]}" -keyout other-ca.key -out other-ca.pem -days 2 -subj /CN=other
 sign server server DNS:localhost,IP:127.0.0.1 ca
 sign second second DNS:localhost,IP:127.0.0.1 ca
