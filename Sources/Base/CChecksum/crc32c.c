@@ -30,12 +30,20 @@ uint32_t checksum_crc32c_by_instruction(uint32_t reg, const uint8_t *bytes, size
     return narrow;
 }
 
-#elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__) && (defined(__ARM_FEATURE_CRC32) || defined(__linux__))
 
 #include <arm_acle.h>
 
+#if defined(__ARM_FEATURE_CRC32)
+// Every CPU we're compiling for has the instructions, as on macOS.
 int checksum_crc32c_has_instruction(void) { return 1; }
+#else
+// Linux builds target ARMv8.0, where the instructions are optional, so we ask the kernel whether this CPU has them.
+#include <sys/auxv.h>
+int checksum_crc32c_has_instruction(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
+#endif
 
+__attribute__((target("crc")))
 uint32_t checksum_crc32c_by_instruction(uint32_t reg, const uint8_t *bytes, size_t count) {
     while (count >= 8) {
         uint64_t word;

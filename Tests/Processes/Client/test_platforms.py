@@ -15,6 +15,7 @@ from harness.servers import CHECKOUT, work_directory
 pytestmark = pytest.mark.compilers
 TOP = Path(CHECKOUT)
 CHECKSUM = TOP / "Sources/Base/CChecksum"
+ARM64_HEADERS = ("-nostdlibinc", "-isystem", "/usr/aarch64-linux-gnu/include")
 PURE = ("Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "Recovery")
 
 
@@ -47,10 +48,11 @@ def test_the_c_file_of_the_pure_layers_compiles_for_macos(target):
 
 def test_all_c_files_of_the_programs_compile_for_linux_on_arm64():
     for file in [*TOP.glob("Sources/*/C*/*.c"), *TOP.glob("Visualizer/*/C*/*.c")]:
-        clang("aarch64-linux-gnu", "-nostdlibinc", "-isystem", "/usr/aarch64-linux-gnu/include", "-I", file.parent / "include", "-c", file)
+        clang("aarch64-linux-gnu", *ARM64_HEADERS, "-I", file.parent / "include", "-c", file)
 
 
-def test_the_checksums_instructions_for_arm64_are_right_in_an_emulator():
-    clang("aarch64-linux-gnu", "-march=armv8-a+crc", "-ffreestanding", "-nostdlibinc", "-nostdlib", "-static", "-fuse-ld=lld",
+def test_arm64_detects_the_crc_instructions_at_run_time_and_computes_the_right_checksum():
+    """Like `swift build`, this passes no -march flag, so the compiler can't assume that the instructions exist."""
+    clang("aarch64-linux-gnu", *ARM64_HEADERS, "-ffreestanding", "-nostdlib", "-static", "-fuse-ld=lld",
           "-I", CHECKSUM / "include", CHECKSUM / "crc32c.c", TOP / "Tests/Processes/Client/checksum_on_arm64.c", "-o", "checksum")
     subprocess.run(["qemu-aarch64", f"{work_directory()}/checksum"], check=True)
