@@ -9,6 +9,8 @@
 #
 # The package manager gets its own lists and an empty list of installed packages. It downloads the packages with
 # everything that they depend on, checks their signatures, and installs nothing. This needs no root.
+#
+# ENVIRONMENT  ETCD_DEBIAN_ARCH=arm64   unpacks packages for that Debian architecture instead of this machine's
 set -euo pipefail
 (($# >= 3)) || { sed -n 2,5p "${BASH_SOURCE[0]}"; exit 2; }
 folder=$(realpath -m "$1") release=$2
@@ -30,6 +32,7 @@ options=(
     -o Dir::State::Lists="$work/apt/lists" -o Dir::State::Status="$work/apt/status"
     -o Dir::Cache="$work/apt" -o Dir::Cache::Archives=archives -o Debug::NoLocking=true
 )
+[[ -z ${ETCD_DEBIAN_ARCH:-} ]] || options+=(-o APT::Architecture="$ETCD_DEBIAN_ARCH" -o APT::Architectures="$ETCD_DEBIAN_ARCH")
 apt-get "${options[@]}" update
 apt-get "${options[@]}" install --yes --no-install-recommends --download-only "$@"
 for package in "$work"/apt/archives/*.deb; do dpkg-deb --extract "$package" "$work"; done
