@@ -382,7 +382,7 @@ let tools: [Target] = [
             "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
         ], path: "Sources/Tools/etcdutl", swiftSettings: unoptimized),
     .executableTarget(
-        name: "examiner", dependencies: ["Bytes", "Course", "Disk", "Files", "OptionReader"],
+        name: "examiner", dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "OptionReader"],
         path: "Sources/Tools/examiner", swiftSettings: unoptimized),
     .executableTarget(
         name: "playground",

@@ -34,8 +34,8 @@ extension Command {
         guard let version = try attempt({ try saved.lastVersion(of: key, upTo: limit) }) else {
             throw CommandFailure(
                 "\(path) has no value of \(key.printable)" + (limit.map { " up to revision \($0)" } ?? ""),
-                hint: "`etcdutl db keys \(path)` lists the keys. If a compaction has removed it, use an older snapshot."
-            )
+                hint: "`\(commandLine(["etcdutl", "db", "keys", path]))` lists the keys. "
+                    + "If a compaction has removed it, use an older snapshot.")
         }
         let object = try object(in: version.value, of: key, configuration: invocation["encryption-provider-config"])
         guard let manifest = Manifest(object) else {

@@ -6,6 +6,7 @@
 // READ NEXT  Course.swift
 
 import Bytes
+import CommandTree
 import Course
 import Disk
 import Files
@@ -103,7 +104,7 @@ struct Examiner {
         if finding.isRepeatable, !finding.isStandstill { Self.say("\nThe last input:\n\(last.text)") }
         Self.say("\n\(finding.rule): \(finding.what)")
         Self.say(
-            "\nTo repeat it: examiner \(folder) --stage \(stage.rawValue) --seed \(run.seed)"
+            "\nTo repeat it: \(commandLine(["examiner", folder])) --stage \(stage.rawValue) --seed \(run.seed)"
                 + (isThorough ? " --thorough" : ""))
     }
 

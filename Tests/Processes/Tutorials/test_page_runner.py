@@ -1,6 +1,7 @@
 """test_page_runner.py: Tutorials/scripts/run notices a page that does not show what happens. Each small page here has at most one mistake."""
 import os
 import pty
+import shlex
 import socket
 import subprocess
 from pathlib import Path
@@ -10,6 +11,8 @@ from tutorials import TUTORIALS, run
 
 from harness.members import wait_for
 from harness.servers import BUILT, CHECKOUT, free_ports, work_directory
+
+BEGIN_AGAIN = f"ETCD_PROGRAMS={shlex.quote(BUILT)}; source {shlex.quote(str(TUTORIALS))}/scripts/begin.sh"
 
 pytestmark = pytest.mark.prerelease
 
@@ -128,14 +131,13 @@ def fenced(commands, output=""):
 
 
 def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_terminal_does_not():
-    begin = f"ETCD_PROGRAMS={BUILT}; source {TUTORIALS}/scripts/begin.sh"
     ending = "<text>--same-page<text>"
     page = [
         BEGINNING,
         fenced("etcd &> log &\nready log\necho 'while :; do etcdctl put old 1; sleep 0.1; done' > client\nbash client &> client.log &"),
         fenced("repeat_until OK head -1 client.log\nkill -STOP %2\n(setsid sleep 98764 &)", "OK"),
-        fenced(f"bash -c '{begin} --same-page; etcdctl get old --print-value-only'", "1"),
-        fenced(begin, ending),
+        fenced(f"bash -c '{BEGIN_AGAIN} --same-page; etcdctl get old --print-value-only'", "1"),
+        fenced(BEGIN_AGAIN, ending),
         # The new store is empty, and a program that is neither a server nor a client still runs.
         fenced("etcd &> log &\nready log\netcdctl get old\npgrep -c -f '^sleep 98764'", "1"),
         fenced("kill %1; wait %1\njobs -p")]
@@ -144,7 +146,7 @@ def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_term
 
 
 def test_a_page_warns_of_a_server_that_no_page_has_started():
-    commands = f"mkdir own; cd own\netcd &> log &\nready log\nETCD_PROGRAMS={BUILT}; source {TUTORIALS}/scripts/begin.sh 2> $HOME/said"
+    commands = f"mkdir own; cd own\netcd &> log &\nready log\n{BEGIN_AGAIN} 2> $HOME/said"
     page = BEGINNING + fenced(f"{commands}\ngrep -o 'port 2379 belongs' $HOME/said\netcdctl put a 1", "port 2379 belongs\nOK")
     status, printed = run(RUNNER, write("page.md", page))
     assert status == 0, printed

@@ -4,6 +4,7 @@ READ NEXT  test_correct_students.py, test_student_mistakes.py
 """
 import json
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -69,10 +70,11 @@ def test_a_stage_fails_without_its_feature(removal):
 
 def test_a_failure_is_drawn_and_its_seed_repeats_it():
     folder = student_who("forgets its vote in a restart")
+    folder = folder.rename(folder.with_name("Ann's raft"))
     report = examine(folder, "--stage", 3)
     assert " steps to 4." in report and "crash" in report and "breaks Raft-E2" in report
     assert_drawn("Raft-E2", folder)
-    assert examine(*report.split("To repeat it: examiner ")[1].split()) == report
+    assert examine(*shlex.split(report.split("To repeat it: examiner ")[1])) == report
 
 
 def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there():

@@ -5,6 +5,7 @@ the pause in the script, and twice with one that expires at the last moment, bet
 another worker deposits 100, except in the last run.
 """
 import os
+import shlex
 import time
 
 import labs
@@ -34,7 +35,7 @@ LATE = """#!/bin/sh
 case " $* " in *" put "*|*" txn "*)
     if [ ! -e .lab/expired ]; then touch .lab/expired; EXPIRE=$LATE ./slow >/dev/null; fi;;
 esac
-exec '{program}' "$@"
+exec {program} "$@"
 """
 # Has the lock until the student's script waits for it. So the script starts later than its key was created, as with several workers.
 QUEUE = """#!/bin/sh
@@ -49,7 +50,7 @@ def start(lab, choose):
     lab.etcdctl("put", "/balance", str(lab.values["balance"]))
     lab.write("slow", SLOW, executable=True)
     lab.write("deposit", DEPOSIT, executable=True)
-    lab.write(".lab/late/etcdctl", LATE.format(program=labs.program("etcdctl")), executable=True)
+    lab.write(".lab/late/etcdctl", LATE.format(program=shlex.quote(labs.program("etcdctl"))), executable=True)
     lab.write(".lab/observed", "#!/bin/sh\n./deposit \"$@\"\necho $? >.lab/status\n", executable=True)
     lab.write(".lab/queue", QUEUE, executable=True)
     lab.write("answers.txt", "# The balance after the deposit with EXPIRE=1, before you change the script\nprediction:\n")
