@@ -4,8 +4,8 @@
 #     bash Tests/install.sh        for the essential tests: a few packages, pytest in .venv, and etcd 3.5.16 in .debian
 #     bash Tests/install.sh all    for all others, too
 #
-# If nothing is missing, this needs neither the network nor root. The first form only insists on Python and pytest, except in CI.
-# The second form needs Debian.
+# If nothing is missing, this needs neither the network nor root. Outside CI, the first form only insists on Python, pytest, protoc and
+# two fonts. The second form needs Debian.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DEBIAN_FRONTEND=noninteractive
@@ -28,6 +28,7 @@ others=(
     bubblewrap                        # the sandbox for students' programs
     gpg                               # signs a toolchain, for a test of its installation
     chromium firefox-esr              # replays, the book, and the cluster in a browser tab
+    python3-pil                       # the README's animation, which is redrawn for a release
     wasi-libc libclang-rt-dev-wasm32  # WebAssembly
     qemu-user libc6-dev-arm64-cross   # the C files on arm64
     git                               # a tag, on which the examples for Swift depend
@@ -45,7 +46,7 @@ quietly() {
 optional() {
     ("$@") && return
     [[ -z ${CI:-} ]] || exit 1
-    echo 'Continuing without it. The tests that need it will be skipped.'
+    echo 'Trying to continue without it.'
 }
 
 apt_install() {
@@ -69,6 +70,8 @@ packages() {
     done
     if ((${#missing[@]} > 0)); then quietly "${missing[*]}" apt_install "${missing[@]}"; fi
 }
+
+has_font() { [[ -n $(find /usr/share/fonts -name "$1.ttf" 2>/dev/null) ]]; }
 
 # has FOLDER NAME...: whether all these packages were installed in the folder.
 has() {
@@ -97,6 +100,14 @@ print(*(project | project["optional-dependencies"])[sys.argv[1]], sep="\n")' "$1
 mkdir -p .build/tests
 bash Tutorials/scripts/install.sh
 if command -v apt-get >/dev/null; then optional packages "${essential[@]}"; fi
+# The harness generates its gRPC client with protoc, and the checked-in diagrams were laid out with these fonts.
+if ! hash protoc 2>/dev/null || ! has_font LiberationSans-Regular || ! has_font DejaVuSans; then
+    echo 'The tests need protoc and the Liberation and DejaVu fonts. Install them, then run this command again:
+
+    sudo apt-get install protobuf-compiler fonts-liberation fonts-dejavu-core                     # Debian, Ubuntu
+    sudo dnf install protobuf-compiler protobuf-devel liberation-sans-fonts dejavu-sans-fonts     # Fedora'
+    exit 1
+fi
 # Prefer the system's Python, because tests run Patroni as another user, who may not be able to read a private one.
 if [[ ! -e .venv/bin/pip ]]; then
     for python in /usr/bin/python3 python3 python3.{14..11} ''; do "$python" -c 'import ensurepip, tomllib' 2>/dev/null && break; done

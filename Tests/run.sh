@@ -63,12 +63,13 @@ run_tests() {
 
     # Many tests spend most of their time waiting, so we use more workers than cores.
     local workers=$(($(nproc) < 4 ? 2 * $(nproc) + 1 : 8))
-    [[ $* == *Tests/* ]] || set -- "$@" "${paths[@]}"
+    [[ $* == *[\ /]Tests/* ]] || set -- "$@" "${paths[@]}"
     .venv/bin/pytest -n "$workers" -ra --durations=10 --timeout=$((2400 * ${ETCD_TEST_SLOWER:-1})) --junitxml=".build/tests/$tier.xml" -m "$@"
     if grep -s SUMMARY "$races".*; then exit 1; fi
 }
 
 case ${1:-} in
+    -h | --help) usage ;;
     '' | -* | Tests/*) tier=essential ;;
     *) tier=$1; shift ;;
 esac
@@ -97,10 +98,12 @@ case $tier in
             exit ${#failed[@]}
         fi
         if [[ ${1:-} =~ ^[a-z]+$ ]]; then
-            [[ -v parts[$1] ]] || usage
+            [[ -v parts[$1] && ! ${2:-} =~ ^[a-z]+$ ]] || usage
             tier=all-$1 paths=()
             for path in ${parts[$1]}; do paths+=("Tests/Processes/$path"); done
             shift
+        else
+            echo 'With pytest arguments but no part, `platforms` and `workflow` are left out.'
         fi
         install all
         [[ ${paths[0]} == */Platforms/* ]] || build release --build-tests # A fresh system does its own build.

@@ -76,6 +76,7 @@ done
 for plugin in $(grep -oh '^libgvplugin[^ ]*' "$folder"/lib/graphviz/config*); do cp -L "$plugins/$plugin" "$folder/lib/graphviz/"; done
 copy_libraries "$folder"/lib/graphviz/*.so.*
 find /usr/share/fonts -name 'LiberationSans-*.ttf' -exec cp {} "$folder/lib/fonts/" ';'
+[[ -e $folder/lib/fonts/LiberationSans-Regular.ttf ]] || { echo 'Install fonts-liberation (apt) or liberation-sans-fonts (dnf) first.' >&2; exit 1; }
 cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
 <?xml version="1.0"?>
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">

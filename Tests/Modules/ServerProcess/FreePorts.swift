@@ -12,6 +12,8 @@ internal import Synchronization
 
 package enum FreePorts {
     private static let range = 10_000..<32_768
+    /// Without network namespaces, the lessons run next to the other tests and need these ports.
+    private static let lessonPorts = [12379...12380, 22379...22380, 32379...32380, 23790...23793].joined()
     private static let last = Mutex(Int.random(in: range))
 
     /// A port on which no process listens.
@@ -21,6 +23,7 @@ package enum FreePorts {
         return last.withLock { port in
             for _ in range {
                 port = port + 1 < range.upperBound ? port + 1 : range.lowerBound
+                if lessonPorts.contains(port) { continue }
                 guard let address = try? Endpoint("127.0.0.1:\(port)")?.resolve().first,
                     let listener = try? Listener(at: address, on: loop, accepted: { $0.close() })
                 else { continue }

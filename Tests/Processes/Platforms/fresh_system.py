@@ -4,14 +4,13 @@ The system starts with little more than apt, sudo and git, so a package that our
 only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have unpacked it.
 Like a default Docker container, it has 64 MB of /dev/shm.
 """
-import json
 import os
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 
-from harness.prerequisites import require
+from harness.prerequisites import require, swift_toolchain
 from harness.servers import CHECKOUT, at_end
 
 #: Runs in new mount and PID namespaces, so all mounts and processes disappear with the command.
@@ -61,9 +60,8 @@ class FreshSystem:
             user, home, enter = "student", "/home/student", ["chroot", "--userspec=student:student", "."]
         variables |= {"USER": user, "HOME": home, "PATH": "/usr/local/bin:/usr/bin" + ":/usr/sbin" * self.privileged,
                       "PIP_CERT": "/etc/ssl/certs/ca-certificates.crt"}
-        toolchain = Path(json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]).parents[1]
         done = subprocess.run(
-            ["unshare", "--mount", "--pid", "--kill-child", "bash", "-ec", ENTER, "-", self.root, toolchain, self.clone, *enter,
+            ["unshare", "--mount", "--pid", "--kill-child", "bash", "-ec", ENTER, "-", self.root, swift_toolchain(), self.clone, *enter,
              "env", "-i", f"--chdir={self.clone}", *(f"{name}={value}" for name, value in variables.items()), "bash", "-ec", command],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
         print(f"$ {command}\n{done.stdout}")

@@ -2,14 +2,12 @@
 
 Generators that need more setup are tested next to their subject. `pytest Tests/Processes -m generated --collect-only` lists them all.
 """
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from harness.generated import ADVICE, IS_REFRESHING, check_generated, check_generated_directory, texts_in
-from harness.prerequisites import require
 from harness.servers import CHECKOUT, program
 from harness.swift_tests import MODULES, files_that_mention, run_swift_files
 from harness.ui.visualizer import printed
@@ -32,7 +30,6 @@ def output(*command):
 
 @pytest.mark.parametrize("module", ["Wire/RaftMessages", "Wire/EtcdAPI", "Base/Trace"])
 def test_swift_code_matches_the_proto_files(module, tmp_path):
-    require(shutil.which("protoc"), "protoc, from the package protobuf-compiler")
     source, descriptors, generated = Path(CHECKOUT, "Sources", module), tmp_path / "descriptors", tmp_path / "Generated"
     protos = sorted(file.name for file in source.glob("Protos/*.proto"))
     generated.mkdir()

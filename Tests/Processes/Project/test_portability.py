@@ -6,11 +6,12 @@ import shlex
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
 from harness.generated import same_diagram
-from harness.prerequisites import UNSHARE
+from harness.prerequisites import UNSHARE, swift_toolchain
 from harness.servers import BUILT, CHECKOUT, at_end, program
 
 PYTEST = [sys.executable, "-m", "pytest", "-ra", "-p", "no:cacheprovider"]
@@ -65,6 +66,21 @@ def test_the_playground_prints_a_command_that_can_be_pasted_from_any_path(tmp_pa
     command = re.search(r".*--endpoints=.*", run(binaries / "playground", "start", "--tls", "--tag", "spaces", **home))[0]
     assert shlex.split(command)[0] == str(binaries / "etcdctl")
     run("bash", "-c", f"{command} --command-timeout=60s")
+
+
+def test_a_lab_works_in_any_path(tmp_path):
+    labs, directory = f"{CHECKOUT}/Tutorials/labs/labs", tmp_path / "Ann's $labs/mvcc-and-watch"
+    directory.parent.mkdir()
+    at_end(run, labs, "stop", directory)
+    run("env", "-C", directory.parent, labs, "start", directory.name)
+    run("bash", "-ec", 'cd "$0"; source ./env; etcdctl put a 1 --command-timeout=60s; labs hint', directory)
+
+
+def test_setup_names_the_packages_if_protoc_is_missing_and_there_is_no_apt(tmp_path):
+    for file in Path("/usr/bin").iterdir():
+        if file.name not in ("protoc", "apt-get"):
+            (tmp_path / file.name).symlink_to(file)
+    assert "dnf install protobuf-compiler" in run("bash", "Tests/install.sh", status=1, PATH=f"{tmp_path}:{swift_toolchain()}/bin")
 
 
 @pytest.mark.parametrize("old, new, is_same", [("10.0", "10.5", True), ("10.0", "15.0", False), ("n1", "n2", False), ("#111", "#112", False)])

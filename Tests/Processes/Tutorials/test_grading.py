@@ -18,6 +18,7 @@ from tutorials import TUTORIALS, output, run
 
 from harness.clients.go import RELEASE
 from harness.members import wait_for
+from harness.prerequisites import swift_toolchain
 from harness.servers import CHECKOUT, work_directory
 from harness.ui.cluster_page import ClusterPage
 
@@ -234,11 +235,10 @@ def test_without_a_sandbox_nothing_is_graded():
 def test_each_language_compiles_in_the_sandbox():
     for language in "go", "java", "rust", "swift":
         hand_in(student(language, language))
-    swift = Path(shutil.which("swiftc")).resolve().parents[1]
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)
         go = shutil.copytree(f"{RELEASE}/usr/lib/go-1.24", f"{folder}/go")
-        for row in grade("--tools", swift, "--tools", go).values():
+        for row in grade("--tools", swift_toolchain(), "--tools", go).values():
             assert "there is no leader" in row["feedback"], row["feedback"]
 
 

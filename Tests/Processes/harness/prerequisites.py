@@ -1,8 +1,10 @@
 """prerequisites.py: skips a test that this machine can't run, except in CI, where a skip would hide missing coverage."""
 import functools
+import json
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -22,6 +24,11 @@ def require(condition, what):
 @functools.cache
 def succeeds(*command):
     return bool(shutil.which(command[0])) and subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True).returncode == 0
+
+
+def swift_toolchain():
+    """The toolchain's `usr` directory. We ask the compiler, because the `swiftc` on PATH may only be swiftly's proxy."""
+    return Path(json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]).parents[1]
 
 
 def require_marks(marks):

@@ -16,12 +16,11 @@ struct ConformanceTests {
         var difference: String?
     }
 
-    @Test("at least 90% of the public scripts have the same output")
+    @Test(
+        "at least 90% of the public scripts have the same output",
+        .enabled(if: Settings.conformanceFolder != nil, "needs a checkout of etcd-io/raft in ETCD_RAFT_SCRIPTS"))
     func scripts() throws {
-        guard let folder = Settings.conformanceFolder else {
-            print("SKIPPED: no folder with the public raft scripts (set ETCD_RAFT_SCRIPTS)")
-            return
-        }
+        let folder = try #require(Settings.conformanceFolder)
         var outcomes: [Outcome] = []
         var facts = 0
         for kind in ["quorum", "confchange", "interaction"] {
