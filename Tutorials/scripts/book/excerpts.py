@@ -101,7 +101,7 @@ def main():
         if text == page.read_text():
             continue
         if sys.argv[1:]:
-            mistakes.append(f"{page.relative_to(TUTORIALS)} is stale. Run Tutorials/scripts/book/excerpts.py")
+            mistakes.append(f"{page.relative_to(TUTORIALS)} is stale. Run `bash Tests/run.sh refresh`.")
         else:
             page.write_text(text)
     sys.exit("\n".join(mistakes) or 0)
