@@ -210,3 +210,13 @@ def test_the_leader_stays_when_all_syncs_take_longer_than_an_election_timeout():
         wait_for(lambda: any(re.search("request stats.*syncing the write-ahead log took [1-9]", member.tail(1000)) for member in members),
                  "a line in a log that names the slow disk")
         load.wait_for_replies(SOME)
+
+
+def test_shutdown_ends_disk_faults_but_keeps_network_faults():
+    """Otherwise the trace would claim that the partition had healed."""
+    member = Cluster(["ours"] * 3, ["--enable-fault-injection"]).start().members[0]
+    begin(member, "cut")
+    begin(member, "hang-disk")
+    member.stop()
+    ended = re.findall(r"an injected fault has ended.*", member.tail(1000))
+    assert len(ended) == 1 and "messages" not in ended[0], ended
