@@ -106,7 +106,11 @@ case $tier in
             echo 'With pytest arguments but no part, `platforms` and `workflow` are left out.'
         fi
         install all
-        [[ ${paths[0]} == */Platforms/* ]] || build release --build-tests # A fresh system does its own build.
+        case $tier in
+            all | all-modules) build release --build-tests ;;
+            all-platforms | all-workflow) ;; # A fresh system does its own build.
+            *) build release ;;
+        esac
         run_tests 'not night' "$@"
         ;;
     refresh)
