@@ -109,6 +109,7 @@ sleep 1
 expect 'was killed' playground kill leader
 wait "$load" || fail 'the load failed'
 cat "$work/load"
+! grep -q 'could not be checked' "$work/load" || fail 'reading the keys back timed out. If this machine is very busy, try again later.'
 grep -q 'All .* confirmed writes are there' "$work/load" || fail 'a confirmed write is missing'
 expect 'leader' playground status
 expect 'a key and its value' playground get /lesson/1
