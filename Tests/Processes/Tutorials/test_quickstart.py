@@ -1,14 +1,26 @@
 """test_quickstart.py: the README's first command works in this checkout. test_new_machine.py tries it on other machines."""
 import pytest
-from tutorials import output
+from tutorials import output, run
 
-from harness.servers import BUILT, IS_QUICK_BUILD, SANITIZE
-
-pytestmark = [pytest.mark.essential, pytest.mark.both_builds, pytest.mark.compilers]
+from harness.servers import BUILT, IS_QUICK_BUILD, SANITIZE, program
 
 
+@pytest.mark.essential
+@pytest.mark.both_builds
+@pytest.mark.compilers
 def test_the_first_command_kills_a_leader_and_loses_no_write():
     # The command makes the quick build itself. With any other build, it only takes the steps that follow.
     programs = "" if IS_QUICK_BUILD and not SANITIZE else BUILT
     # The script fails if a write is lost, and draws the election only after that check.
     assert "election.svg" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=programs)
+
+
+@pytest.mark.prerelease
+def test_a_read_that_times_out_is_not_reported_as_a_lost_write(tmp_path):
+    for name in "etcd", "etcdctl":
+        (tmp_path / name).symlink_to(program(name))
+    # Killing a second member loses quorum, so the keys can't be read back.
+    (tmp_path / "playground").write_text('#!/bin/sh\nif [ "$1" = kill ]; then "$REAL" kill n1; set kill n2; fi\nexec "$REAL" "$@"\n')
+    (tmp_path / "playground").chmod(0o755)
+    status, printed = run("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=str(tmp_path), REAL=program("playground"))
+    assert status == 1 and "timed out" in printed and "missing" not in printed, printed
