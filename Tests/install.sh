@@ -26,7 +26,7 @@ others=(
     systemd busybox-static buildah    # the unit file, the archive and the image
     mmdebstrap                        # fresh Debian systems, and the base of the classroom image
     bubblewrap                        # the sandbox for students' programs
-    gpg                               # signs a toolchain, for a test of its installation
+    gpg gpg-agent                     # signs a toolchain, for a test of its installation
     chromium firefox-esr              # replays, the book, and the cluster in a browser tab
     python3-pil                       # the README's animation, which is redrawn for a release
     wasi-libc libclang-rt-dev-wasm32  # WebAssembly
