@@ -250,7 +250,7 @@ extension Command {
             "migrate", "Makes a data directory readable for another version of etcd",
             flags: [
                 dataDirectory, Flag("target-version", .text, "3.5, 3.6 or 3.7"),
-                Flag("force", "skip the checks; the server may then refuse the directory"),
+                Flag("force", "skip the checks; etcd may then refuse the directory or panic"),
                 Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),
             ], formats: [.simple], example: "etcdutl migrate --data-dir s1.etcd --target-version 3.6"
         ) { (invocation) throws(CommandFailure) in
@@ -271,10 +271,18 @@ extension Command {
             let member = try StoppedMember.named(by: invocation)
             let log = invocation["wal-dir"].isEmpty ? nil : invocation["wal-dir"]
             let hasChanged = try member.migrate(to: target, log: log, isForced: invocation.isOn("force"))
-            StandardStream.error.write(
-                hasChanged
-                    ? "updated storage version: \(member.directory) can now be used by etcd \(text).\n"
-                    : "storage version up-to-date: \(text)\n")
+            let report =
+                if invocation.isOn("force") {
+                    """
+                    forced storage version: \(member.directory) is marked as \(text), but the checks were skipped.
+                    etcd \(text) may refuse this directory or panic. To check it, run this command without --force.
+                    """
+                } else if hasChanged {
+                    "updated storage version: \(member.directory) can now be used by etcd \(text)."
+                } else {
+                    "storage version up-to-date: \(text)"
+                }
+            StandardStream.error.write(report + "\n")
         }
     }
 }

@@ -44,7 +44,10 @@ extension Command {
             throw CommandFailure("salvage requires at least one source", .arguments)
         }
         let writes = !invocation.isOn("dry-run") && !invocation.isGiven("history")
-        var restore = try Restore(flagsOf: invocation, needsDirectory: writes)
+        guard !writes || !invocation["data-dir"].isEmpty else {
+            throw CommandFailure("required flag(s) \"data-dir\" not set", hint: "For example: --data-dir salvaged.etcd")
+        }
+        var restore = try Restore(flagsOf: invocation)
         let raise = restore.revisionBump > 0 ? restore.revisionBump : 1_000_000_000
         restore.revisionBump = 0
         let continuesAsOldMember = !["initial-cluster", "initial-advertise-peer-urls"].contains(

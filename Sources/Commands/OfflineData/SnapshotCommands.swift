@@ -52,6 +52,7 @@ extension Command {
         example: "etcdutl snapshot restore backup.db --data-dir restored.etcd",
         details: """
             The file is a saved snapshot, or the file member/snap/db of a member that is not running.
+            Without --data-dir, the directory is NAME.etcd, such as default.etcd.
             To restore several members, run this once per member with the same file and the same --initial-cluster.
             """
     ) { (invocation) throws(CommandFailure) in
@@ -94,16 +95,12 @@ extension Restore {
         if let objection = RestoredData.objection(toBump: bump, marksCompacted: invocation.isOn("mark-compacted")) {
             throw CommandFailure(objection, .arguments)
         }
-        // As in the original tools, --data-dir has a default in etcdctl, and is required in etcdutl.
-        try self.init(flagsOf: invocation, needsDirectory: invocation.tool.name != "etcdctl")
+        try self.init(flagsOf: invocation)
     }
 
-    init(flagsOf invocation: Invocation, needsDirectory: Bool) throws(CommandFailure) {
+    init(flagsOf invocation: Invocation) throws(CommandFailure) {
         let bump = invocation.integer("bump-revision")
         guard bump >= 0 else { throw CommandFailure("--bump-revision cannot be negative", .arguments) }
-        guard !needsDirectory || !invocation["data-dir"].isEmpty else {
-            throw CommandFailure("required flag(s) \"data-dir\" not set", hint: "For example: --data-dir restored.etcd")
-        }
         let directory = invocation["data-dir"]
         self.init(invocation.arguments[0], to: directory.isEmpty ? invocation["name"] + ".etcd" : directory)
         let log = invocation["wal-dir"]

@@ -26,8 +26,8 @@ GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Golden", "ver
 HELD_BACK = "only --cluster-version holds back an upgrade"
 
 
-def migrate(member, target):
-    done = subprocess.run([program("etcdutl"), "migrate", "--data-dir", member.directory, "--target-version", target],
+def migrate(member, target, *flags):
+    done = subprocess.run([program("etcdutl"), "migrate", "--data-dir", member.directory, "--target-version", target, *flags],
                           capture_output=True, text=True, timeout=PATIENCE)
     return done.returncode, done.stderr
 
@@ -124,6 +124,17 @@ def test_a_setting_or_migration_that_etcd_would_not_survive_is_refused_with_the_
         assert "etcdctl downgrade enable 3.5" in migrate(member, "3.5")[1], "a migration below the cluster version"
         member.version = "3.5"
         refuses_to_start(member.spawn(), "etcdctl downgrade enable 3.5")
+
+
+def test_a_forced_migration_warns_instead_of_promising_a_usable_directory():
+    with set_up(["ours@3.7"]) as cluster:
+        wait_for_version(cluster, "3.7")
+        member = cluster.members[0]
+        member.stop()
+        for _ in range(2):  # The second time, the storage version is already 3.6, but the directory is no safer.
+            status, printed = migrate(member, "3.6", "--force")
+            assert status == 0 and "--force" in printed and "can now be used" not in printed
+            assert migrate(member, "3.6")[0] != 0
 
 
 def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
