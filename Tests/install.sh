@@ -25,6 +25,7 @@ others=(
     prometheus postgresql vip-manager # programs that use etcd; PostgreSQL is for Patroni
     systemd busybox-static buildah    # the unit file, the archive and the image
     mmdebstrap                        # fresh Debian systems, and the base of the classroom image
+    systemd-container                 # boots the recipes' machines
     bubblewrap                        # the sandbox for students' programs
     gpg gpg-agent                     # signs a toolchain, for a test of its installation
     chromium firefox-esr              # replays, the book, and the cluster in a browser tab
@@ -125,6 +126,7 @@ python_packages all
 for library in etcd3 aetcd; do python_packages $library .venv/clients/$library; done
 release trixie etcd-server etcd-client golang-1.24-go golang-etcd-server-dev golang-github-stretchr-testify-dev # etcd's end-to-end tests
 release forky etcd-server etcd-client docker-compose # etcd 3.5.30 or later
+if ((EUID == 0)); then quietly "the recipes' machines" Tutorials/scripts/nodes/nodes image; fi
 quietly mdbook bash Tutorials/scripts/book/tool.sh mdbook
 quietly actionlint bash Tutorials/scripts/book/tool.sh actionlint
 quietly Kubernetes bash Tutorials/scripts/kubernetes.sh --yes

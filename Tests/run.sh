@@ -3,7 +3,7 @@
 #
 #     bash Tests/run.sh               the essential tests, with the debug build
 #     bash Tests/run.sh ci            what CI runs next, with the release build: faults, etcd, recipes, labs, a browser
-#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, platforms, workflow
+#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, recipes, platforms, workflow
 #     bash Tests/run.sh refresh       regenerates the checked-in golden files, diagrams, excerpts and reference pages
 #     bash Tests/run.sh night HOURS   more seeds, the fuzzer, sanitizers and timed benchmarks (Tests/long.sh)
 #
@@ -22,6 +22,7 @@ declare -A parts=(
     [server]='API Cluster Compatibility Limits Net Server Storage'
     [tools]='Tools Visualizer Benchmarks Release'
     [book]='Tutorials'
+    [recipes]='Recipes'
     [platforms]='Platforms/test_debian_12.py Platforms/test_debian_13.py'
     [workflow]='Platforms/test_workflow.py'
 )

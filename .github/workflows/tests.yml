@@ -57,7 +57,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [modules, server, tools, book, platforms, workflow]
+        part: [modules, server, tools, book, recipes, platforms, workflow]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:

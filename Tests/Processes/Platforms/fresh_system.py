@@ -34,8 +34,7 @@ class FreshSystem:
         self.root, self.clone, self.privileged = Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")), clone, privileged
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.root)
-        subprocess.run(["mmdebstrap", "--quiet", "--variant=minbase", "--include=sudo,git,ca-certificates", *host_apt_options(),
-                        release, self.root], check=True)
+        subprocess.run([f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", release, self.root, "sudo,git,ca-certificates"], check=True)
         self.root.chmod(0o755)
         for file in "/etc/hosts", "/etc/resolv.conf":
             self.path(file).write_bytes(Path(file).read_bytes())
@@ -67,9 +66,3 @@ class FreshSystem:
         print(f"$ {command}\n{done.stdout}")
         assert done.returncode == 0, f"`{command}` failed in {self.root}, which ETCD_TEST_KEEP=1 preserves"
         return done.stdout
-
-
-def host_apt_options():
-    """The settings that the host needs to reach its mirror, such as a proxy."""
-    settings = subprocess.check_output(["apt-config", "dump", "Acquire::http", "Acquire::Check-Date", "Acquire::Check-Valid-Until"], text=True)
-    return [f"--aptopt={line}" for line in settings.splitlines()]

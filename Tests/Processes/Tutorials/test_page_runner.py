@@ -90,14 +90,6 @@ def test_a_small_page_fails_only_for_its_mistake_and_leaves_no_process(name):
     assert not a_process_sleeps()
 
 
-@pytest.mark.parametrize(("text", "reason"), [
-    ("<!-- test on=n1: touch /etc/etcd/a -->\n<!-- test on=n1,n2: ls /etc/etcd/a; true -->\n", "has failed: ls /etc/etcd/a"),
-    ("```sh run on=n1,n2\nhostname\n```\n```output\nn1\n```\n", "+n2")], ids=["a hidden command", "an output"])
-def test_a_recipe_fails_for_a_mistake_on_its_second_machine(text, reason):
-    status, printed = run(RUNNER, write("page.md", text))
-    assert status == 1 and reason in printed, printed
-
-
 def test_a_page_without_its_beginning_fails():
     assert "the first command must be" in run(RUNNER, write("page.md", "```sh run\ntrue\n```\n"))[1]
 

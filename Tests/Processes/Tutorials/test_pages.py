@@ -1,10 +1,10 @@
-"""test_pages.py: the pages other than lessons and recipes show what really happens, and their links lead to files, headings and symbols."""
+"""test_pages.py: the pages other than lessons show what really happens, and their links lead to files, headings and symbols."""
 import pytest
 from tutorials import PAGES, check_page
 
 pytestmark = [pytest.mark.generated, pytest.mark.slow]
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if not page.startswith(("lessons/", "recipes/"))])
+@pytest.mark.parametrize("page", [page for page in PAGES if not page.startswith("lessons/")])
 def test_a_page_shows_what_happens(page):
     check_page(page)

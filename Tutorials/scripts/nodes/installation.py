@@ -18,6 +18,7 @@ import sys
 
 import machine
 import namespaces
+import systemd
 from cluster import COMMON_NAME, HERE, MANIFESTS, PROGRAM, Cluster, Problem, wait_for
 
 CONFIGURATION = "/etc/kubernetes/kubeadm.yaml"
@@ -53,15 +54,10 @@ def create(directory, etcd, count=1, only_api_server=False):
 
 
 def create_for_recipes(directory, etcd):
-    if not (machine.find_ip() and namespaces.are_allowed()):
-        raise Problem(NEEDS_NAMESPACES)
+    systemd.create_image()
     cluster = write_settings(pathlib.Path(directory).resolve(), {"etcd": os.path.realpath(etcd)}, {}, components=[], loopback=None)
     for node in cluster.nodes.values():
-        # These come first, so that they do not become links to the real machine. A node has only one user ID.
-        node.path("/etc/etcd").mkdir(parents=True)
-        node.path("/etc/passwd").write_text("root:x:0:0::/root:/bin/bash\netcd:x:0:0::/var/lib/etcd:/bin/false\n")
-        machine.create_disk(node)
-    write_commands(cluster, {"ip": machine.find_ip()})
+        systemd.create_disk(node)
 
 
 def write_settings(directory, programs, tools, **settings):
@@ -91,11 +87,7 @@ def write_commands(cluster, tools):
     scripts["systemctl"] = "echo 'These nodes have no systemd. The kubelet always runs, and notices changed manifests itself.' >&2; exit 1"
     if not cluster.has_namespaces:
         scripts["kubeadm"] = "echo 'Without private namespaces, kubeadm would change the real machine.' >&2; exit 1"
-    if cluster.has_kubernetes:
-        (cluster.private / "kubeadm").symlink_to(tools["kubeadm"])
-    else:
-        scripts |= {name: f'exec {ours} {name} "$@"' for name in ("systemctl", "scp")}
-        scripts["journalctl"] = "exec cat /var/log/etcd.log"
+    (cluster.private / "kubeadm").symlink_to(tools["kubeadm"])
     for name, script in scripts.items():
         (cluster.private / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
         (cluster.private / "bin" / name).chmod(0o755)

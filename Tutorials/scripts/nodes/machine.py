@@ -18,6 +18,7 @@ import socket
 import subprocess
 
 import namespaces
+import systemd
 from cluster import COMMON_NAME, OWN_DIRECTORIES, PROGRAM, Problem, identify, write_at_once
 
 #: Where a node sees the /etc of the real machine. Its own /etc has links to the users, the editor's settings and so on.
@@ -49,7 +50,7 @@ def create_disk(node):
 def run_switch(cluster):
     """Starts the kubelets, and runs until a signal ends it or one of them ends."""
     if cluster.has_namespaces:
-        namespaces.create("user", "net")
+        namespaces.create(*(["user", "net"] if cluster.has_kubernetes else ["net"]))  # systemd needs more than one user.
         ip("link add name switch type bridge", "address add 10.0.0.1/24 dev switch", "link set switch up")
     kubelets = []
     first_process = "kubelet" if cluster.has_kubernetes else "systemd"
@@ -85,7 +86,8 @@ def boot(node):
     namespaces.call("setns", switch, 0)
     ip(f"link set {node.name} master switch up")
     namespaces.call("setns", own, 0)
-    mount_disk(node)
+    if node.cluster.has_kubernetes:
+        mount_disk(node)
 
 
 def mount_disk(node):
@@ -108,7 +110,9 @@ def enter(node, command):
     cluster, directory = node.cluster, os.getcwd()
     if not (status := node.status()):
         raise Problem(f"{node.name} is switched off. `nodes start` starts it, or `labs start` in a lab.")
-    if cluster.has_namespaces:
+    if not cluster.has_kubernetes:
+        command = systemd.login_command(status["kubelet"][0], command)
+    elif cluster.has_namespaces:
         namespaces.join(status["kubelet"][0])
         os.chdir(directory if os.path.isdir(directory) else cluster.directory)
     # With the real home directory, kubeadm's advice to copy admin.conf would overwrite the user's own ~/.kube/config.

@@ -1,94 +1,132 @@
-"""systemd.py: stands in for systemd and scp on the machines of the recipes, which have no Kubernetes.
+"""systemd.py: boots the machines on which the recipes are tested and rehearsed.
 
-    systemctl start|restart [--no-block] etcd    returns when etcd reports that it is ready; with --no-block, when it has been started
-    systemctl stop etcd                          returns when etcd has ended
-    systemctl enable|disable etcd                does nothing, because these machines never reboot
-    systemctl show --property MainPID --value etcd
-    scp FILE... MACHINE:PATH                     copies to the disk of another machine
+Each machine is a Debian 13 system in a systemd-nspawn container, with real users, file permissions, sshd and cron. That takes root, unlike
+the Kubernetes nodes, but the host doesn't have to run systemd itself.
 
-The first process of a machine keeps etcd running as Tutorials/operations/etcd.service would, but as root. The log is /var/log/etcd.log.
+    .debian/machine     the image, which is bootstrapped once. All machines share its /usr, read-only
+    DIR/n1              everything else on n1's disk
+    /opt/etcd/bin       on a machine: the etcd binaries, which /usr/local/bin links to
+
+root can log in from every machine to every other one, and finds our unit file in its home directory. The recipes do the rest.
 
 READ NEXT  Tutorials/recipes/README.md
 """
-import argparse
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
+import re
 import shutil
-import socket
 import subprocess
-import time
+import sys
 
 import namespaces
-from cluster import identify, wait_for, write_at_once
+from cluster import HERE, Problem, identify, wait_for, write_at_once
 
-#: Each machine has its own /run. `systemctl` creates and removes the first file, and reads the next two.
-WANTED = pathlib.Path("/run/etcd.wanted")
-STATE = pathlib.Path("/run/etcd.state")
-PROCESS = pathlib.Path("/run/etcd.pid")
-NOTIFY_SOCKET = "/run/etcd.notify"
-
-
-def supervise(node):
-    write_at_once(STATE, "inactive")
-    write_at_once(node.status_file, json.dumps({"kubelet": identify(os.getpid())}))  # `nodes enter` joins this process.
-    while True:
-        if WANTED.exists():
-            run_etcd(node)
-            write_at_once(STATE, "inactive")
-        time.sleep(0.1)
+IMAGE = pathlib.Path(os.environ.get("ETCD_DEBIAN") or HERE.parents[2] / ".debian", "machine").resolve()
+PACKAGES = "systemd,systemd-sysv,dbus,cron,openssh-server,iproute2,procps,curl,openssl,nano"
+#: Runs inside the new image. The machines can't reach any other network, so they can all share one ssh key.
+PREPARE_IMAGE = """
+ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
+echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" > /etc/ssh/ssh_known_hosts
+SYSTEMD_LOG_LEVEL=err systemctl --quiet mask console-getty.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer
+rm -rf /dev/* /var/lib/dpkg/info
+: > /etc/machine-id
+"""
+CGROUPS = pathlib.Path("/sys/fs/cgroup")
 
 
-def run_etcd(node):
-    """Returns when etcd has ended."""
-    write_at_once(STATE, "activating")
-    pathlib.Path(NOTIFY_SOCKET).unlink(missing_ok=True)
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notifications, open("/var/log/etcd.log", "ab") as log:
-        notifications.bind(NOTIFY_SOCKET)
-        notifications.settimeout(0.1)
-        etcd = subprocess.Popen([node.cluster.settings["programs"]["etcd"], "--config-file=/etc/etcd/etcd.conf.yml"], stdout=log, stderr=log,
-                                env={"NOTIFY_SOCKET": NOTIFY_SOCKET}, preexec_fn=namespaces.end_with_parent)
-        write_at_once(PROCESS, str(etcd.pid))
-        while WANTED.exists() and etcd.poll() is None:
-            with contextlib.suppress(TimeoutError):
-                if b"READY=1" in notifications.recv(4096):
-                    write_at_once(STATE, "active")
-    if etcd.poll() is None:
-        etcd.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            etcd.wait(30)
-        etcd.kill()
-        etcd.wait()
-    elif etcd.returncode == 0:
-        WANTED.unlink(missing_ok=True)
-    else:
-        write_at_once(STATE, "activating")
-        time.sleep(5)  # Restart=on-failure, RestartSec=5s
+def create_image():
+    """Does nothing if the image is up to date."""
+    if os.geteuid() != 0 or not all(map(shutil.which, ["mmdebstrap", "systemd-nspawn", "ip"])):
+        raise Problem("These machines need root and the packages mmdebstrap, systemd-container and iproute2.")
+    IMAGE.parent.mkdir(exist_ok=True)
+    with open(f"{IMAGE}.lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        stamp = IMAGE / "installed"
+        if stamp.exists() and stamp.read_text() == PACKAGES + PREPARE_IMAGE:
+            return
+        print(f"Installing Debian 13 in {IMAGE}. This takes a minute or two, but only once.", flush=True)
+        shutil.rmtree(IMAGE, ignore_errors=True)
+        subprocess.run([HERE.parent / "bootstrap-debian.sh", "trixie", IMAGE, PACKAGES], check=True)
+        subprocess.run(["chroot", IMAGE, "sh", "-ec", PREPARE_IMAGE], check=True)
+        stamp.write_text(PACKAGES + PREPARE_IMAGE)
 
 
-def systemctl(_, arguments):
-    if arguments == ["show", "--property", "MainPID", "--value", "etcd"]:
-        print(PROCESS.read_text())
-        return
-    parser = argparse.ArgumentParser(prog="systemctl")
-    parser.add_argument("command", choices=["start", "stop", "restart", "enable", "disable"])
-    parser.add_argument("--no-block", action="store_true")
-    parser.add_argument("unit", choices=["etcd"])
-    options = parser.parse_args(arguments)
-    if options.command in ("enable", "disable"):
-        return
-    if options.command != "start":
-        WANTED.unlink(missing_ok=True)
-        wait_for(lambda: STATE.read_text() == "inactive", "etcd ends")
-    if options.command != "stop":
-        WANTED.touch()
-        awaited = ["activating", "active"] if options.no_block else ["active"]
-        wait_for(lambda: STATE.read_text() in awaited, "etcd is ready (see /var/log/etcd.log)")
+def create_disk(node):
+    (node.disk / "usr").mkdir(parents=True)
+    subprocess.run(["cp", "-a", *(path for path in IMAGE.iterdir() if path.name != "usr"), node.disk], check=True)
+    node.path("/etc/hostname").write_text(f"{node.name}\n")
+    node.path("/etc/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{n.address} {n.name}\n" for n in node.cluster.nodes.values()))
+    node.path("/etc/resolv.conf").write_text("")
+    shutil.copy(HERE.parents[1] / "operations/etcd.service", node.disk / "root")
+
+    (node.disk / "local/bin").mkdir(parents=True)  # This becomes /usr/local.
+    install_binaries(node, os.path.dirname(node.cluster.settings["programs"]["etcd"]), "etcd")
+    for name in "etcd", "etcdctl", "etcdutl":
+        (node.disk / "local/bin" / name).symlink_to(f"/opt/etcd/bin/{name}")
 
 
-def scp(node, arguments):
-    name, _, path = arguments[-1].partition(":")
-    other = node.cluster.node(name)
-    for file in arguments[:-1]:
-        shutil.copy(file, other.path(path) if path.startswith("/") else other.disk / "root" / path)
+def install_binaries(node, directory, name):
+    """Copies etcd, etcdctl and etcdutl to /opt/NAME/bin, and the libraries that the image lacks to /usr/local/lib."""
+    directory = pathlib.Path(directory).resolve()
+    binaries = [directory / binary for binary in ("etcd", "etcdctl", "etcdutl")]
+    libraries = re.findall(r"=> (/.+) \(0x", subprocess.run(["ldd", *binaries], capture_output=True, text=True).stdout)
+    missing = {path for path in libraries if not any(IMAGE.glob(f"usr/lib/*-linux-gnu/{os.path.basename(path)}"))}
+    for target, files in (node.path(f"/opt/{name}/bin"), binaries), (node.disk / "local/lib", missing):
+        target.mkdir(parents=True, exist_ok=True)
+        for file in files:
+            if not (target / os.path.basename(file)).exists():
+                shutil.copy(file, target)
+    if (directory.parent / "lib/loader").is_dir():  # In our archive, bin only contains scripts that start the binaries in lib.
+        shutil.copytree(directory.parent / "lib", node.path(f"/opt/{name}/lib"), symlinks=True)
+
+
+def run_machine(node):
+    """Boots a machine in this process's network namespace, and cuts its power when this process exits."""
+    namespaces.bind(IMAGE / "usr", node.disk / "usr", read_only=True)
+    namespaces.bind(node.disk / "local", node.disk / "usr/local")
+    subprocess.run(["chroot", node.disk, "/sbin/ldconfig"], check=True)
+    namespaces.mount_empty("/run")  # Other clusters use the same machine names, which nspawn keeps track of here.
+    namespaces.mount("none", CGROUPS, 0, b"cgroup2")
+
+    # systemd takes over the cgroup that it starts in, so each machine needs its own.
+    current = re.search(r"(?m)^0::/(.*)", pathlib.Path("/proc/self/cgroup").read_text())[1]
+    cgroup = CGROUPS / current / f"etcd-{node.name}-{os.urandom(4).hex()}"
+    cgroup.mkdir()
+
+    def join_cgroup():
+        namespaces.end_with_parent()
+        (cgroup / "cgroup.procs").write_text("0")
+
+    nspawn = subprocess.Popen(["systemd-nspawn", "--boot", "--quiet", "--directory", node.disk, "--register=no", "--keep-unit",
+                               "--console=passive", "--link-journal=no", "--resolv-conf=off", "--kill-signal=SIGKILL",
+                               f"--network-namespace-path=/proc/{os.getpid()}/ns/net", "systemd.show_status=no"],
+                              env=os.environ | {"SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"}, preexec_fn=join_cgroup)
+    try:
+        init = wait_for(lambda: booted_init(nspawn, cgroup), f"{node.name} boots")
+        write_at_once(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
+        nspawn.wait()
+    finally:
+        nspawn.terminate()
+        nspawn.wait()
+        subprocess.run(["find", cgroup, "-type", "d", "-delete"], check=False)
+
+
+def booted_init(nspawn, cgroup):
+    """The PID of the machine's systemd, as soon as the machine accepts ssh connections."""
+    if nspawn.poll() is not None:
+        sys.exit("systemd-nspawn failed.")
+    with contextlib.suppress(OSError, ValueError):
+        init = int((cgroup / "payload/init.scope/cgroup.procs").read_text())
+        return init if os.path.exists(f"/proc/{init}/root/run/sshd.pid") else None
+    return None
+
+
+def login_command(init, command):
+    """Like ssh, this passes on none of the caller's environment except the terminal type."""
+    shell = ["PS1=", "PS2=", "bash", "--norc", "--noediting"] if os.environ.get("TERM") == "dumb" else ["bash"]
+    return ["nsenter", "--all", f"--target={init}", "/usr/bin/env", "-i", "--chdir=/root", "HOME=/root",
+            f"TERM={os.environ.get('TERM', 'dumb')}", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", *(command or shell)]

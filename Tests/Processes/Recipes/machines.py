@@ -1,0 +1,202 @@
+"""machines.py: follows a recipe the way an operator does, by pasting its blocks into a terminal on each machine.
+
+A block that starts with ```sh run on=n1,n2 is pasted on those machines, one after the other. Every command must succeed, and the output must
+match if the page shows one. A test causes the incident, follows the page and then checks the data:
+
+    page --> blocks --> the reader's edits --> terminals on n1, n2, n3 and admin (Tutorials/scripts/nodes/systemd.py)
+
+Tests always use the page's names. A `Variant` decides which machine plays each of those roles, and what else differs from the example.
+"""
+import dataclasses
+import re
+import runpy
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+from harness.servers import BUILT, CHECKOUT, at_end, work_directory
+
+SCRIPTS, RECIPES = Path(CHECKOUT, "Tutorials/scripts"), Path(CHECKOUT, "Tutorials/recipes")
+sys.path.append(str(SCRIPTS))
+RUNNER = runpy.run_path(str(SCRIPTS / "run"))
+MEMBERS, EVERY_MACHINE = "n1,n2,n3", "n1,n2,n3,admin"
+FAILED = "This command failed:"
+
+#: A client on admin that keeps writing, and records which writes were acknowledged.
+CLIENT = """source ~/etcd-env
+[ $SCHEME = http ] || export ETCDCTL_CACERT=~/etcd-ca/ca.crt ETCDCTL_CERT=~/etcd-ca/my-app/member.crt ETCDCTL_KEY=~/etcd-ca/my-app/member.key
+ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s others "$@"
+"""
+WRITER = "while sleep 0.5; do key=/written/$EPOCHREALTIME; bash ~/client put $key x && echo $key >> ~/acknowledged; done"
+
+
+@dataclasses.dataclass
+class Variant:
+    shift: int = 0         # With 1, machine n2 plays the page's n1, and so on.
+    custom: bool = False   # other member names, paths, user and umask, a separate wal-dir, and a data directory that is a mount point
+    auth: bool = False
+    tls: bool = True
+    crash: bool = False    # Members are killed instead of stopped.
+    twice: bool = False    # Every block is pasted twice.
+
+
+VARIANTS = {
+    "as_written": Variant(),
+    "custom": Variant(shift=1, custom=True, auth=True, crash=True, twice=True),
+    "no_tls": Variant(shift=2, tls=False, crash=True, twice=True),
+}
+CUSTOM_NAMES = {"n1": "etcd-1", "n2": "etcd-10", "n3": "kv.b"}
+CUSTOM_PATHS = {"/etc/etcd/etcd.conf.yml": "/etc/kv/server.yaml", "/etc/etcd/pki": "/etc/ssl/kv", "OWNER=etcd": "OWNER=kv"}
+
+
+class Machines:
+    def __init__(self, kind, variant, binaries=BUILT):
+        self.variant, self.terminals, self.edits = dataclasses.replace(variant), {}, {}
+        self.directory = Path(work_directory(), "machines")
+        self.nodes = ["env", f"ETCD_PROGRAMS={binaries}", sys.executable, str(SCRIPTS / "nodes/nodes"), f"--dir={self.directory}"]
+        at_end(subprocess.run, [*self.nodes, "stop"])
+        subprocess.run([*self.nodes, "start", "--only", kind], check=True)
+
+    def machine(self, role):
+        return f"n{(int(role[1]) - 1 + self.variant.shift) % 3 + 1}" if role in CUSTOM_NAMES else role
+
+    def edited(self, text, edits):
+        """Applies the changes that a reader would make to the example."""
+        for old, new in (self.edits | edits).items():
+            text = text.replace(old, new)
+        names = CUSTOM_NAMES if self.variant.custom else {name: name for name in CUSTOM_NAMES}
+        text = re.sub(r"(?<=10\.0\.0\.[12])[123]", lambda digit: self.machine(f"n{digit[0]}")[1], text)
+        return re.sub(r"\bn[123]\b", lambda role: names[self.machine(role[0])], text)
+
+    def terminal(self, role):
+        if role not in self.terminals:
+            shell = RUNNER["Shell"](work_directory())
+            at_end(shell.end)
+            # With `exec`, no command can reach the host if the machine's shell exits.
+            shell.paste([f"PATH=$ETCD_PROGRAMS:$PATH exec {shlex.join(self.nodes)} enter {self.machine(role)}"], changes_shell=True)
+            shell.paste([f"cd; unset ${{!ETCD@}}; export SYSTEMD_PAGER=; trap 'echo \"{FAILED} $BASH_COMMAND\" | head -1' ERR"])
+            assert shell.paste(["hostname"]) == [self.machine(role)], "the terminal isn't on its machine"
+            self.terminals[role] = shell
+        return self.terminals[role]
+
+    def paste(self, role, text):
+        """Returns whether the commands succeeded, and their output."""
+        print(f"\n{role}# {text.splitlines()[:3]}")
+        # The trap misses a failure in the middle of `a && b`, so we also check the final status.
+        output = "\n".join(self.terminal(role).paste([text, "(exit $?)"]))
+        print(output[-3000:])
+        return FAILED not in output, output
+
+    def run(self, roles, command):
+        """Runs a command of the test's own, which must succeed. Returns its output on the last machine."""
+        for role in roles.split(","):
+            succeeded, output = self.paste(role, self.edited(command, {}))
+            assert succeeded, f"{role}# {command}\n{output}"
+        return output
+
+    def follow(self, page, *sections, blocks=slice(None), on=None, edits={}):
+        """Pastes these sections of a recipe, or only some of their blocks, which are counted from 0."""
+        chosen = blocks_of(page, sections or ["Steps", "Check"])[blocks]
+        for block in chosen if isinstance(chosen, list) else [chosen]:
+            text = self.edited("\n".join(block.lines), edits)
+            for role in on.split(",") if on else block.machines:
+                succeeded, output = self.paste(role, text)
+                assert succeeded, f"{page} failed on {role}:\n{output}"
+                if block.output:
+                    self.compare(block, output.splitlines(), edits)
+                if self.variant.twice:
+                    succeeded, output = self.paste(role, text)
+                    assert succeeded or "STOP:" in output, f"{page} failed on {role} when pasted again:\n{output}"
+
+    def compare(self, block, actual, edits):
+        expected = [self.edited(line if self.variant.tls else line.replace("https:", "http:"), edits) for line in block.expected]
+        if "unordered" in block.output.words:
+            actual = RUNNER["in_order_of"](expected, actual)
+        assert RUNNER["matches"](expected, actual), f"The page shows {expected}, not {actual}"
+
+    def refuses(self, page, index, section="Steps", on=None, edits={}, saying="STOP:"):
+        """Pastes a block at the wrong time, or with a mistake."""
+        block = blocks_of(page, [section])[index]
+        succeeded, output = self.paste(on or block.machines[0], self.edited("\n".join(block.lines), edits))
+        assert not succeeded and saying in output, output
+
+
+def blocks_of(page, sections):
+    text = (RECIPES / f"{page}.md").read_text()
+    found = [block for name in sections for block in RUNNER["blocks"](text.split(f"\n## {name}")[1].partition("\n## ")[0]) if block.runs]
+    assert found, f"{page} has no commands in {sections}"
+    return found
+
+
+class SystemdCluster(Machines):
+    """Three members that were installed by following the recipes, and a client that keeps writing."""
+
+    def __init__(self, variant, binaries):
+        super().__init__("etcd", variant, binaries)
+        self.binaries = binaries
+
+    def install(self, **settings):
+        variant, twice = self.variant, self.variant.twice
+        variant.twice = False  # The test of new-cluster.md covers that.
+        self.edits = CUSTOM_PATHS if variant.custom else {}
+        self.follow("README", "Set up your shell", blocks=slice(2), edits={} if variant.tls else {"SCHEME=https": "SCHEME=http"})
+        if variant.custom:
+            # Only the configuration file knows these values, so the recipes have to find them there.
+            for role in MEMBERS.split(","):
+                self.run(role, f"""mkdir /srv/kv /etc/kv; mount --bind /srv/kv /srv/kv; umask 077
+                    printf '%s\\n' "name: '{role}' # ours" 'data-dir: "/srv/kv/"' 'wal-dir: /mnt/fast/wal' > $CONFIG; source ~/etcd-env""")
+        self.follow("README", "Set up your shell", blocks=2)
+        if variant.tls:
+            self.follow("certificates")
+        self.start_new_cluster(**settings)
+        variant.twice = twice
+        self.run("n1", "etcdctl put /shop/price 10")
+        if variant.auth:
+            self.enable_auth()
+        self.run("admin", f"echo {shlex.quote(CLIENT)} > client; echo {shlex.quote(WRITER)} > writer; touch acknowledged")
+        self.check_data()
+        return self
+
+    def start_new_cluster(self, **settings):
+        self.follow("new-cluster", blocks=slice(2))
+        # Other tests keep the host busy, so avoid needless elections and password hashing.
+        for name, value in ({"election_timeout": 3000, "bcrypt_cost": 4} | settings).items():
+            self.run(MEMBERS, f"configure {name.replace('_', '-')} {value}")
+        self.follow("new-cluster", blocks=slice(2, None))
+
+    def enable_auth(self):
+        self.run("n1", "etcdctl user add 'root:se$cr:et'; etcdctl role add root; etcdctl user grant-role root root; etcdctl auth enable")
+        self.run(EVERY_MACHINE, "echo 'se$cr:et' > ~/etcd-password; source ~/etcd-env")
+
+    def add_binaries(self, directory, name):
+        """Installs another server in /opt/NAME/bin on the members."""
+        subprocess.run([*self.nodes, "unpack", directory, name], check=True)
+        self.run(MEMBERS, "ldconfig")
+
+    def stop(self, roles, after="true"):
+        """An outage, which starts on the first member immediately after a command."""
+        for role in roles.split(","):
+            self.run(role, f"{after}; {'pkill -9 -x etcd; ' * self.variant.crash}systemctl stop etcd")
+            after = "true"
+
+    def stop_client(self, forget=False):
+        """The next `check_data` restarts the client. With `forget`, the writes so far may be lost."""
+        self.run("admin", "systemctl stop 'writer*'" + "; : > ~/acknowledged" * forget)
+
+    def check_data(self, price=10):
+        """The client can write, and every member has all acknowledged writes and would start after a reboot."""
+        acknowledged = self.run("admin", """systemctl -q is-active writer || systemd-run -q --collect --unit writer bash ~/writer
+            count=$(wc -l < ~/acknowledged); until [ $(wc -l < ~/acknowledged) -gt $count ]; do sleep 0.2; done; cat ~/acknowledged""")
+        for role in MEMBERS.split(","):
+            self.run(role, "systemctl is-enabled etcd; until etcdctl get / --prefix > /tmp/keys; do sleep 0.5; done")
+            stored = self.run(role, "cat /tmp/keys").split()
+            assert not set(acknowledged.split()) - set(stored), f"{role} lost acknowledged writes"
+            assert stored[stored.index("/shop/price") + 1] == str(price)
+
+    def revision(self):
+        return int(re.search(r'"Revision" : (\d+)', self.run("n1", "etcdctl get any-key -w fields"))[1])
+
+    def journal(self, role):
+        return subprocess.run([*self.nodes, "enter", self.machine(role), "sh", "-c", "journalctl -u 'etcd*' -n 20 | cut -c-500"],
+                              capture_output=True, text=True, errors="replace").stdout

@@ -1,0 +1,60 @@
+"""test_kubeadm_recipes.py: the recipes for Kubernetes, with the real kubeadm and API server, and a stand-in for the kubelet."""
+import pytest
+from machines import Machines, Variant
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.kubernetes, pytest.mark.slow]
+
+#: The stand-in has no `kubectl exec`, so we run the same command directly on the node.
+KUBECTL_EXEC = 'kubectl() { if [ "${3-}" = exec ]; then "${@:6}"; else command kubectl "$@"; fi; }'
+#: kubeadm rounds to whole seconds, so it takes a moment to see that these certificates have expired.
+EXPIRE = """(set -e; cd /etc/kubernetes/pki
+for name in etcd/server etcd/peer apiserver-etcd-client; do
+    openssl x509 -in $name.crt -key $name.key -x509toreq -copy_extensions copy |
+        openssl x509 -req -copy_extensions copy -CA etcd/ca.crt -CAkey etcd/ca.key -days 0 -out expired
+    mv expired $name.crt
+done
+until kubeadm certs check-expiration | grep 'etcd-server.*invalid'; do sleep 1; done)"""
+
+
+@pytest.fixture
+def node():
+    return Machines("api-server", Variant(twice=True))
+
+
+def test_kubeadm_etcdctl_and_restore(node):
+    def create(name):
+        return int(node.run("cp1", f"kubectl create configmap {name} -o jsonpath={{.metadata.resourceVersion}}"))
+
+    create("lost")
+    node.run("cp1", KUBECTL_EXEC)
+    node.follow("kubeadm-etcdctl")
+    node.run("cp1", "kubectl delete configmap lost")
+
+    # If crictl fails, either at once or while we wait, the data must stay where it is.
+    node.follow("kubeadm-restore", blocks=slice(3))
+    before = node.run("cp1", "stat -c %i /var/lib/etcd/member")
+    for crictl in "false", "[ $# = 1 ]":
+        node.run("cp1", f"crictl() {{ {crictl}; }}")
+        node.refuses("kubeadm-restore", 3)
+        assert node.run("cp1", "unset -f crictl; stat -c %i /var/lib/etcd/member") == before
+    node.follow("kubeadm-restore", blocks=slice(3, None))
+
+    seen = max(create(name) for name in ("a", "b", "c"))
+    node.follow("kubeadm-restore")
+    assert create("a") > seen
+    node.follow("kubeadm-restore", "Roll back")
+    node.follow("kubeadm-restore", blocks=4)
+    node.run("cp1", "kubectl get configmap c")
+
+
+def test_kubeadm_certificates(node):
+    node.run("cp1", EXPIRE)
+    node.follow("kubeadm-certificates")
+    node.refuses("kubeadm-certificates", 0, "Roll back", saying="will expire")
+
+    node.variant.twice = False
+    before = node.run("cp1", "cat /etc/kubernetes/pki/etcd/server.crt")
+    node.follow("kubeadm-certificates", blocks=slice(2))
+    node.follow("kubeadm-certificates", "Roll back")
+    node.follow("kubeadm-certificates", blocks=slice(2, None))
+    assert node.run("cp1", "cat /etc/kubernetes/pki/etcd/server.crt") == before

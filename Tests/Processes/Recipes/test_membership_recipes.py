@@ -1,0 +1,86 @@
+"""test_membership_recipes.py: starting a cluster, and replacing or moving its members, under real systemd."""
+import pytest
+from machines import EVERY_MACHINE, MEMBERS
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
+
+
+def test_new_cluster_and_diagnostics(cluster):
+    assert cluster.run("n1", "ps -o user= -C etcd") in ("etcd", "kv")
+    assert cluster.run("n1", "setting auto-compaction-retention") == "1h"
+    cluster.follow("slow-disk")
+    cluster.follow("memory")
+    cluster.run("n1", "configure snapshot-count 10000; systemctl restart etcd")
+    cluster.refuses("new-cluster", 0)
+    cluster.check_data()
+
+    cluster.stop_client(forget=True)
+    cluster.follow("new-cluster", "Roll back")
+    cluster.run(MEMBERS, "unset ETCDCTL_USER")
+    cluster.follow("certificates")
+    cluster.start_new_cluster()
+    assert cluster.revision() == 1
+
+
+def test_replace_and_add_member(cluster):
+    # Neither recipe touches a member that is still part of the cluster.
+    cluster.refuses("replace-member", 1)
+    cluster.refuses("add-member", 0)
+    cluster.follow("replace-member", blocks=0)
+    cluster.refuses("add-member", 0, saying="already a member")
+    cluster.follow("replace-member", "Roll back")
+    cluster.check_data()
+
+    for incident in "rm -rf $STATE", "truncate -s 5000 $DATA/member/snap/db":
+        cluster.stop("n3")
+        cluster.run("n3", incident)
+        cluster.run("n1,n2", "wait_healthy")
+        cluster.follow("replace-member", "Steps")
+        cluster.follow("add-member")
+        cluster.follow("replace-member", "Check")
+        cluster.check_data()
+
+    cluster.follow("add-member", "Roll back")
+    cluster.run("n1,n2", "wait_healthy")
+    assert cluster.run("n1", "etcdctl member list | wc -l") == "2"
+    cluster.follow("add-member")
+    cluster.check_data()
+
+
+def move(cluster, roles, old, new):
+    """Changes the address of nX from `old`X to `new`X, and edits ~/etcd-env as the recipes say."""
+    for role in roles.split(","):
+        cluster.run(role, f"ip address flush dev eth0; ip address add {new}{role[1]}/24 dev eth0")
+        cluster.run(EVERY_MACHINE, f"sed -i s/{old}{role[1]}/{new}{role[1]}/ ~/etcd-env; source ~/etcd-env")
+
+
+#: There and back, which is also how these two recipes roll back.
+MOVES = [("10.0.0.1", "10.0.0.2"), ("10.0.0.2", "10.0.0.1")]
+
+
+def test_changed_address(cluster):
+    for old, new in MOVES:
+        cluster.stop("n3")
+        move(cluster, "n3", old, new)
+        cluster.run("n1,n2", "wait_healthy")
+        edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
+        cluster.follow("changed-address", blocks=slice(0 if cluster.variant.tls else 1, None), edits=edits)
+        cluster.check_data()
+
+
+def test_all_addresses(cluster):
+    cluster.run("n2", "configure listen-peer-urls $SCHEME://0.0.0.0:2380")
+    for price, (old, new) in enumerate(MOVES, 11):
+        # n1 misses the last write, and the others die before they have flushed it to their databases.
+        cluster.stop("n1")
+        cluster.stop("n2,n3", after=f"until etcdctl put /shop/price {price}; do :; done")
+        move(cluster, MEMBERS, old, new)
+        edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
+        cluster.follow("all-addresses", blocks=slice(2 if cluster.variant.tls else 1), edits=edits)
+        cluster.follow("all-addresses", blocks=2)
+        cluster.run("admin", f"ip neighbor flush all; ! timeout 1 bash -c ': < /dev/tcp/{old}1/22'")  # Nobody claims an old address.
+        cluster.run("n1", "wait_healthy")
+        cluster.refuses("all-addresses", 4)
+        cluster.follow("all-addresses", blocks=slice(3, None), edits=edits)
+        assert old not in cluster.run("n1", "ip address; ss -ltn")
+        cluster.check_data(price)

@@ -1,0 +1,20 @@
+"""test_recipe_pages.py: every recipe has the same structure, is listed, and is followed by a test."""
+import re
+from pathlib import Path
+
+import pytest
+from machines import RECIPES
+
+
+@pytest.mark.parametrize("page", sorted(set(RECIPES.glob("*.md")) - {RECIPES / "README.md"}), ids=lambda page: page.stem)
+def test_a_recipe_is_complete_listed_and_tested(page):
+    text = page.read_text()
+    for heading in re.findall(r"\n## .*\n", (RECIPES / "backup.md").read_text()):
+        assert heading in text
+    assert f"(recipes/{page.name})" in (RECIPES.parent / "SUMMARY.md").read_text()
+    assert f"({page.name})" in (RECIPES / "README.md").read_text()
+
+    tests = "".join(file.read_text() for file in Path(__file__).parent.glob("test_*.py"))
+    assert f'follow("{page.stem}"' in tests
+    if "```sh run" in text.partition("\n## Roll back")[2]:
+        assert f'follow("{page.stem}", "Roll back"' in tests

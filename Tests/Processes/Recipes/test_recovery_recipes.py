@@ -1,0 +1,95 @@
+"""test_recovery_recipes.py: backups, restores and quorum loss, under real systemd."""
+import pytest
+from machines import MEMBERS, RECIPES
+
+from harness.servers import BUILT
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
+
+
+def test_backup(cluster):
+    cluster.follow("backup")
+    cluster.run("n1", "systemctl is-active etcd-backup.timer; ! ssh -i .ssh/etcd-backup etcd-backup@admin ls /root")
+
+    # Old backups are pruned even if the upload fails, and the failure is reported.
+    cluster.run("admin", "systemctl stop ssh")
+    cluster.run("n1", "touch /var/backups/etcd/tested-2001-{1..9}.db; ! systemctl start etcd-backup")
+    assert cluster.run("n1", "ls /var/backups/etcd | wc -l") == "7"
+
+    # The line for cron works. As an @reboot job, it runs as soon as cron starts.
+    job = (RECIPES / "backup.md").read_text().split("`0 * * * * ")[1].partition("`")[0]
+    cluster.follow("backup", "Roll back")
+    cluster.run("admin", "systemctl start ssh; rm ~etcd-backup/*; touch ~etcd-backup/tested-2001-{1..200}.db")
+    cluster.run("n1", f"echo '@reboot {job}' > /etc/cron.d/etcd-backup; rm /run/crond.reboot; systemctl restart cron")
+    cluster.run("admin", "until [ $(ls ~etcd-backup | wc -l) = 168 ]; do sleep 0.5; done")
+    cluster.follow("backup")
+
+    # Without quorum, a member can't know whether its data is current.
+    cluster.stop("n2,n3")
+    cluster.run("n1", "! systemctl start etcd-backup")
+
+
+def restore(cluster, seen):
+    """Afterward, a watcher that resumes after revision `seen` must get an error instead of silence."""
+    cluster.stop_client(forget=True)
+    cluster.follow("restore")
+    assert cluster.revision() > seen
+    assert "compacted" in cluster.run("n1", f"timeout 30 etcdctl watch / --prefix --rev={seen + 1} || true")
+    cluster.check_data()
+
+
+def test_restore(cluster):
+    cluster.run("n1", "etcdctl snapshot save backup.db; scp backup.db admin:; etcdctl del /shop/price")
+    cluster.follow("restore", "Deleted a key?")
+    cluster.run("n1", "etcdctl put /shop/price 99")
+
+    # A corrupt copy stops the recipe before it touches the cluster.
+    cluster.follow("restore", blocks=0)
+    cluster.run("n1", "source restore-plan; printf damage | dd of=restore-$REVISION.db bs=1 seek=12000 conv=notrunc")
+    cluster.refuses("restore", 1, saying="Error")
+    cluster.refuses("restore", 2)
+    cluster.check_data(price=99)
+
+    restore(cluster, cluster.revision())
+    cluster.refuses("restore", 1)  # Restoring one member again would erase the writes that it has acknowledged since.
+    cluster.run("n1", "etcdctl snapshot save later.db; scp later.db admin:; etcdctl put /shop/price 77")
+
+    # Restore a snapshot that already has a bumped revision, and roll back to the state just before this second restore.
+    seen = cluster.revision()
+    cluster.stop(MEMBERS)
+    cluster.run("admin", "mv backup.db first.db; mv later.db backup.db")
+    restore(cluster, seen)
+    seen = cluster.revision()
+    cluster.stop_client(forget=True)
+    cluster.follow("restore", "Roll back")
+    cluster.check_data(price=77)
+
+    # Go back to the first snapshot when no disk is left to say how high the revision has been.
+    cluster.stop(MEMBERS)
+    cluster.run(MEMBERS, "rm -rf $DATA/* /var/lib/etcd /mnt/fast")
+    cluster.run("admin", "mv first.db backup.db")
+    restore(cluster, seen)
+
+
+def test_lost_majority(cluster):
+    edits = {}
+    if cluster.variant.crash and cluster.binaries != BUILT:
+        cluster.add_binaries(BUILT, "ours")
+        edits = {"$(command -v etcd)": "/opt/ours/bin/etcd"}
+
+    for price in 11, 12:
+        cluster.refuses("lost-majority", 1, saying="still be running")
+        cluster.stop_client()
+        cluster.stop(MEMBERS, after=f"etcdctl put /shop/price {price}")
+        cluster.follow("lost-majority", "Steps", edits=edits)
+        cluster.follow("add-member", "Steps", on="n2")
+        cluster.follow("add-member", "Steps", on="n3")
+        cluster.run("n1", "systemctl restart etcd; wait_healthy")  # This must not remove the others again.
+        cluster.follow("lost-majority", "Check")
+        cluster.check_data(price)
+
+    cluster.run("n1", "etcdctl put /shop/price 99")
+    cluster.refuses("lost-majority", 1, "Roll back")
+    cluster.stop_client(forget=True)
+    cluster.follow("lost-majority", "Roll back")
+    cluster.check_data(price=12)
