@@ -54,7 +54,10 @@ class Machines:
     def __init__(self, kind, variant, binaries=BUILT):
         self.variant, self.terminals, self.edits = dataclasses.replace(variant), {}, {}
         self.directory = Path(work_directory(), "machines")
-        self.nodes = ["env", f"ETCD_PROGRAMS={binaries}", sys.executable, str(SCRIPTS / "nodes/nodes"), f"--dir={self.directory}"]
+        self.nodes = ["env", f"ETCD_PROGRAMS={binaries}", f"TUTORIAL_RUN={self.directory}",
+                      sys.executable, str(SCRIPTS / "nodes/nodes"), f"--dir={self.directory}"]
+        # The guard removes the machines even if pytest is killed.
+        at_end(subprocess.Popen(["bash", "-c", RUNNER["GUARD"], self.directory], stdin=subprocess.PIPE, start_new_session=True).communicate)
         at_end(subprocess.run, [*self.nodes, "stop"])
         subprocess.run([*self.nodes, "start", "--only", kind], check=True)
 

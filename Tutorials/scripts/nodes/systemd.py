@@ -101,17 +101,18 @@ def run_machine(node):
         namespaces.end_with_parent()
         (cgroup / "cgroup.procs").write_text("0")
 
-    nspawn = subprocess.Popen(["systemd-nspawn", "--boot", "--quiet", "--directory", node.disk, "--register=no", "--keep-unit",
-                               "--console=passive", "--link-journal=no", "--resolv-conf=off", "--kill-signal=SIGKILL",
-                               f"--network-namespace-path=/proc/{os.getpid()}/ns/net", "systemd.show_status=no"],
-                              env=os.environ | {"SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"}, preexec_fn=join_cgroup)
+    # The outer PID namespace takes the whole machine down with nspawn, even if nspawn is killed.
+    nspawn = subprocess.Popen(
+        ["unshare", "--pid", "--mount-proc", "--kill-child", "systemd-nspawn", "--boot", "--quiet", "--directory", node.disk, "--register=no",
+         "--keep-unit", "--console=passive", "--link-journal=no", "--resolv-conf=off", "--capability=CAP_NET_ADMIN", "systemd.show_status=no"],
+        env=os.environ | {"SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"}, preexec_fn=join_cgroup)
     try:
         init = wait_for(lambda: booted_init(nspawn, cgroup), f"{node.name} boots")
         write_at_once(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
         nspawn.wait()
     finally:
-        nspawn.terminate()
-        nspawn.wait()
+        nspawn.kill()
+        wait_for(lambda: "populated 0" in (cgroup / "cgroup.events").read_text(), f"{node.name} is off")
         subprocess.run(["find", cgroup, "-type", "d", "-delete"], check=False)
 
 
