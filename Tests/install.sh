@@ -24,6 +24,8 @@ others=(
     dnsmasq-base                      # discovery in DNS
     prometheus postgresql vip-manager # programs that use etcd; PostgreSQL is for Patroni
     systemd busybox-static buildah    # the unit file, the archive and the image
+    podman crun                       # run the image
+    netavark aardvark-dns iptables    # Podman's networks, container names and published ports
     mmdebstrap                        # fresh Debian systems, and the base of the classroom image
     systemd-container                 # boots the recipes' machines
     bubblewrap                        # the sandbox for students' programs

@@ -10,6 +10,9 @@
 FROM busybox:stable
 ADD etcd-*.tar.gz /opt/
 RUN mkdir -p /usr/local/bin && ln -s /opt/etcd-*/bin/* /usr/local/bin/
+# `--user` can name any UID, so everyone may create a data directory here, as in /tmp. The server makes that directory private,
+# and the sticky bit stops other users from renaming it. A new named volume inherits this mode.
+RUN mkdir -p /var/lib/etcd && chmod 1777 /var/lib/etcd
 WORKDIR /var/lib/etcd
 EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]

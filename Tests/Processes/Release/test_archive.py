@@ -1,9 +1,8 @@
 """test_archive.py: the archive of Tutorials/project/archive.sh runs on a machine without any library.
 
-Tutorials/operations/Dockerfile makes an image from the archive. Its base is on a registry, which tests do not need:
-buildah gets one under the same name that contains only a static busybox. The commands then run in this image as guides
-write them, after `docker run` or `docker exec`. The labs of the archive need Python, so one of them runs outside the
-image, and in the larger one of Tutorials/labs/Dockerfile.
+Tutorials/operations/Dockerfile builds an image from the archive. To avoid needing a registry, we replace its base with an image of the
+same name that holds only a static busybox. Podman then runs the `docker` commands from our docs. The archive's labs need Python, so
+one of them runs outside the image, and again in the larger image from Tutorials/labs/Dockerfile.
 
 A release is tried with the scripts that GitHub's workflow calls. A folder takes the place of the registry, a script that of the
 program `gh`, and an empty image that of the one for the other kind of processor. The archive stays in .build/archive.
@@ -18,14 +17,13 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
 from pathlib import Path
 
 import pytest
 
 from harness.clients.web_server import serve_folder
-from harness.members import wait_for
-from harness.servers import BUILT, CHECKOUT, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
+from harness.prerequisites import require
+from harness.servers import BUILT, CHECKOUT, DEBIAN, work_directory
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.programs, pytest.mark.slow]
 
@@ -84,6 +82,7 @@ def github(archive):
     output(*github.buildah, "add", base, shutil.which("busybox"), "/bin/busybox")
     output(*github.buildah, "run", "--isolation=chroot", base, "/bin/busybox", "sh", "-c", "busybox --install -s /bin; mkdir /tmp")
     output(*github.buildah, "commit", "--rm", base, "docker.io/library/busybox:stable")
+    output(*github.buildah, "push", "busybox:stable", f"oci:{github.registry}:base")
     github.release("image", f"oci:{github.registry}", archive.parent)
     return github
 
@@ -102,44 +101,109 @@ def published(github, archive):
     return github
 
 
-def test_the_server_and_the_tools_run_in_the_image(github):
-    inside = [*github.buildah, "run", "--isolation=chroot", output(*github.buildah, "from", "--pull-never", "etcd")]
-    client, peer = free_ports(2)
-    log = Path(work_directory(), "archive.log")
-    with open(log, "w") as file:
-        # The arguments are those of the release notes of etcd.
-        server = subprocess.Popen(KILLED_WITH_SCRIPT + inside + [
-            "--", "/usr/local/bin/etcd", "--name", "s1", "--data-dir", "/etcd-data", "--listen-client-urls", f"http://0.0.0.0:{client}",
-            "--advertise-client-urls", f"http://0.0.0.0:{client}", "--listen-peer-urls", f"http://0.0.0.0:{peer}",
-            "--initial-advertise-peer-urls", f"http://0.0.0.0:{peer}", "--initial-cluster", f"s1=http://0.0.0.0:{peer}",
-            "--initial-cluster-token", "tkn", "--initial-cluster-state", "new", "--log-level", "info",
-            "--logger", "zap", "--log-outputs", "stderr",
-        ], stdout=file, stderr=file)
-    at_end(server.wait)
-    at_end(server.terminate)
+#: Runs as PID 1 of new namespaces until its stdin closes. All containers, volumes and firewall rules disappear with it.
+#: Cgroups would outlive it, so they're disabled. We also lower Podman's ulimits, which can exceed the host's hard limits.
+CONTAINER_HOST = """for directory in /run /var/lib /var/cache /dev/shm; do mount -t tmpfs tmpfs $directory; done
+cp -r . /run/registry; cd /
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -o remount,bind,ro /sys/fs/cgroup
+ip link set lo up
+echo 'containers = {cgroups = "disabled", default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]}
+engine = {cgroup_manager = "cgroupfs", events_logger = "file"}
+network = {network_backend = "netavark", network_config_dir = "/run/networks"}' >/run/containers.conf
+for tag; do podman tag $(podman pull --quiet "oci:/run/registry:${tag%=*}") "docker.io/library/${tag#*=}"; done
+podman system service --time=0 unix:///run/docker.sock >&2 &
+echo ready
+read
+"""
+#: The real Docker Compose talks to Podman's Docker-compatible socket.
+SHELL_FUNCTIONS = f"""
+docker() {{ if [[ $1 == compose ]]; then {DEBIAN}/forky/usr/libexec/docker/cli-plugins/docker-compose "${{@:2}}"; else podman "$@"; fi; }}
+retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || {{ podman logs --tail=5 $(podman ps -aq); exit 1; }}; sleep 0.2; done; }}
+"""
 
-    def is_healthy():
-        assert server.poll() is None, f"the server ended: {log.read_text()}"
-        try:
-            return urllib.request.urlopen(f"http://127.0.0.1:{client}/health", timeout=5).status == 200
-        except OSError:
-            return False
 
-    wait_for(is_healthy, "the server in the container")
-    started = set(output("pgrep", "-f", "data-dir /etcd-data").split())
-    for find in ("pidof etcd", "pgrep -x etcd"):
-        assert started & set(output(*find.split()).split()), f"{find} does not find the server"
-    endpoint = f"--endpoints=http://127.0.0.1:{client}"
+@pytest.fixture
+def shell(github, archive):
+    """Runs a script in the checkout and returns its output, on a private container host that has the release's image as `etcd`."""
+    require(os.geteuid() == 0 and shutil.which("podman"), "root and Podman")
+    environment = {"PATH": f"{BUILT}:/usr/sbin:/usr/bin", "HOME": "/run", "TMPDIR": "/run", "CONTAINERS_CONF": "/run/containers.conf",
+                   "BUILDAH_ISOLATION": "chroot"}
+    machine = archive.name.removesuffix(".tar.gz").split("-")[-1]
+    command = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", "bash", "-ec", CONTAINER_HOST, "-",
+               "base=busybox:stable", f"{github.tag}-{machine}=etcd"]
+    with subprocess.Popen(command, cwd=github.registry, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as host:
+        assert host.stdout.readline() == b"ready\n"
+        enter = ["nsenter", "--all", "--target", output("pgrep", "-P", str(host.pid)), "env", f"--chdir={CHECKOUT}"]
+        yield lambda script: output(*enter, "bash", "-ec", SHELL_FUNCTIONS + script, env=environment)
+
+
+def documented_commands():
+    """The commands in install.md's section on the image."""
+    section = Path(CHECKOUT, "Tutorials/install.md").read_text().split("## Run the container image")[1]
+    return section.split("```")[1].replace("\\\n", "").splitlines()[1:]
+
+
+def test_the_server_and_the_tools_run_in_the_image(shell):
+    # These are the arguments in etcd's release notes.
+    shell("""docker run --detach --name etcd etcd /usr/local/bin/etcd --name s1 --data-dir /etcd-data \
+        --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379 --listen-peer-urls http://0.0.0.0:2380 \
+        --initial-advertise-peer-urls http://0.0.0.0:2380 --initial-cluster s1=http://0.0.0.0:2380 --initial-cluster-token tkn \
+        --initial-cluster-state new --log-level info --logger zap --log-outputs stderr
+        retry docker exec etcd etcdctl endpoint health""")
+    assert shell("pidof etcd") == shell("pgrep -x etcd") == shell("docker inspect --format '{{.State.Pid}}' etcd")
     for command, expected in {
         "/usr/local/bin/etcd --version": "^etcd Version: 3",
-        f'/bin/sh -c "export ETCDCTL_API=3 && /usr/local/bin/etcdctl {endpoint} put foo bar"': "^OK$",
-        f'sh -c "etcdctl {endpoint} get foo"': "^foo\nbar$",
+        '/bin/sh -c "export ETCDCTL_API=3 && /usr/local/bin/etcdctl put foo bar"': "^OK$",
+        'sh -c "etcdctl get foo"': "^foo\nbar$",
         "/usr/local/bin/etcdutl version": "^etcdutl version: 3",
         "visualizer demo leader-dies --format png -o /tmp/a.png": "^",
         "sh -c 'wc -c </tmp/a.png'": "^[0-9]{5,}$",
     }.items():
-        printed = output(*inside, "--", *shlex.split(command))
-        assert re.search(expected, printed), f"{command}: {printed}"
+        assert re.search(expected, shell(f"docker exec etcd {command}")), command
+
+
+def test_the_documented_container_stops_cleanly_and_its_volume_keeps_the_data(shell):
+    build, run, put = documented_commands()
+    shell(f"docker rmi etcd; {build}; {run}; {put}")
+    # PID 1 ignores SIGTERM unless it has a handler. Podman would kill it after the timeout, with exit code 137.
+    shell("docker stop --time=3 etcd")
+    assert shell("docker wait etcd") == "0"
+    shell(f"docker rm etcd; {run}")
+    assert shell("retry etcdctl get color") == "color\nblue"
+
+
+@pytest.mark.parametrize("user", ["1000", "54321:12345"])
+@pytest.mark.parametrize("volume", ["", "etcd-data", "/var/lib/etcd-data"], ids=["no-volume", "named-volume", "bind-mount"])
+def test_a_non_root_container_stores_data_that_other_users_cannot_read(shell, user, volume):
+    _, run, put = documented_commands()
+    run = re.sub(r"-v \S+", f"--user {user}" + (f" -v {volume}:/var/lib/etcd" if volume else ""), run)
+    shell(f"mkdir /var/lib/etcd-data; chown {user} /var/lib/etcd-data; {run}; retry {put}")
+    shell(f"docker rm --force etcd; {run}" if volume else "docker restart etcd")
+    assert shell("retry etcdctl get color") == "color\nblue"
+
+    search = "etcd sh -c 'grep -rl blue /var/lib/etcd; true'"
+    assert ".wal" in shell(f"docker exec {search}")
+    stranger = f"docker exec --user 2000:{shell('docker exec etcd id -g')}"
+    assert shell(f"{stranger} {search}") == ""
+    assert re.search("not permitted|Permission denied", shell(f"! {stranger} etcd mv default.etcd moved 2>&1"))
+
+
+def test_the_compose_containers_find_each_other_by_name_after_their_addresses_change(shell):
+    up, status = re.findall(r"(?m)^#     (.*)", Path(CHECKOUT, "Tutorials/operations/compose.yaml").read_text())
+    compose = up.removesuffix(" up --detach")
+    shell(f"retry {compose} ps; {up}; retry {status}")
+    for number in 1, 2, 3:
+        address = f"docker exec etcd-n{number}-1 hostname -i"
+        before = shell(address)
+        shell(f"{compose} rm --stop --force n{number}; retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put key{number} value; {up}")
+        assert shell(address) != before
+        assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get key{number} --print-value-only") == "value"
+        shell(f"retry podman healthcheck run etcd-n{number}-1")
+
+    shell(f"{compose} kill; {compose} down; {up}")
+    for number in 1, 2, 3:
+        assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only").split() == ["key1", "key2", "key3"]
 
 
 def test_a_release_has_the_archives_and_images_for_both_processors(published):

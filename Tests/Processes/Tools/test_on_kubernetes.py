@@ -1,6 +1,6 @@
-"""test_on_kubernetes.py: `playground --kubernetes`, and the files that run our server in containers.
+"""test_on_kubernetes.py: `playground --kubernetes`, and the StatefulSet that runs our server.
 
-No containers run here. The real API server and the real Compose turn the files into pods and services, and their commands are started
+No containers run here. The real API server turns the StatefulSet into pods, and their commands are started
 as processes. An address on the loopback interface stands in for the network of each one, and a folder for its volume.
 """
 import functools
@@ -19,7 +19,7 @@ import pytest
 
 from harness.clients import control_plane
 from harness.members import wait_for
-from harness.servers import BUILT, CHECKOUT, DEBIAN, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
+from harness.servers import BUILT, CHECKOUT, KILLED_WITH_SCRIPT, at_end, free_ports, work_directory
 from harness.ui.playground import Desk, Terminal
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
@@ -146,17 +146,6 @@ def check_statefulset(kubectl):
         containers.append(Container(host, hosts, ports, command, variables, container["volumeMounts"][0]["mountPath"]))
     probes = [container[probe]["httpGet"]["path"] for probe in ("readinessProbe", "livenessProbe")]
     survive_restarts(containers, lambda member: all(map(member.responds, probes)))
-
-
-@pytest.mark.programs
-def test_the_services_of_the_compose_file_form_a_cluster_that_survives_restarts():
-    program = next(Path(DEBIAN, "forky/usr/libexec").rglob("docker-compose"))
-    printed = subprocess.check_output([program, "--file", OPERATIONS / "compose.yaml", "config", "--format", "json"])
-    services = json.loads(printed)["services"]
-    ports = dict(zip((2379, 2380), free_ports(2)))
-    containers = [Container(name, list(services), ports, service["command"], service["environment"], service["volumes"][0]["target"])
-                  for name, service in services.items()]
-    survive_restarts(containers, lambda member: member.run(*services["n1"]["healthcheck"]["test"][1:]) is not None)
 
 
 # ---- The download
