@@ -78,7 +78,7 @@ class Machines:
             at_end(shell.end)
             # With `exec`, no command can reach the host if the machine's shell exits.
             shell.paste([f"PATH=$ETCD_PROGRAMS:$PATH exec {shlex.join(self.nodes)} enter {self.machine(role)}"], changes_shell=True)
-            shell.paste([f"cd; unset ${{!ETCD@}}; export SYSTEMD_PAGER=; trap 'echo \"{FAILED} $BASH_COMMAND\" | head -1' ERR"])
+            shell.paste([f"cd; unset ${{!ETCD@}}; export SYSTEMD_PAGER=; trap 'echo \"{FAILED} ${{BASH_COMMAND:0:20}}\"' ERR"])
             assert shell.paste(["hostname"]) == [self.machine(role)], "the terminal isn't on its machine"
             self.terminals[role] = shell
         return self.terminals[role]

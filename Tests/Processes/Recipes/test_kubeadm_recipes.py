@@ -37,6 +37,11 @@ def test_kubeadm_etcdctl_and_restore(node):
         node.run("cp1", f"crictl() {{ {crictl}; }}")
         node.refuses("kubeadm-restore", 3)
         assert node.run("cp1", "unset -f crictl; stat -c %i /var/lib/etcd/member") == before
+
+    # A node that once joined others must not be restored as a cluster of its own.
+    node.run("cp1", "sed -i '/--initial-cluster=/ s/$/,cp2=x/' /etc/kubernetes/stopped/etcd.yaml")
+    node.refuses("kubeadm-restore", 2, saying="STOP: CLUSTER")
+    node.run("cp1", "sed -i s/,cp2=x// /etc/kubernetes/stopped/etcd.yaml")
     node.follow("kubeadm-restore", blocks=slice(3, None))
 
     seen = max(create(name) for name in ("a", "b", "c"))

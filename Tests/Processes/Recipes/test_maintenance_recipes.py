@@ -24,6 +24,9 @@ def test_full_database(machines):
     cluster.run("n1", "for file in before-compaction-*; do etcdutl snapshot status $file 2> /dev/null; done | cut -d, -f2 | sort -u > revisions")
     assert len(cluster.run("n1", "cat revisions").split()) >= 2
 
+    cluster.stop("n3")
+    cluster.refuses("full-database", 0, "Keep it from filling up")  # A restart would now cost the cluster its quorum.
+    cluster.run("n3", "systemctl start etcd")
     cluster.run(MEMBERS, "sed -i /^auto-compaction/d $CONFIG")
     cluster.follow("full-database", "Keep it from filling up")
     assert float(cluster.run("n1", "curl -s 127.0.0.1:2381/metrics | grep ^etcd_server_quota_backend_bytes").split()[1]) == 8 << 30

@@ -12,9 +12,12 @@ def test_new_cluster_and_diagnostics(cluster):
     cluster.follow("memory")
     cluster.run("n1", "configure snapshot-count 10000; systemctl restart etcd")
     cluster.refuses("new-cluster", 0)
+    cluster.refuses("new-cluster", 0, "Roll back")
+    cluster.refuses("README", 2, "Set up your shell", edits={"(set -eu": "(set -eu; STATE=/wrong/member"})
     cluster.check_data()
 
     cluster.stop_client(forget=True)
+    cluster.stop(MEMBERS)
     cluster.follow("new-cluster", "Roll back")
     cluster.run(MEMBERS, "unset ETCDCTL_USER")
     cluster.follow("certificates")
@@ -31,11 +34,17 @@ def test_replace_and_add_member(cluster):
     cluster.follow("replace-member", "Roll back")
     cluster.check_data()
 
-    for incident in "rm -rf $STATE", "truncate -s 5000 $DATA/member/snap/db":
+    for is_reinstalled in False, True:
         cluster.stop("n3")
-        cluster.run("n3", incident)
+        cluster.run("n3", "truncate -s 5000 $DATA/member/snap/db")
         cluster.run("n1,n2", "wait_healthy")
         cluster.follow("replace-member", "Steps")
+        if is_reinstalled:
+            cluster.run("n3", "rm -rf $DATA/* /mnt/fast $PKI $CONFIG /etc/systemd/system/etcd.service; install -d $PKI")
+            if cluster.variant.tls:
+                cluster.run("admin", "bash ~/etcd-ca/deploy n3")
+            cluster.follow("new-cluster", blocks=slice(2), on="n3")
+            cluster.run("n3", "configure election-timeout 3000")
         cluster.follow("add-member")
         cluster.follow("replace-member", "Check")
         cluster.check_data()
@@ -43,6 +52,11 @@ def test_replace_and_add_member(cluster):
     cluster.follow("add-member", "Roll back")
     cluster.run("n1,n2", "wait_healthy")
     assert cluster.run("n1", "etcdctl member list | wc -l") == "2"
+
+    # A learner that was added by hand must not start with its old data, and can be removed before it has a name.
+    cluster.run("n3", "until others member list | grep unstarted; do others member add $NAME --learner --peer-urls $PEER_URL || sleep 1; done")
+    cluster.refuses("add-member", 0)
+    cluster.follow("add-member", "Roll back")
     cluster.follow("add-member")
     cluster.check_data()
 

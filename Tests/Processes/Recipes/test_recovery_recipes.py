@@ -54,6 +54,15 @@ def test_restore(cluster):
     cluster.refuses("restore", 1)  # Restoring one member again would erase the writes that it has acknowledged since.
     cluster.run("n1", "etcdctl snapshot save later.db; scp later.db admin:; etcdctl put /shop/price 77")
 
+    # Abandon a restore halfway. The members that haven't swapped must not go back to the previous restore's old data.
+    cluster.follow("restore", blocks=slice(2))
+    cluster.follow("restore", blocks=2, on="n1")
+    cluster.refuses("restore", 0)
+    cluster.refuses("restore", 0, "Roll back", on="n2")
+    cluster.follow("restore", "Roll back", on="n1")
+    cluster.check_data(price=77)
+    cluster.refuses("restore", 0, "Check")
+
     # Restore a snapshot that already has a bumped revision, and roll back to the state just before this second restore.
     seen = cluster.revision()
     cluster.stop(MEMBERS)
@@ -73,14 +82,27 @@ def test_restore(cluster):
 
 def test_lost_majority(cluster):
     edits = {}
-    if cluster.variant.crash and cluster.binaries != BUILT:
+    if cluster.binaries != BUILT:
+        cluster.refuses("lost-majority", 1, saying="ALLOW_LOSS")
         cluster.add_binaries(BUILT, "ours")
-        edits = {"$(command -v etcd)": "/opt/ours/bin/etcd"}
+        edits = {"$(command -v etcd)": "/opt/ours/bin/etcd"} if cluster.variant.crash else {"ALLOW_LOSS=no": "ALLOW_LOSS=yes"}
+
+    # Neither step touches a cluster that has quorum, even if the check can't run.
+    cluster.refuses("lost-majority", 0)
+    cluster.refuses("lost-majority", 0, edits={"(set -eu": "(set -eu; curl() { false; }"})
+    cluster.refuses("lost-majority", 1, edits=edits, saying="still be running")
+    cluster.run("n1", "! require_down no-such-host")
 
     for price in 11, 12:
-        cluster.refuses("lost-majority", 1, saying="still be running")
         cluster.stop_client()
-        cluster.stop(MEMBERS, after=f"etcdctl put /shop/price {price}")
+        cluster.run(MEMBERS, "ls $DATA > earlier")
+        if price == 11:  # The survivor keeps running.
+            cluster.run("n1", "etcdctl put /shop/price 11")
+            cluster.stop("n2,n3")
+            cluster.run("n1", "until curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_has_leader 0'; do sleep 0.5; done")
+        else:  # It goes down too, and its operator interrupts step 2 before the handover.
+            cluster.stop(MEMBERS, after="etcdctl put /shop/price 12")
+            cluster.refuses("lost-majority", 1, edits=edits | {"systemctl enable --now etcd": "sleep 1; fail Ctrl-C"}, saying="STOP: Ctrl-C")
         cluster.follow("lost-majority", "Steps", edits=edits)
         cluster.follow("add-member", "Steps", on="n2")
         cluster.follow("add-member", "Steps", on="n3")
@@ -89,7 +111,9 @@ def test_lost_majority(cluster):
         cluster.check_data(price)
 
     cluster.run("n1", "etcdctl put /shop/price 99")
-    cluster.refuses("lost-majority", 1, "Roll back")
+    cluster.run(MEMBERS, "first=$(ls $DATA | grep -vxFf ~/earlier | grep -om1 'before-force.*')")
+    first_copy = {"before-force-TIME": "$first"}
+    cluster.refuses("lost-majority", 1, "Roll back", edits=first_copy)
     cluster.stop_client(forget=True)
-    cluster.follow("lost-majority", "Roll back")
+    cluster.follow("lost-majority", "Roll back", edits=first_copy)
     cluster.check_data(price=12)
