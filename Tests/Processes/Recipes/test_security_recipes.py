@@ -32,6 +32,8 @@ def test_http_to_https(machines):
     cluster.follow("http-to-https")
     cluster.run("admin", "sed -i s/SCHEME=http/SCHEME=https/ ~/etcd-env")
     cluster.check_data()
+    # Only etcd's gateway rejects a common name, and CI runs this server, so also look at the certificate itself.
+    assert "CN" not in cluster.run("admin", "openssl x509 -noout -subject -in ~/etcd-ca/my-app/member.crt")
     if cluster.variant.auth:
         assert '"MTA="' in cluster.run("admin", GATEWAY_CLIENT)
 
