@@ -15,7 +15,7 @@ import pytest
 
 from harness.api import pb
 from harness.members import STEADY, Cluster
-from harness.servers import CHECKOUT, Server
+from harness.servers import CHECKOUT, Server, work_directory
 from harness.storage.snapshots import TOOLS, Printed, ask, check_start, filled, folder, must, refusal, run, saved, state_of
 
 pytestmark = pytest.mark.etcd
@@ -49,13 +49,12 @@ def test_a_restored_backup_has_all_data(backup, backup_of_etcd, source, tool, ki
     check_start(Server(kind, restore(tool, path)), state)
 
 
-def test_without_a_data_dir_a_restore_creates_name_dot_etcd_and_never_overwrites_it(backup, monkeypatch):
-    monkeypatch.chdir(folder())
+def test_without_a_data_dir_a_restore_creates_name_dot_etcd_and_never_overwrites_it(backup):
     must("ours", "snapshot", "restore", backup.path)
     must("ours", "snapshot", "restore", backup.path, "--name=a", "--initial-cluster=a=http://localhost:2380")
     assert run("ours", "snapshot", "restore", backup.path)[0] != 0
-    assert sorted(os.listdir()) == ["a.etcd", "default.etcd"]
-    check_start(Server("ours", os.path.abspath("default.etcd")), backup.state)
+    assert sorted(os.listdir(work_directory())) == ["a.etcd", "default.etcd"]
+    check_start(Server("ours", f"{work_directory()}/default.etcd"), backup.state)
 
 
 def test_members_that_different_tools_have_restored_form_a_cluster(backup):
