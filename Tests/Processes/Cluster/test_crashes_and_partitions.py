@@ -84,11 +84,9 @@ def test_partitions_lose_no_write():
 
 
 def test_members_on_different_continents_form_a_cluster():
-    """Their first reply needs several round trips with TLS, and takes more than a second."""
+    """Their first reply needs two round trips including the handshake, and takes more than a second."""
     cluster = Cluster(OURS, flags=["--election-timeout=3000"], network=Network())
-    # Only requests for information are this slow. The proxies do not know which member sends them.
-    for member in cluster.members:
-        cluster.network.delays |= {(None, member.advertised_port): 0.6, (member.advertised_port, None): 0.6}
+    cluster.network.delay(0.3, cluster.members, cluster.members)
     cluster.start()
 
 

@@ -4,7 +4,6 @@ Clients and watchers use the cluster all the time. At the end, consistency.py ch
 and that all members have the same data.
 """
 import contextlib
-import math
 import re
 import time
 
@@ -169,8 +168,6 @@ def test_a_member_logs_from_which_others_the_network_separates_it():
     member = load.cluster.followers()[0]
     others = [other for other in load.cluster.members if other is not member]
     network.isolate(member, others)
-    # The proxies do not know which member measures the round-trip time, so they delay all these requests.
-    network.delays |= {(None, other.advertised_port): math.inf for other in others}
     wait_until_log_names(member, others)
     network.heal()
     load.wait_for_replies(SOME)

@@ -32,6 +32,7 @@ class Member(Server):
         self.is_learner = False
         #: The port that the other members use. It can belong to a proxy (see network.py).
         self.advertised_port = cluster.network.proxy(self) if cluster.network else self.peer_port
+        self.peer_host = "127.0.0.1"
         self.initial = []
         #: The credentials of `ask`.
         self.metadata = None
@@ -39,7 +40,7 @@ class Member(Server):
 
     @property
     def peer_url(self):
-        return f"{self.cluster.peer_scheme}://127.0.0.1:{self.advertised_port}"
+        return f"{self.cluster.peer_scheme}://{self.peer_host}:{self.advertised_port}"
 
     def command(self):
         scheme = self.cluster.scheme

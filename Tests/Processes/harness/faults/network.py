@@ -1,129 +1,263 @@
-"""network.py: a network between the members of a cluster that tests can break.
+"""network.py: a network between the members of a cluster that tests can slow down and break.
 
-Each member advertises the port of a proxy instead of its own peer port, so that all traffic between members passes through here:
+Each member advertises a proxy's port instead of its own peer port, so all peer traffic passes through here, with or without TLS:
 
-    m1 ----> proxy of m2 ----> m2          data from m1 to m2: requests of m1, and replies to requests of m2
-       <----             <----             data from m2 to m1: the reverse
+    m1 ----> m2's proxy ----> m2          the link from m1 to m2 carries m1's requests, and its replies to m2's requests
+       <----            <----             the link from m2 to m1 carries the reverse
 
-A real partition loses packets, and TCP sends them again until the network works or a timeout closes the connection.
-Here too, data is never lost in the middle of a connection. It is delayed, possibly until `heal`:
+A real partition drops packets, and TCP retransmits them until the network recovers or a timeout closes the connection.
+Here too, data is never lost in the middle of a connection. It's delayed, possibly until `heal`:
 
-    network.delay(math.inf, [leader], followers)     nothing from the leader arrives at the followers
+    network.delay(0.025, members, members)           a round-trip time of 50 ms
+    network.limit(20 * MBIT, [leader], followers)    the bandwidth of each of these links
+    network.delay(math.inf, [leader], followers)     nothing from the leader reaches the followers, not even a FIN
     network.close_links([member], others)            connections between them are closed, and so are new ones
     network.heal()
+    network.link(leader, follower).bytes             how much the link has carried
 
-A proxy knows which member opened a connection from the header field X-PeerURLs, which etcd sends with each Raft request. Requests
-without it (for versions, or to measure the round-trip time) are never delayed.
+Unlike on a real network, `connect` returns at once, and the connection's first bytes pay for the handshake instead. There is no
+slow start, and the proxy's kernel answers TCP keepalives even during a partition.
 """
 import asyncio
 import collections
+import contextlib
+import dataclasses
+import itertools
 import math
-import re
+import os
+import select
+import selectors
+import socket
+import struct
 import threading
 import time
 
 from harness.members import PATIENCE
 from harness.servers import free_ports
 
-SENDER = re.compile(rb"^X-PeerURLs: *https?://127\.0\.0\.1:(\d+)", re.IGNORECASE | re.MULTILINE)
+#: One Mbit/s, in bytes per second.
+MBIT = 125_000
+#: The most that a proxy reads at once, and the size of its socket buffers.
+CHUNK = 1 << 16
+#: Like TCP's window, this bounds the bytes in flight on a connection with latency.
+WINDOW = 4 << 20
+
+
+@dataclasses.dataclass
+class Link:
+    """One direction between two members, shared by all their connections."""
+
+    delay: float = 0
+    bandwidth: float = math.inf
+    is_closed: bool = False
+    busy_until: float = 0
+    #: The bytes that the sender has transmitted, and the connections that it has opened.
+    bytes: int = 0
+    connections: int = 0
+
+    @property
+    def chunk_size(self):
+        """About 5 ms of data, so a bulk transfer doesn't hold up another connection's heartbeats."""
+        return int(min(CHUNK, max(500, self.bandwidth / 200)))
+
+    async def transmit(self, size):
+        """Waits for the link to carry a chunk. Each connection queues one chunk at a time, so they share the bandwidth equally."""
+        self.bytes += size
+        # Up to 10 ms of idle time is credited. Otherwise every late wakeup would cost bandwidth.
+        now = time.monotonic()
+        self.busy_until = max(self.busy_until, now - 0.01) + size / self.bandwidth
+        if self.busy_until > now:
+            await asyncio.sleep(self.busy_until - now)
+
+    async def propagate(self, departure):
+        """Waits until data that left at this time arrives. A test may change the delay in the meantime."""
+        while (left := departure + self.delay - time.monotonic()) > 0:
+            await asyncio.sleep(min(left, 0.05))
 
 
 class Connection:
-    """A connection through a proxy. Members are identified by their advertised port."""
+    """A connection through a proxy. `dialer` is None if no member opened it."""
 
-    def __init__(self, target, client, server):
-        self.dialer, self.target = None, target
-        self.client, self.server = client, server
+    def __init__(self, network, dialer, target):
+        self.network, self.dialer, self.target = network, dialer, target
+        #: The link that carries each direction, by whether it's the direction of requests.
+        self.links = {True: network.link(dialer, target), False: network.link(target, dialer)}
+        self.task = asyncio.current_task()
+        #: How the dialer's latest chunk starts. Without TLS, this tells a Raft stream's path.
+        self.request = b""
 
-    def abort(self):
-        for writer in (self.client, self.server):
-            writer.transport.abort()
+    async def run(self, client):
+        self.links[True].connections += 1
+        if self.links[True].is_closed:
+            return
+        # The SYN and its answer.
+        for link in self.links.values():
+            await link.propagate(time.monotonic())
+        with proxy_socket() as server:
+            await self.network.loop.sock_connect(server, ("127.0.0.1", self.target.peer_port))
+            async with asyncio.TaskGroup() as tasks:
+                for source, sink, is_request in (client, server, True), (server, client, False):
+                    line = DelayLine()
+                    tasks.create_task(self.receive(source, line, is_request))
+                    tasks.create_task(self.deliver(line, sink, is_request))
+
+    async def receive(self, source, line, is_request):
+        """Reads only as fast as the link and the receiver allow, so the sender feels backpressure."""
+        with contextlib.suppress(OSError):
+            while data := await self.network.loop.sock_recv(source, self.links[is_request].chunk_size):
+                if is_request:
+                    self.request = data[:100]
+                    self.network.snapshots[self.target.advertised_port] += data.startswith(b"POST /raft/snapshot ")
+                link = self.links[is_request]
+                await link.transmit(len(data))
+                await line.put(data, WINDOW if 0 < link.delay < math.inf else CHUNK)
+        await line.put(b"", math.inf)
+
+    async def deliver(self, line, sink, is_request):
+        while True:
+            departure, data = await line.get()
+            await self.links[is_request].propagate(departure)
+            if not data:
+                return self.task.cancel()
+            # If the receiver is gone, the sender finds out through the opposite link.
+            with contextlib.suppress(OSError):
+                await self.network.loop.sock_sendall(sink, data)
+
+
+class DelayLine:
+    """The chunks in flight in one direction of a connection, with their departure times. An empty chunk closes the connection."""
+
+    def __init__(self):
+        self.chunks, self.size, self.has_shrunk = asyncio.Queue(), 0, asyncio.Event()
+
+    async def put(self, data, capacity):
+        self.chunks.put_nowait((time.monotonic(), data))
+        self.size += len(data)
+        while self.size >= capacity:
+            self.has_shrunk.clear()
+            await self.has_shrunk.wait()
+
+    async def get(self):
+        departure, data = await self.chunks.get()
+        self.size -= len(data)
+        self.has_shrunk.set()
+        return departure, data
 
 
 class Network:
-    """The proxies of all members of a cluster. They run in one thread."""
+    """The proxies of all members of a cluster. They listen on `host` and run in one thread."""
 
-    def __init__(self):
-        self.delays = {}  # (sender, receiver): seconds
-        self.closed = set()  # (dialer, target)
+    def __init__(self, host="127.0.0.1"):
+        self.host = host
+        self.listeners = {}  # member: socket
+        self.links = {}  # (sender, receiver): Link
         self.connections = set()
-        self.snapshots = collections.Counter()  # receiver: how many snapshots were sent to it
-        self.loop = asyncio.new_event_loop()
-        self.listeners = []
+        self.last_dial = None, 0  # a member and its file descriptor
+        self.snapshots = collections.Counter()  # advertised port: how many snapshots were sent to it without TLS
+        self.loop = asyncio.SelectorEventLoop(PreciseSelector())
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
         self.thread.start()
 
     def run(self, work):
         return asyncio.run_coroutine_threadsafe(work, self.loop).result(PATIENCE)
 
+    def link(self, sender, receiver):
+        return self.links.setdefault((sender, receiver), Link())
+
     def proxy(self, member):
         """Starts a proxy for a member, and returns the port that the member must advertise."""
         port, = free_ports(1)
-        listener = asyncio.start_server(lambda reader, writer: self.serve(reader, writer, port, member.peer_port), "127.0.0.1", port)
-        self.listeners.append(self.run(listener))
+        self.listeners[member] = listener = proxy_socket()
+        listener.bind((self.host, port))
+        listener.listen(1024)
+        self.loop.call_soon_threadsafe(self.loop.add_reader, listener, self.accept, member)
         return port
 
-    async def serve(self, reader, writer, port, peer_port):
-        try:
-            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", peer_port)
-        except OSError:
-            writer.transport.abort()
-            return
-        connection = Connection(port, writer, far_writer)
-        self.connections.add(connection)
-        try:
-            await asyncio.gather(self.forward(connection, reader, far_writer, True), self.forward(connection, far_reader, writer, False))
-        except OSError:
-            pass
-        finally:
-            connection.abort()
-            self.connections.discard(connection)
+    def accept(self, target):
+        with contextlib.suppress(BlockingIOError, ConnectionError):
+            self.loop.create_task(self.serve(self.listeners[target].accept()[0], target))
 
-    async def forward(self, connection, reader, writer, is_request):
-        """Copies the data of one direction until the connection ends."""
-        while data := await reader.read(1 << 16):
-            arrival = time.monotonic()
-            if is_request and not connection.dialer and (sender := SENDER.search(data)):
-                connection.dialer = int(sender[1])
-            if is_request and data.startswith(b"POST /raft/snapshot "):
-                self.snapshots[connection.target] += 1
-            if (connection.dialer, connection.target) in self.closed:
-                break
-            way = (connection.dialer, connection.target) if is_request else (connection.target, connection.dialer)
-            while time.monotonic() < arrival + self.delays.get(way, 0):
-                await asyncio.sleep(0.01)
-            writer.write(data)
-            await writer.drain()
-        connection.abort()
+    async def serve(self, client, target):
+        with client, contextlib.suppress(OSError):
+            client.setblocking(False)
+            connection = Connection(self, self.find_dialer(client), target)
+            self.connections.add(connection)
+            try:
+                await connection.run(client)
+            finally:
+                self.connections.discard(connection)
+
+    def find_dialer(self, client):
+        """The member whose process holds the other end of an accepted connection, or None."""
+        addresses = client.getpeername(), client.getsockname()
+        wanted = f"socket:[{socket_inode(*addresses)}]"
+        # Connections come in bursts, so we search outward from the previous one.
+        last_member, last_descriptor = self.last_dial
+        for member in sorted(self.listeners, key=lambda one: one is not last_member):
+            if not (process := member.process):
+                continue
+            with contextlib.suppress(OSError):
+                for descriptor in sorted(map(int, os.listdir(f"/proc/{process.pid}/fd")), key=lambda one: abs(one - last_descriptor)):
+                    with contextlib.suppress(OSError):
+                        if os.readlink(f"/proc/{process.pid}/fd/{descriptor}") == wanted:
+                            self.last_dial = member, descriptor
+                            return member
+        if not socket_inode(*addresses):
+            # We can't tell whose data this is, and forwarding it might cross a partition.
+            raise ConnectionAbortedError("the dialer has already closed its socket")
+        return None
+
+    def for_connections(self, members, others, action):
+        async def visit():
+            for one in self.connections:
+                if one.dialer in members and one.target in others or one.dialer in others and one.target in members:
+                    action(one)
+        self.run(visit())
 
     # ---- Faults
 
     def delay(self, seconds, senders, receivers):
-        """Delays all data from these members to those."""
-        self.delays |= {(one.advertised_port, other.advertised_port): seconds for one in senders for other in receivers}
+        """Sets the one-way latency from these members to those."""
+        for pair in itertools.product(senders, receivers):
+            self.link(*pair).delay = seconds
+
+    def limit(self, bytes_per_second, senders, receivers):
+        """Sets the bandwidth from each of these members to each of those."""
+        for pair in itertools.product(senders, receivers):
+            self.link(*pair).bandwidth = bytes_per_second
 
     def isolate(self, member, others):
         """Separates a member from the others, in both directions."""
         self.delay(math.inf, [member], others)
         self.delay(math.inf, others, [member])
 
+    def close_connections(self, members, others, path=b""):
+        """Closes the current connections between these members and those, or only the streams with this path. They can reconnect at once."""
+        self.for_connections(members, others, lambda connection: path in connection.request and connection.task.cancel())
+
+    def silence_connections(self, members, others):
+        """Leaves the current connections open, but they never carry anything again, as after a power failure. New ones work."""
+        self.for_connections(members, others, lambda connection: connection.links.update(dict.fromkeys(connection.links, Link(math.inf))))
+
     def close_links(self, members, others):
         """Closes all connections between these members and those, now and until `heal`."""
-        pairs = {(one.advertised_port, other.advertised_port) for one in members for other in others}
-        self.closed |= pairs | {(other, one) for one, other in pairs}
+        for one, other in itertools.product(members, others):
+            self.link(one, other).is_closed = self.link(other, one).is_closed = True
+        self.close_connections(members, others)
 
-        async def abort():
-            for connection in self.connections:
-                if (connection.dialer, connection.target) in self.closed:
-                    connection.abort()
-        self.run(abort())
+    def open_links(self, members, others):
+        """Undoes `close_links`, but keeps the latency and the bandwidth."""
+        for one, other in itertools.product(members, others):
+            self.link(one, other).is_closed = self.link(other, one).is_closed = False
 
     def heal(self):
-        self.delays, self.closed = {}, set()
+        for link in list(self.links.values()):
+            link.delay, link.bandwidth, link.is_closed = 0, math.inf, False
 
     def close(self):
         async def end_connections():
-            for listener in self.listeners:
+            for listener in self.listeners.values():
+                self.loop.remove_reader(listener)
                 listener.close()
             while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
                 for task in tasks:
@@ -131,9 +265,44 @@ class Network:
                 await asyncio.wait(tasks)
 
         if self.thread.is_alive():
-            # Python 3.11 reports each cancelled connection as an error.
-            self.loop.set_exception_handler(lambda *_: None)
             self.run(end_connections())
             self.loop.call_soon_threadsafe(self.loop.stop)
             self.thread.join()
             self.loop.close()
+
+
+class PreciseSelector(selectors.EpollSelector):
+    """epoll rounds timeouts up to a millisecond, which would double a 2 ms round trip. select doesn't, but only takes low descriptors."""
+
+    def select(self, timeout=None):
+        if timeout and self.fileno() < 1024:
+            select.select([self], [], [], timeout)
+            timeout = 0
+        return super().select(timeout)
+
+
+def proxy_socket():
+    """A socket with small buffers and Ethernet's segment size. With loopback's 64 KB segments, Linux would give the member at the
+    other end a send buffer of several megabytes."""
+    new = socket.socket()
+    new.setblocking(False)
+    new.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    new.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, CHUNK)
+    new.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, CHUNK)
+    new.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
+    new.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return new
+
+
+def socket_inode(local, remote):
+    """The inode of the TCP socket with these addresses, or 0. We try sock_diag(7) first, because /proc/net/tcp takes milliseconds."""
+    sock_diag, by_family, is_request, anything = 4, 20, 1, 0xFFFF_FFFF
+    query = (struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything)
+             + struct.pack("!HH16s16s4xII", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0]), anything, anything))
+    with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, sock_diag) as kernel:
+        kernel.send(struct.pack("=IHH8x", 16 + len(query), by_family, is_request) + query)
+        kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(4096).ljust(88))
+        if kind == by_family:
+            return inode
+    with open("/proc/net/tcp") as table:
+        return next((int(row[9]) for row in map(str.split, table) if row[1].endswith(f":{local[1]:04X}") and row[2].endswith(f":{remote[1]:04X}")), 0)
