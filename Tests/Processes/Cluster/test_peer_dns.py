@@ -1,0 +1,173 @@
+"""test_peer_dns.py: members that know each other by name, while DNS is silent, incomplete or changing.
+
+Each test has its own network namespace, whose resolv.conf points to a name server inside the test.
+ETCD_TEST_KIND=newest shows what etcd does.
+"""
+import json
+import socket
+import struct
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness.api import pb
+from harness.faults.network import MBIT, Network
+from harness.members import PATIENCE, STEADY, Cluster, wait_for
+from harness.servers import IS_LONG, at_end, certificates, work_directory
+from harness.workloads.bench import key, put
+from harness.workloads.expensive import KIND, call, put_all
+
+pytestmark = pytest.mark.own_network
+
+
+class NameServer(threading.Thread):
+    """Serves the A records in `addresses`. While `answering` is clear, queries wait."""
+
+    def __init__(self):
+        super().__init__(daemon=True)
+        self.addresses, self.answering = {}, threading.Event()
+        self.answering.set()
+        self.socket = socket.socket(type=socket.SOCK_DGRAM)
+        self.socket.bind(("127.0.0.1", 53))
+
+    def run(self):
+        while True:
+            query, client = self.socket.recvfrom(512)
+            self.answering.wait()
+            self.socket.sendto(self.answer(query), client)
+
+    def answer(self, query):
+        """RFC 1035, section 4.1 describes the format."""
+        labels, end = [], 12
+        while length := query[end]:
+            labels.append(query[end + 1:end + 1 + length].decode())
+            end += 1 + length
+        known, wants_ipv4 = self.addresses.get(".".join(labels), []), query[end + 1:end + 3] == b"\0\1"
+        records = [struct.pack("!HHHIH4s", 0xC00C, 1, 1, 0, 4, socket.inet_aton(address)) for address in known if wants_ipv4]
+        no_error, no_such_name = 0x8580, 0x8583
+        return query[:2] + struct.pack("!HHH4x", no_error if known else no_such_name, 1, len(records)) + query[12:end + 5] + b"".join(records)
+
+
+@pytest.fixture
+def dns():
+    configuration = Path(work_directory(), "resolv.conf")
+    configuration.write_text("nameserver 127.0.0.1\noptions timeout:30\n")
+    subprocess.run(["mount", "--bind", configuration, "/etc/resolv.conf"], check=True)
+    server = NameServer()
+    server.start()
+    return server
+
+
+class NamedCluster(Cluster):
+    """Members whose peer URLs have names that resolve to `address` at first."""
+
+    def __init__(self, dns, address, flags=(), network=None, size=3):
+        self.dns, self.address = dns, address
+        super().__init__([KIND] * size, [*STEADY, *flags], network)
+
+    def create(self, kind):
+        member = super().create(kind)
+        member.peer_host = f"m{self.created}.cluster.test"
+        self.dns.addresses[member.peer_host] = [self.address]
+        return member
+
+
+def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
+    """The leader looks up the name in a peer's certificate for each connection, and a restarted follower keeps opening new ones."""
+    folder = certificates()
+    dns.addresses["db.example"] = ["127.0.0.1"]
+    flags = [f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key",
+             f"--peer-cert-file={folder}/server.pem", f"--peer-key-file={folder}/server.key",
+             f"--peer-trusted-ca-file={folder}/ca.pem", "--peer-client-cert-auth", *STEADY]
+    cluster = Cluster([KIND] * 3, flags, credentials=grpc.ssl_channel_credentials(Path(folder, "ca.pem").read_bytes())).start()
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    lease = cluster.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=3600)).ID
+
+    # Only the follower's certificate needs a lookup. Otherwise its own lookups could keep it from dialing.
+    follower.flags += [f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key"]
+    follower.kill()
+    dns.answering.clear()
+    follower.spawn()
+    with ThreadPoolExecutor(10) as pool:
+        clients = []
+        for _ in range(10):
+            time.sleep(3 if IS_LONG else 1)
+            clients.append(pool.submit(call, leader, "Status", timeout=15))
+    failures = sum(bool(client.exception()) for client in clients)
+    assert failures == 0
+
+    dns.answering.set()
+    wait_for(lambda: follower.ask("Put", put(0)), "the follower to rejoin")
+    # Unlike a put, this is always forwarded on a connection that the follower has opened.
+    wait_for(lambda: follower.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease)).TTL > 0, "the leader to accept the follower's certificate")
+
+
+@pytest.mark.parametrize("first_address", ["refuses", "drops"])
+def test_a_new_member_joins_peers_that_answer_only_at_their_second_address(dns, first_address):
+    dead, alive = "127.0.0.2", "127.0.0.3"
+    cluster = NamedCluster(dns, alive, ["--strict-reconfig-check=false"], Network(alive), size=2).start()
+    for member in cluster.members:
+        if first_address == "drops":
+            # Linux drops SYNs while a listener's accept queue is full.
+            at_end(socket.create_server((dead, member.advertised_port), backlog=0).close)
+            at_end(socket.create_connection((dead, member.advertised_port)).close)
+        dns.addresses[member.peer_host] = [dead, alive]
+        assert socket.getaddrinfo(member.peer_host, 0)[0][4][0] == dead, "the resolver has reordered the addresses"
+    new = cluster.add(KIND)
+    wait_for(lambda: new.ask("Put", put(0)), "the new member to join")
+
+
+def test_a_follower_that_dies_during_a_snapshot_catches_up_at_its_new_address(dns):
+    old, new = "10.0.0.3", "10.0.0.4"
+    for address in old, new:
+        subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
+    network = Network("0.0.0.0")
+    cluster = NamedCluster(dns, "127.0.0.1", ["--snapshot-count=100", "--experimental-snapshot-catchup-entries=10"], network).start()
+    leader, (follower, other) = cluster.leader(), cluster.followers()
+    dns.addresses[follower.peer_host] = [old]
+    follower.kill()
+    put_all(leader, lambda number: (key(number), bytes(100_000 if IS_LONG else 10_000)), 500, batch=1)
+    wait_for(lambda: any(Path(leader.directory, "member/snap").glob("*.snap")), "the leader to save a snapshot")
+
+    network.limit(MBIT, [leader], [follower])
+    follower.spawn()
+    wait_for(lambda: network.snapshots[follower.advertised_port], "the transfer to start")
+
+    # The machine vanishes without a FIN or an RST.
+    network.silence_connections([follower], [leader, other])
+    subprocess.run(["ip", "address", "delete", f"{old}/32", "dev", "lo"], check=True)
+    follower.kill()
+
+    dns.addresses[follower.peer_host] = [new]
+    network.heal()
+    follower.spawn()
+    wait_for(lambda: follower.ask("Status").header.revision > 500, "the follower to catch up")
+
+
+def test_a_new_member_that_cannot_dial_out_logs_why_it_ignores_its_peers(dns):
+    *founders, late = NamedCluster(dns, "127.0.0.1").members
+    for member in founders:
+        member.spawn()
+    for member in founders:
+        member.wait_until_ready(PATIENCE)
+    # The founders stay connected to each other, and can still dial the new member.
+    removed = {member.peer_host: dns.addresses.pop(member.peer_host) for member in founders}
+    late.spawn()
+
+    def logged(words):
+        return [json.loads(line) for line in late.tail(10_000).splitlines(keepends=True) if words in line and line.endswith("\n")]
+
+    warning, *_ = wait_for(lambda: logged("ignoring a peer's Raft messages") or logged("peer became active"), "a log line about the peers")
+    # Give both founders time to open their streams.
+    time.sleep(1)
+    assert not logged("peer became active")
+    assert warning["level"] == "warn" and "cluster.test" in warning["error"]
+
+    dns.addresses |= removed
+    wait_for(lambda: late.ask("Put", put(0)), "the new member to join")
+    wait_for(lambda: logged("peer became active"), "the peers to be logged as active")
