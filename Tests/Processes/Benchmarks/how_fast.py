@@ -10,11 +10,13 @@ The results are recorded in how_fast.json, and a part that is not named keeps it
     small        one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
                  three       three members with TLS, the same     the same, sent to all members in turn
                  store       one member, growing to 5 million     fill; kill -9 and start; gets by 16 clients; a list in pages
+    networks     network     three members, 2 to 100 ms apart     latency, failover, catch-up and throughput (real_networks.py)
 
 Most loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
 """
 import argparse
 import collections
+import dataclasses
 import datetime
 import json
 import os
@@ -26,13 +28,14 @@ from pathlib import Path
 
 from how_fast_page import OURS, THEIRS, with_table, write_page
 from large_cluster import phases
+from real_networks import Scenario, measure_cluster
 
 from harness.servers import CHECKOUT, PROGRAMS, scope
 from harness.workloads.bench import Side
 
 KINDS = {THEIRS: "newest", OURS: "ours"}
 FLAGS = ["--quota-backend-bytes=8000000000"]
-Sizes = collections.namedtuple("Sizes", "nodes clients keys milliseconds")
+Sizes = collections.namedtuple("Sizes", "nodes clients keys milliseconds network", defaults=[Scenario()])
 PAGE = Sizes(nodes=(200, 1_000, 5_000), clients=(1, 10, 100, 1_000), keys=(10_000, 100_000, 1_000_000, 5_000_000), milliseconds=2_000)
 RECORD = Path(__file__).with_suffix(".json")
 
@@ -76,7 +79,13 @@ def store(kind, sizes):
         yield "pages-cpu", keys, side.crowd("pages", 2 * sizes.milliseconds, keys).cpu_per_request / 1000
 
 
-PARTS = {"kubernetes": [nodes], "small": [one, three, store]}
+def network(kind, sizes):
+    for round_trip in sizes.network.round_trips:
+        with scope():
+            yield from ((name, round_trip, figure) for name, figure in measure_cluster(kind, round_trip, sizes.network, sizes.milliseconds))
+
+
+PARTS = {"kubernetes": [nodes], "small": [one, three, store], "networks": [network]}
 
 
 def foreign_seconds():
@@ -104,6 +113,8 @@ def measure(part, sizes):
     conditions = {"date": str(datetime.date.today()), "minutes": round((time.monotonic() - began) / 60), "cores": os.cpu_count(),
                   "processor": processor, "busy": round(busiest, 2), "seconds": sizes.milliseconds / 1000,
                   "version": subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2]}
+    if part == "networks":
+        conditions |= dataclasses.asdict(sizes.network)
     return {part: conditions} | points
 
 

@@ -80,6 +80,31 @@ FILE_PARTS = {"pairs": "keys and values", "tree": "headers and branches", "paddi
 PHASES = {"create": "creating", "day": "ordinary day", "list": "with a list", "leases": "flood of leases", "pods": "flood of pods",
           "compaction": "with a compaction"}
 
+#: The rows for real networks: name, title, the fewest round trips that it can take, and why etcd wins where it does.
+NETWORK_ROWS = [
+    ("read-leader", "Read latency at the leader, ms", 1, None),
+    ("read-follower", "Read latency at a follower, ms", 2, None),
+    ("write-leader", "Write latency at the leader, ms", 1, None),
+    ("write-follower", "Write latency at a follower, ms", 2, None),
+    ("throughput", "Write throughput, puts/s", 1, None),
+    ("catch-up", "Catch-up time, ms", 2, None),
+    ("killed", "Failover time when the leader is killed, ms", 3, None),
+    ("silent", "Failover time when its machine goes silent, ms", 3, None),
+]
+NETWORKS = """\
+Three members with default timeouts talk through a [proxy](../../Tests/Processes/harness/faults/network.py) that adds latency, while
+clients connect directly. The proxy and the client add about a millisecond of their own, which shows at the shortest round-trip time (RTT).
+The theoretical limit counts only the network, as if fsyncs and CPU time were free.
+
+- **Latency** is the median at {rate} requests per second, sent without waiting for responses. Reads are linearizable. The leader needs one
+  round trip to reach a quorum, and a follower needs another to reach the leader.
+- **Throughput** is for {clients} clients at the leader, so higher is better. Each can finish at most one put per round trip.
+- **Catch-up time** is for a follower that missed {megabytes} MB of entries during a partition and receives them at {megabits} Mbit/s. The limit is
+  the transfer time plus two round trips to reconnect.
+- **Failover time** runs until a follower acknowledges a new write, and is the median of {failovers} failovers. The pre-vote, the vote and the
+  commit take a round trip each. The limit leaves out detecting the failure: a killed process closes its connections, but a silent machine
+  is only noticed after the election timeout, which is random between 1 and 2 s."""
+
 CONDITIONS = """Measured on {date} beside etcd {version}, in {minutes} minutes, on {cores} cores ({processor}). Other programs used up to
 {busy:.0%} of the machine. """
 BUSY = ("**That is too much to measure latencies and starts, so their plots are missing.** CPU time and memory depend less on it, "
@@ -200,6 +225,34 @@ def figures_of_kubernetes(results):
                           for phase, words in PHASES.items()])}
 
 
+def network_limit(name, milliseconds, scenario):
+    """The best possible figure for a row whose round trips take this long."""
+    if name == "throughput":
+        return 1000 * scenario["clients"] / milliseconds
+    return milliseconds + (8000 * scenario["megabytes"] / scenario["megabits"] if name == "catch-up" else 0)
+
+
+def real_networks(results):
+    """Yields the paragraphs of the section on real networks, if they have been measured."""
+    if not (scenario := results.get("networks")):
+        return
+    rows, losses = [], []
+    for name, title, round_trips, why_theirs in NETWORK_ROWS:
+        lost = []
+        for index, rtt in enumerate(scenario["round_trips"]):
+            theirs, ours = (results[f"network-{name}"][who][rtt] for who in (THEIRS, OURS))
+            rows.append(["" if index else title, f"{rtt} ms", *map(short, (theirs, ours, network_limit(name, round_trips * rtt, scenario)))])
+            if (theirs / ours if name == "throughput" else ours / theirs) > NOISE:
+                lost.append(str(rtt))
+        if lost:
+            losses.append(f"**{title.partition(',')[0]}: etcd is better at {' and '.join(lost)} ms.** {why_theirs or 'We have not found out why.'}")
+    yield "## Real networks"
+    yield filled(CONDITIONS.format(**scenario) + ("**That makes these times unreliable.**" if scenario["busy"] > QUIET else "That counts as quiet."))
+    yield NETWORKS.format(**scenario)
+    yield table(["", "RTT", THEIRS, OURS, "theoretical limit"], rows)
+    yield from map(filled, losses)
+
+
 def write_page(folder, results):
     pictures = Path(folder, "how-fast")
     shutil.rmtree(pictures, ignore_errors=True)
@@ -209,6 +262,7 @@ def write_page(folder, results):
     fields["kubernetes_plots"] = "\n\n".join(plots(pictures, results, "kubernetes", "nodes", KUBERNETES))
     fields["small_plots"] = "\n\n".join(block for heading, counted, rows in SECTIONS
                                         for block in (f"### {heading}", *plots(pictures, results, "small", counted, rows)))
+    fields["networks"] = "".join(f"\n\n{block}" for block in real_networks(results))
     prose = Path(__file__).with_suffix(".txt").read_text("utf-8")
     Path(folder, "how-fast.md").write_text(prose.format(seconds=results["small"]["seconds"], **fields, **figures_of_kubernetes(results)), "utf-8")
 

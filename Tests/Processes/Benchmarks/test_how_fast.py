@@ -4,7 +4,8 @@ import shutil
 from pathlib import Path
 
 import pytest
-from how_fast import Sizes, measure, publish, recorded
+from how_fast import PAGE, Sizes, measure, publish, recorded
+from real_networks import Scenario
 
 from harness.generated import check_generated, check_generated_directory
 from harness.servers import CHECKOUT
@@ -44,3 +45,13 @@ def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
     assert {f"{name}.svg" for name in points} < set(files)
     links, folders = re.findall(r"\]\(([^#)]+)", files["how-fast.md"]), [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)]
     assert not [link for link in links if not any((folder / link).exists() for folder in folders)]
+
+
+@pytest.mark.releases
+@pytest.mark.compilers
+@pytest.mark.prerelease
+def test_a_small_run_writes_the_table_for_real_networks(tmp_path):
+    points = measure("networks", PAGE._replace(milliseconds=300, network=Scenario(round_trips=(30,), clients=10, megabytes=1, failovers=1)))
+    page = publish_copy(tmp_path, recorded() | points)["how-fast.md"]
+    assert re.search(r"\| Read latency at a follower, ms \| 30 ms \| \S+ \| \S+ \| 60 \|", page)
+    assert min(series[30] for series in points["network-read-follower"].values()) >= 60

@@ -123,7 +123,7 @@ class H2load:
 class Side:
     """One or more members of one kind."""
 
-    def __init__(self, kind, members=1, flags=None, tls=False):
+    def __init__(self, kind, members=1, flags=None, tls=False, network=None):
         if kind == "ours" and (objection := objection_to_measuring()):
             raise SystemExit(objection)
         self.authority, credentials = "", None
@@ -136,7 +136,7 @@ class Side:
             flags = [*flags, f"--peer-trusted-ca-file={self.authority}"]
             for prefix in "--", "--peer-":
                 flags += [f"{prefix}cert-file={folder}/server.pem", f"{prefix}key-file={folder}/server.key"]
-        self.cluster = Cluster([kind] * members, flags, credentials=credentials)
+        self.cluster = Cluster([kind] * members, flags, network, credentials)
         self.members = self.cluster.members
         for member in self.members:
             member.directory = folder_on_disk()
@@ -224,12 +224,12 @@ class Side:
         assert load.process.poll() is None, "h2load has ended early"
         load.kill()
 
-    def crowd_command(self, *words):
-        return ["env", f"CROWD_CA={self.authority}", crowd_program(), ",".join(member.address for member in self.members), *map(str, words)]
+    def crowd_command(self, *words, at=None):
+        return ["env", f"CROWD_CA={self.authority}", crowd_program(), ",".join(member.address for member in at or self.members), *map(str, words)]
 
-    def crowd(self, *words):
-        """Runs a load of crowd.go against all members. That program checks each response."""
-        command = self.crowd_command(*words)
+    def crowd(self, *words, at=None):
+        """Runs a load of crowd.go against the members `at`, by default all. That program checks each response."""
+        command = self.crowd_command(*words, at=at)
         with self.measuring() as cost:
             output = subprocess.check_output(command)
         cost.times = [int(word) / 1e9 for word in output.split()]

@@ -1,0 +1,81 @@
+"""real_networks.py: measures three members whose links have latency, for the `networks` part of how_fast.py.
+
+Peer traffic passes through the proxies of harness/faults/network.py, while clients connect directly. The members run with their
+default timeouts, because those decide the failover time.
+"""
+import dataclasses
+import statistics
+import time
+
+from harness.api import pb
+from harness.faults.network import MBIT, Network
+from harness.members import PATIENCE, wait_for
+from harness.workloads.bench import Side, key, put
+from harness.workloads.expensive import put_all
+from harness.workloads.open_loop import median_latency, open_loop
+
+
+@dataclasses.dataclass(frozen=True)
+class Scenario:
+    #: In milliseconds.
+    round_trips: tuple = (2, 30, 100)
+    #: Requests per second while we measure latency, and concurrent clients while we measure throughput.
+    rate: int = 100
+    clients: int = 200
+    #: The backlog of the follower that catches up, and its link's bandwidth.
+    megabytes: int = 10
+    megabits: int = 100
+    #: Election timeouts are random, so we take the median of several failovers.
+    failovers: int = 5
+
+
+def measure_cluster(kind, round_trip, scenario, milliseconds):
+    """Yields the name and value of each figure. All times are in milliseconds."""
+    side = Side(kind, members=3, flags=[], network=Network()).start()
+    cluster = side.cluster
+    restore_links(cluster, round_trip)
+    for role, member in ("leader", cluster.leader()), ("follower", cluster.followers()[0]):
+        for name, method, request in ("write", "Put", put(0)), ("read", "Range", pb.RangeRequest(key=key(0))):
+            yield f"{name}-{role}", 1000 * median_latency(member, method, request, scenario.rate, scenario.rate * milliseconds // 1000)
+
+    for name, is_silent in ("killed", False), ("silent", True):
+        yield name, 1000 * statistics.median(failover(cluster, round_trip, is_silent) for _ in range(scenario.failovers))
+    yield "catch-up", 1000 * catch_up(cluster, scenario)
+
+    # Little's law gives the throughput without counting the time that the clients need to start.
+    restore_links(cluster, round_trip)
+    yield "throughput", scenario.clients / statistics.mean(side.crowd("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()]).times)
+
+
+def restore_links(cluster, round_trip):
+    cluster.network.heal()
+    cluster.network.delay(round_trip / 2000, cluster.members, cluster.members)
+
+
+def failover(cluster, round_trip, is_silent):
+    """The seconds from the leader's death until a follower acknowledges a write that was sent after it."""
+    leader, followers = cluster.leader(), cluster.followers()
+    with open_loop(followers[0], "Put", put(0), 100) as puts:
+        wait_for(lambda: sum(bool(one.end) for one in puts) >= 30, "steady load")
+        if is_silent:
+            cluster.network.isolate(leader, followers)
+        leader.process.kill()
+        death = time.monotonic()
+        recovery = min(wait_for(lambda: [one.end for one in puts if one.begin > death and one.end], "a write after the failover"))
+    leader.kill()
+    restore_links(cluster, round_trip)
+    leader.spawn().wait_until_ready(PATIENCE)
+    return recovery - death
+
+
+def catch_up(cluster, scenario):
+    """The seconds from the end of a partition until the follower has applied the entries that it missed."""
+    network, leader, (follower, other) = cluster.network, cluster.leader(), cluster.followers()
+    network.close_links([follower], [leader, other])
+    put_all(leader, lambda number: (key(number), bytes(10_000)), 100 * scenario.megabytes, batch=10)
+    target = leader.ask("Status").header.revision
+    network.limit(scenario.megabits * MBIT, [leader, other], [follower])
+    network.open_links([follower], [leader, other])
+    since = time.monotonic()
+    wait_for(lambda: follower.ask("Status").header.revision >= target, "the follower to catch up")
+    return time.monotonic() - since
