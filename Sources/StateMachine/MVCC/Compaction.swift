@@ -43,12 +43,12 @@ struct Compaction {
     }
 
     var phase = Phase.idle
+    /// The revision C of the compaction in progress. If the store's `compacted` is higher, another one is queued.
+    var target: Revision
     /// The revision of the last finished compaction.
     var finished: Revision
-    /// The revision of the last compaction that was finished before the current one began.
-    var previous: Revision
-    /// Whether `hash` includes the whole history since `previous`. It does not if the compaction was resumed after a
-    /// restart or replaced an unfinished one.
+    /// Whether to keep `hash` for comparisons with other members. As in etcd, we don't if the compaction was resumed
+    /// after a restart or had to wait for an earlier one.
     var isWhole = false
     /// A linked list of changes that were removed from the index and whose memory has not been freed yet.
     var chain = KeyTable.none
@@ -56,8 +56,9 @@ struct Compaction {
     var hash: UInt32 = 0
     /// Whether any revision up to C is kept, if only a deletion at C.
     var keepsAny = false
-    /// For the trace: the event that started the compaction, and the numbers of revisions kept and removed.
+    /// For the trace: the events that scheduled this compaction and the next, and the revisions kept and removed.
     var event = EventSequence.none
+    var queuedEvent = EventSequence.none
     var kept = 0
     var removed = 0
 
@@ -75,19 +76,24 @@ extension Store {
         if target > revision { throw .rejected(.futureRevision) }
         clearChanges()
         try mark(Compaction.scheduledMark, target, in: &backend)
-        // An unfinished compaction is replaced. The new one also deletes everything that the old one would have
-        // deleted.
-        let isFresh = !isCompacting
-        if isFresh { compaction.previous = compacted }
-        compaction.isWhole = isFresh
-        let before = compacted
-        compacted = target
-        compaction.phase = .index(next: 0)
+        let before = exchange(&compacted, with: target)
         if trace.isOn { reportCompaction(before: before) }
-        compaction.hash = HashCursor.start
-        compaction.keepsAny = index.raise != nil
+
+        // If a compaction is in progress, this one is queued behind it. Starting over at the new revision would be
+        // correct too, but if requests came faster than we can scan the keys, nothing would ever be deleted.
+        if !isCompacting { beginCompaction(isWhole: true) }
         buffer.append(header: header, revision: revision)
     }
+
+    /// Starts deleting the history before `compacted`. One scan covers all the compactions that were queued.
+    mutating func beginCompaction(isWhole: Bool) {
+        compaction = Compaction(
+            phase: .index(next: 0), target: compacted, finished: compaction.finished, isWhole: isWhole,
+            hash: HashCursor.start, keepsAny: index.raise != nil, event: compaction.queuedEvent)
+    }
+
+    /// Whether a compaction is waiting for the one in progress.
+    package var isCompactionQueued: Bool { compaction.target < compacted }
 
     /// Whether `compactionStep` has work to do.
     package var isCompacting: Bool {
@@ -96,7 +102,7 @@ extension Store {
     }
 
     /// Whether a long read prevents the compaction from continuing (MVCC-G1).
-    package var isCompactionWaiting: Bool { keptRevisions.contains { $0.key < compacted.rawValue } }
+    package var isCompactionWaiting: Bool { keptRevisions.contains { $0.key < compaction.target.rawValue } }
 
     /// Keeps compactions from deleting what a read at this revision needs, until `release`.
     package mutating func keep(_ revision: Int64) { keptRevisions[revision, default: 0] += 1 }
@@ -153,8 +159,8 @@ extension Store {
         var next = first
         while next < index.rowLimit, !budget.isSpent {
             let row = UInt32(next)
-            compaction.chain = index.cut(row, at: compacted.rawValue)
-            if index.table.isUsed(row), index.table.newestChange(row, at: compacted.rawValue) != nil {
+            compaction.chain = index.cut(row, at: compaction.target.rawValue)
+            if index.table.isUsed(row), index.table.newestChange(row, at: compaction.target.rawValue) != nil {
                 compaction.keepsAny = true
                 compaction.kept += 1
             }
@@ -180,7 +186,7 @@ extension Store {
         var next: KeyRevision?
         var history = try History(of: backend, from: first)
         var examined = 0
-        while history.isValid, history.stored.revision.main <= compacted {
+        while history.isValid, history.stored.revision.main <= compaction.target {
             if budget.isSpent {
                 next = history.stored.revision
                 break
@@ -211,10 +217,10 @@ extension Store {
     private mutating func keeps(_ history: History) throws(StoreError) -> Bool {
         let stored = history.stored
         let key = try history.pair().key
-        let isKept = index.newestChange(of: key, at: compacted.rawValue) == stored.revision
+        let isKept = index.newestChange(of: key, at: compaction.target.rawValue) == stored.revision
         // This is the hash that etcd computes during a compaction. It follows the rules in KeyspaceHash.swift, with
         // the previous compacted revision as C.
-        let isOld = stored.revision.main <= compaction.previous
+        let isOld = stored.revision.main <= compaction.finished
         let isOldPairIncluded = !stored.isTombstone && (isKept || !compaction.keepsAny)
         if !isOld || isOldPairIncluded {
             compaction.hash = CRC32C.checksum(history.storedBytes, continuing: compaction.hash)
@@ -224,12 +230,13 @@ extension Store {
     }
 
     private mutating func finish(in backend: inout Backend) throws(StoreError) {
-        try mark(Compaction.finishedMark, compacted, in: &backend)
+        try mark(Compaction.finishedMark, compaction.target, in: &backend)
         if compaction.isWhole {
-            remember(KeyspaceHash(revision: compacted, compacted: compaction.previous, hash: compaction.hash))
+            remember(KeyspaceHash(revision: compaction.target, compacted: compaction.finished, hash: compaction.hash))
         }
-        compaction.finished = compacted
+        compaction.finished = compaction.target
         compaction.phase = .idle
         if trace.isOn { reportCompactionDone() }
+        if isCompactionQueued { beginCompaction(isWhole: false) }
     }
 }

@@ -146,7 +146,7 @@ package struct Store: ~Copyable {
         self.revision = revision
         self.compacted = compacted
         self.trace = trace
-        compaction = Compaction(finished: finished, previous: finished)
+        compaction = Compaction(target: finished, finished: finished)
     }
 
     /// The secret seed of the index: with a known one, a client could choose keys whose hashes collide.

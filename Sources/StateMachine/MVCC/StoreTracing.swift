@@ -66,16 +66,14 @@ extension Store {
 
     @inline(never)
     mutating func reportCompaction(before: Revision) {
-        compaction.event = trace.emit(
+        compaction.queuedEvent = trace.emit(
             CompactionScheduled(revision: compacted, before: before, current: revision))
-        compaction.kept = 0
-        compaction.removed = 0
     }
 
     @inline(never)
     func reportIndexDone() {
         trace.emit(
-            CompactionIndexDone(revision: compacted, keys: index.count, kept: compaction.kept),
+            CompactionIndexDone(revision: compaction.target, keys: index.count, kept: compaction.kept),
             because: compaction.event)
     }
 
@@ -84,13 +82,13 @@ extension Store {
         compaction.removed += gone.count
         trace.emit(
             CompactionStep(
-                revision: compacted, examined: examined,
+                revision: compaction.target, examined: examined,
                 removed: gone.map { TraceRevision(main: $0.revision.main, sub: Int($0.revision.sub)) }),
             because: compaction.event)
     }
 
     @inline(never)
     func reportCompactionDone() {
-        trace.emit(CompactionDone(revision: compacted, removed: compaction.removed), because: compaction.event)
+        trace.emit(CompactionDone(revision: compaction.target, removed: compaction.removed), because: compaction.event)
     }
 }

@@ -3,7 +3,8 @@
 // The entry of a compaction only marks the revisions before which the history is no longer needed. The store then
 // deletes them in slices. The first 32 slices are done in consecutive turns, so a short compaction finishes
 // quickly. After that, while clients write, there is one slice per 10 ms, so that writes lose less than a tenth of
-// their speed.
+// their speed. If the next compaction arrives before this one has finished, that pace is too slow to keep the database
+// from growing, so we go five times as fast.
 //
 // Usually no client waits for that: the response follows when the entry is applied. A client can ask to wait until the
 // old revisions are removed from the file (`physical`). It gets its response when the page batch with the last removal
@@ -37,6 +38,7 @@ private struct CompactionPace {
     private static let burst = Int64(threshold(32, atLeast: 1))
     /// Milliseconds per slice after that, while clients write.
     private static let interval: Int64 = 10
+    private static let intervalWhenBehind: Int64 = 2
 
     /// When the next slice is due while clients write.
     private(set) var next = Int64.min
@@ -44,8 +46,11 @@ private struct CompactionPace {
 
     func isDue(at now: Int64) -> Bool { next <= now || now > lastWrite + Self.interval }
 
-    mutating func countSlice(at now: Int64) {
-        next = max(next, now - Self.burst * Self.interval) + Self.interval
+    mutating func countSlice(at now: Int64, isBehind: Bool) {
+        // Pauses earn credit for a burst. Slices that ran early because no client was writing mustn't become a debt,
+        // or a compaction on an idle member would hold up the next one for minutes.
+        let start = min(max(next, now - Self.burst * Self.interval), now)
+        next = start + (isBehind ? Self.intervalWhenBehind : Self.interval)
     }
 
     mutating func noteWrites(at now: Int64) { lastWrite = now }
@@ -75,19 +80,19 @@ struct Compacting {
         guard shared.state.store.isCompacting, shared.state.backend.mayCompact, pace.isDue(at: now) else {
             return .unfinished
         }
-        pace.countSlice(at: now)
+        pace.countSlice(at: now, isBehind: shared.state.store.isCompactionQueued)
         since = since ?? now
         output.hasCompacted = true
         var slice = shared.turn.slice
         defer { shared.turn.count(slice) }
+        let finished = shared.state.store.finishedCompaction
         do throws(StoreError) {
-            guard try shared.state.store.compactionStep(in: &shared.state.backend, &slice) == .finished else {
-                return .unfinished
-            }
+            _ = try shared.state.store.compactionStep(in: &shared.state.backend, &slice)
         } catch {
             shared.fail("old revisions cannot be deleted from the database: \(error)", into: &output)
             return .unfinished
         }
+        guard shared.state.store.finishedCompaction > finished else { return .unfinished }
         output.effects.append(
             .compacted(at: shared.state.store.finishedCompaction, milliseconds: now - (since.take() ?? now)))
         return .finished

@@ -50,8 +50,8 @@ extension Store {
             StoreRestored(revision: revision, compacted: self.compacted, keys: self.index.count, revisions: count))
         // A crash has interrupted this compaction.
         if compacted > finished {
-            compaction.phase = .index(next: 0)
             if trace.isOn { reportCompaction(before: finished) }
+            beginCompaction(isWhole: false)
         }
     }
 

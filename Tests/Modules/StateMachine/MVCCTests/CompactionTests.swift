@@ -39,7 +39,7 @@ struct CompactionTests {
         #expect(fixture.store.keyCount == 1 && fixture.store.olderChangeCount == 0)
     }
 
-    @Test("a key that is written all the time keeps the right revisions, also if the next compaction replaces this one")
+    @Test("a key that is written all the time keeps the right revisions, also if the next compaction is queued")
     func busy() throws {
         let fixture = try Fixture()
         for number in 0..<500 { try fixture.put("busy", "\(number)") }  // 2 to 501
@@ -58,6 +58,31 @@ struct CompactionTests {
         try write(1000)
         let expected = ["502_0"] + (second...fixture.store.revision.rawValue).map { "\($0)_0" }
         #expect(try stored(fixture) == expected)
+    }
+
+    @Test("compactions finish even if they're requested faster than the keys can be scanned")
+    func overlapping() throws {
+        let (fixture, prompt) = (try Fixture(), try Fixture())
+        var finished: Set<Revision> = []
+        for number in 0..<100 {
+            for store in [fixture, prompt] {
+                try store.put("k\(number % 30)", "\(number)")
+                if number % 7 == 0 { try store.delete("k\(number % 11)") }
+            }
+            guard number >= 30, case let revision = fixture.store.revision.rawValue else { continue }
+            try prompt.compact(revision - 1)
+            try fixture.beginCompaction(revision - 1)
+            try fixture.compactionStep(budget: 20)
+            finished.insert(fixture.store.finishedCompaction)
+            #expect(try fixture.hash(revision).hash == prompt.hash(revision).hash)
+
+            // A crash at this point must lead to the same history.
+            try fixture.commit()
+            let again = try fixture.restarted()
+            while again.store.isCompacting { try again.compactionStep() }
+            #expect(try stored(again) == stored(prompt))
+        }
+        #expect(finished.count > 5)
     }
 
     @Test("if a compaction deletes the last keys, the revision is still known after a restart")
