@@ -56,6 +56,7 @@ package final class Transport {
     private enum Stage {
         case connecting
         case handshaking
+        case checkingNames
         case open
         case closed
     }
@@ -93,6 +94,10 @@ package final class Transport {
     /// The time limit for connecting and for the handshake.
     private var alarm: Deadline?
     private var closeReason: String?
+    /// Nil unless the transport is connecting.
+    private var dialer: Dialer?
+    /// Set if a client's certificate must match its address, which can require DNS lookups after the handshake.
+    var nameChecks: CertificateNameChecks?
 
     package init(
         accepted socket: Socket, session: TLSSession?, scratch: TransportScratch, handler: any TransportHandler
@@ -114,13 +119,15 @@ package final class Transport {
         stage = .connecting
     }
 
-    /// Starts to connect. The handler's `transportReady` or `transportClosed` is called later.
+    /// Connects to whichever address answers first. The handler's `transportReady` or `transportClosed` is called later.
     package static func connect(
-        to address: SocketAddress, from source: SocketAddress? = nil, session: TLSSession?, within nanoseconds: UInt64,
+        to addresses: [SocketAddress], from source: SocketAddress? = nil, session: TLSSession?,
+        within nanoseconds: UInt64,
         on loop: EventLoop, scratch: TransportScratch, handler: any TransportHandler
     ) -> Transport {
         let transport = Transport(connecting: session, scratch: scratch, handler: handler)
-        transport.socket = Socket.connect(to: address, from: source, on: loop, handler: transport)
+        let dialer = Dialer(addresses, from: source, on: loop, handler: transport)
+        (transport.dialer, transport.socket) = (dialer, dialer.attempts[0])
         transport.startAlarm(nanoseconds)
         return transport
     }
@@ -154,18 +161,27 @@ package final class Transport {
 
     /// Sends the remaining output, then closes the connection (HTTP-T3).
     package func finish() {
+        dialer.take()?.stop(keeping: socket)
         isEnding = true
         socket.finish()
     }
 
     /// Closes the connection immediately. Unsent output is lost.
-    package func close() { socket.close() }
+    package func close() {
+        dialer.take()?.stop(keeping: socket)
+        socket.close()
+    }
 
     // MARK: The handshake
 
     private func startAlarm(_ nanoseconds: UInt64) {
         let alarm = Deadline { [unowned self] in
-            let what = stage == .connecting ? "connecting" : "the TLS handshake"
+            let what =
+                switch stage {
+                case .connecting: "connecting"
+                case .checkingNames: "looking up the DNS names in the certificate"
+                default: "the TLS handshake"
+                }
             reached(.handshakeTime, "\(what) took more than \(nanoseconds / 1_000_000) ms; closed")
             close()
         }
@@ -212,19 +228,36 @@ package final class Transport {
         if !step.output.isEmpty { wantsFlush() }
         if let error = step.error { return failHandshake(error) }
         if session.state == .open || session.state == .closed {
-            stage = .open
-            waiting = ByteBuffer()
-            stopAlarm()
-            handler?.transportReady(self)
-            if !step.plaintext.isEmpty { handler?.transport(self, received: step.plaintext.view) }
-            if session.state == .closed { handler?.transportReachedEnd(self) }
-            if peerEnded { handler?.transportReachedEnd(self) } else { socket.startReading() }
+            checkNames(before: step.plaintext)
         } else if peerEnded {
             reached(.handshakeFailed, "closed the connection during the TLS handshake")
             close()
         } else {
             socket.startReading()
         }
+    }
+
+    /// Opens the connection once the names in the client's certificate have been checked, if that's required. Reading
+    /// stays paused until then, and `plaintext`, which arrived with the handshake, is held back.
+    private func checkNames(before plaintext: ByteSlice) {
+        guard let nameChecks, let certificate = session?.peerCertificate else { return becomeOpen(plaintext) }
+        stage = .checkingNames
+        nameChecks.check(certificate, from: socket.peer, on: loop) { [weak self] problem in
+            guard let self, stage == .checkingNames else { return }
+            guard let problem else { return becomeOpen(plaintext) }
+            reached(.handshakeFailed, "TLS handshake: \(problem); closed")
+            close()
+        }
+    }
+
+    private func becomeOpen(_ plaintext: ByteSlice) {
+        stage = .open
+        waiting = ByteBuffer()
+        stopAlarm()
+        handler?.transportReady(self)
+        if !plaintext.isEmpty { handler?.transport(self, received: plaintext.view) }
+        if session?.state == .closed { handler?.transportReachedEnd(self) }
+        if peerEnded { handler?.transportReachedEnd(self) } else { socket.startReading() }
     }
 
     private func failHandshake(_ error: TLSError) {
@@ -309,6 +342,8 @@ package final class Transport {
 
 extension Transport: SocketHandler {
     package func socketConnected(_ socket: Socket) {
+        self.socket = socket
+        dialer.take()?.stop(keeping: socket)
         if session == nil {
             stopAlarm()
             stage = .open
@@ -332,7 +367,7 @@ extension Transport: SocketHandler {
             if isPlainHTTP(bytes) { return }
             waiting.append(bytes)
             continueHandshake()
-        case .connecting, .closed: break
+        case .connecting, .checkingNames, .closed: break
         }
     }
 
@@ -345,7 +380,7 @@ extension Transport: SocketHandler {
                 reached(.handshakeFailed, "closed the connection during the TLS handshake")
             }
             close()
-        case .handshaking, .connecting, .closed: break
+        case .handshaking, .connecting, .checkingNames, .closed: break
         }
     }
 
@@ -360,6 +395,8 @@ extension Transport: SocketHandler {
     }
 
     package func socketClosed(_ socket: Socket, error: SystemError?) {
+        if error != nil, let other = dialer?.attempt(replacing: socket) { return self.socket = other }
+        dialer.take()?.stop(keeping: socket)
         stage = .closed
         stopAlarm()
         let handler = self.handler

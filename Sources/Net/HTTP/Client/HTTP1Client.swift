@@ -81,13 +81,13 @@ package final class HTTP1ClientConnection {
 
     /// Starts to connect. `host` is the value of the Host field.
     package init(
-        to address: SocketAddress, from source: SocketAddress? = nil, host: String, tls: TLSSession?,
+        to addresses: [SocketAddress], from source: SocketAddress? = nil, host: String, tls: TLSSession?,
         within nanoseconds: UInt64, on loop: EventLoop, scratch: TransportScratch
     ) {
         self.host = host
         receivedAt = loop.now
         transport = Transport.connect(
-            to: address, from: source, session: tls, within: nanoseconds, on: loop, scratch: scratch, handler: self)
+            to: addresses, from: source, session: tls, within: nanoseconds, on: loop, scratch: scratch, handler: self)
     }
 
     /// Call this if the connection carries Raft's messages (EventLoop/LongTurns.swift).

@@ -87,7 +87,7 @@ package final class HTTP2ClientConnection {
         options.connectionWindowBytes = 4 * 1024 * 1024
         session = HTTP2Session(options, delegate: self)
         transport = Transport.connect(
-            to: address, session: tls, within: nanoseconds, on: loop, scratch: scratch, handler: self)
+            to: [address], session: tls, within: nanoseconds, on: loop, scratch: scratch, handler: self)
     }
 
     /// Whether another stream can be opened now.

@@ -8,7 +8,7 @@
 //     fetch --> connection in the pool? --yes--> send --failed without a response--> new connection, once
 //                      | no
 //                      v
-//                  connect to the next address of the host
+//                  connect to one of the host's addresses (Dialer.swift)
 //
 // The client cannot tell whether the server executed the first request before it closed the connection. If a request
 // must not be executed twice, call `fetch` with `mayRepeat: false`. It then fails instead.
@@ -70,6 +70,9 @@ package final class HTTPClient {
     package var source: SocketAddress?
     /// `fetch` fails if the body of a response is larger.
     package var maxBodyBytes = 64 * 1024 * 1024
+    /// How many idle connections the pool keeps. With fewer than the requests that run at once, every burst of requests
+    /// would pay for new connections.
+    package var maxIdleConnections = 8
     /// For tests and metrics.
     package private(set) var connectionsMade = 0
 
@@ -105,9 +108,10 @@ package final class HTTPClient {
         }
     }
 
-    /// Each new connection uses the next address of the host.
+    /// Each new connection tries another address first, in case one accepts connections but can't serve them.
     private func connect(to found: [SocketAddress]) -> Result<HTTP1ClientConnection, SystemError> {
-        let address = found[connectionsMade % found.count]
+        let first = connectionsMade % found.count
+        let addresses = Array(found[first...] + found[..<first])
         connectionsMade += 1
         var session: TLSSession?
         if let tls {
@@ -115,23 +119,30 @@ package final class HTTPClient {
             do throws(TLSError) {
                 session = try tls.makeSession(host: serverName ?? endpoint.host)
             } catch {
-                return .failure(SystemError(call: "TLS: \(error)", subject: "\(address)", code: 0))
+                return .failure(SystemError(call: "TLS: \(error)", subject: "\(endpoint)", code: 0))
             }
         }
         return .success(
             HTTP1ClientConnection(
-                to: address, from: source, host: endpoint.description, tls: session, within: connectTimeout, on: loop,
+                to: addresses, from: source, host: endpoint.description, tls: session, within: connectTimeout, on: loop,
                 scratch: scratch))
     }
 
     /// Returns a connection to the pool after a complete response.
     package func returnToPool(_ connection: HTTP1ClientConnection) {
-        if connection.isReusable, pool.count < 8, !isClosed { pool.append(connection) } else { connection.close() }
+        if pool.count >= maxIdleConnections { pool.removeAll { !$0.isReusable } }
+        guard connection.isReusable, pool.count < maxIdleConnections, !isClosed else { return connection.close() }
+        pool.append(connection)
     }
 
     /// Closes the connections in the pool, and all others when they are returned to it.
     package func close() {
         isClosed = true
+        closeIdleConnections()
+    }
+
+    /// Empties the pool. If the server has lost power or moved, each idle connection would cost a request its timeout.
+    package func closeIdleConnections() {
         for connection in pool { connection.close() }
         pool = []
     }
@@ -176,6 +187,7 @@ package final class HTTPClient {
         func arm(_ loop: EventLoop, _ timeout: UInt64) {
             // The closure retains this object until `finish` releases the closure.
             alarm.action = { [self] in
+                if connection?.hasServed == true { client.closeIdleConnections() }
                 finish(.failed("no response to \(method) \(target) within \(timeout / 1_000_000) ms"))
                 connection?.close()
             }

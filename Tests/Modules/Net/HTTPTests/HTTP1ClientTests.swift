@@ -84,7 +84,7 @@ private final class Reader: HTTP1ResponseHandler {
     func silence() throws {
         let test = try TestServer()
         let connection = HTTP1ClientConnection(
-            to: test.address, host: "x", tls: nil, within: 5_000_000_000, on: test.loop, scratch: TransportScratch())
+            to: [test.address], host: "x", tls: nil, within: 5_000_000_000, on: test.loop, scratch: TransportScratch())
         let reader = Reader()
         connection.request("GET", "/endless", handler: reader)
         connection.silenceLimit = 200_000_000
@@ -116,7 +116,7 @@ private final class Reader: HTTP1ResponseHandler {
         let test = try TestServer()
         let scratch = TransportScratch()
         let connection = HTTP1ClientConnection(
-            to: test.address, host: "x", tls: nil, within: 5_000_000_000, on: test.loop, scratch: scratch)
+            to: [test.address], host: "x", tls: nil, within: 5_000_000_000, on: test.loop, scratch: scratch)
         let reader = Reader()
         connection.request("POST", "/echo", body: .parts(length: nil), handler: reader)
         for _ in 0..<10 {
@@ -142,7 +142,7 @@ private final class Reader: HTTP1ResponseHandler {
     func bodies() throws {
         let test = try TestServer()
         let connection = HTTP1ClientConnection(
-            to: test.address, host: "x", tls: nil, within: 5_000_000_000, on: test.loop,
+            to: [test.address], host: "x", tls: nil, within: 5_000_000_000, on: test.loop,
             scratch: TransportScratch())
         let kinds: [HTTP1Body] = [.none, .bytes("12345"), .parts(length: 5), .parts(length: nil)]
         for first in kinds {
