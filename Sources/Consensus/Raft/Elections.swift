@@ -68,6 +68,7 @@ extension Raft {
         if role == .leader { yieldIfDiskHangs(into: &output) }
         guard role == .leader, heartbeatElapsed >= options.heartbeatTicks else { return }
         heartbeatElapsed = 0
+        for position in tracker.progress.indices { tracker.progress[position].unansweredHeartbeats += 1 }
         broadcastHeartbeats(into: &output)
     }
 

@@ -11,7 +11,7 @@
 //       |     +-------------------------------------------------------------+
 //       |                      snapshot delivered, or failed
 //
-//     probe      Find where the logs agree. Send one message at a time and wait for its reply.
+//     probe      Find where the logs agree. Send one small message at a time and wait for its reply.
 //     replicate  The logs agree up to match. Send without waiting: `next` moves ahead of `match`, and the entries
 //                between them are in flight.
 //                      match            next
@@ -100,6 +100,18 @@ extension Raft {
         package internal(set) var isActive = false
         /// The commit index that the follower learns from the messages sent so far. Lower if they were probably lost.
         var sentCommit: LogIndex = .zero
+        /// How many regular heartbeats the leader has sent since the follower's last heartbeat response.
+        var unansweredHeartbeats = 0
+        /// Whether the follower is receiving a snapshot or working through a backlog of entries.
+        var isCatchingUp = false
+
+        /// While the follower is catching up, it needs every entry after this one. If the leader compacted its log any
+        /// further, the follower would have to start over with a snapshot. Nil once it has missed 300 heartbeats, which
+        /// is 30 s by default.
+        package var catchUpIndex: LogIndex? {
+            guard isCatchingUp, unansweredHeartbeats < 300 else { return nil }
+            return mode == .replicate ? match : next.previous
+        }
 
         /// Whether the leader may not send entries now.
         package var isPaused: Bool {
@@ -127,11 +139,12 @@ extension Raft {
         mutating func becomeSnapshot(at index: LogIndex) {
             enter(.snapshot(index), next: index.next)
             sentCommit = index
+            isCatchingUp = true
         }
 
-        /// Records that a message with `count` entries of `bytes` bytes was sent.
+        /// Records that an append with `count` entries of `bytes` bytes was sent. `last` is the end of the leader's log.
         @inline(__always)
-        mutating func sent(_ count: Int, bytes: Int) {
+        mutating func sent(_ count: Int, bytes: Int, last: LogIndex) {
             switch mode {
             case .replicate:
                 if count > 0 {
@@ -140,7 +153,7 @@ extension Raft {
                 }
                 isWaiting = inflights.isFull
             case .probe:
-                if count > 0 { isWaiting = true }
+                isWaiting = next <= last
             case .snapshot: preconditionFailure("Raft-P1: sent entries to a follower that waits for a snapshot")
             }
         }

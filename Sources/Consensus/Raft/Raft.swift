@@ -193,6 +193,8 @@ extension Raft {
         case proposeChange(Change)
         /// A client wants a linearizable read (Reads.swift). `context` identifies it in the reply.
         case readIndex(context: ByteSlice)
+        /// Start a round for the waiting reads now, without waiting for the rounds in flight (Reads.swift).
+        case pipelineReads
         /// An operator wants this member to lead.
         case transferLeadership(to: MemberID)
         /// Campaign now instead of waiting for the election timeout.
@@ -353,6 +355,7 @@ extension Raft {
         case .propose(let entries): propose(entries, into: &output)
         case .proposeChange(let change): propose([change.entry], into: &output)
         case .readIndex(let context): read(context, for: id, into: &output)
+        case .pipelineReads: if canPipelineReads { beginRound(into: &output) }
         case .transferLeadership(let target): transfer(to: target, into: &output)
         case .campaign: campaign(into: &output)
         case .forgetLeader: forgetLeader()

@@ -40,6 +40,8 @@ extension Raft {
         package var readMode = ReadMode.safe
         /// The maximum bytes of entries in one message. A larger entry is sent alone.
         package var maxMessageBytes = 1 << 20
+        /// The maximum bytes of entries in a probe. A larger entry waits until the probe has succeeded.
+        var maxProbeBytes: Int { 1 << 10 }
         /// The maximum number of messages with entries in flight to one follower.
         package var maxInflightMessages = 512
         /// The leader sends a follower no more entries while at least this many bytes are in flight to it. The message

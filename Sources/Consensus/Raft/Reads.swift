@@ -33,8 +33,9 @@ import Trace
 extension Raft {
     /// The reads that a leader has not answered yet.
     ///
-    /// Reads that arrive during a round wait for the next one, so a thousand clients need one round of heartbeats at a
-    /// time. The round's number is the heartbeat's context, which followers return unchanged.
+    /// A read can't join a round that has already started, so it waits for the next one. By default, that starts when
+    /// the current round finishes, which lets a thousand clients share one round of heartbeats. On a slow network, the
+    /// wait would add half a round trip on average, so the caller can start rounds early with `.pipelineReads`.
     struct Reads: Sendable {
         /// A read that a client has sent to the member `from`.
         struct Request: Sendable {
@@ -42,40 +43,47 @@ extension Raft {
             var from: MemberID
         }
 
+        /// One round of heartbeats, and the reads that wait for it.
+        struct Round: Sendable {
+            /// The round's number as bytes. Heartbeats carry it, and followers echo it in their responses.
+            let context: ByteSlice
+            /// The commit index when the round started.
+            let index: LogIndex
+            let requests: [Request]
+            /// The members that have confirmed the round.
+            var confirmed: [MemberID]
+        }
+
+        /// Limits the heartbeats that a leader sends while it gets no responses.
+        static var maxRounds: Int { 32 }
+
         /// Reads for the next round.
         var waiting: [Request] = []
-        /// Reads of the current round.
-        var asked: [Request] = []
-        /// The commit index at the beginning of the current round.
-        var index = LogIndex.zero
-        /// The members that have confirmed the current round.
-        var confirmed: [MemberID] = []
-        /// The number of the last round.
-        var round: UInt64 = 0
-        /// The number of the current round as bytes; empty between rounds.
-        var context = ByteSlice()
+        /// The rounds in flight, oldest first.
+        var rounds: [Round] = []
+        /// The number of the newest round.
+        var lastRound: UInt64 = 0
 
-        var isEmpty: Bool { waiting.isEmpty && asked.isEmpty }
+        var isEmpty: Bool { waiting.isEmpty && rounds.isEmpty }
+        /// Regular heartbeats repeat the newest round, in case its own heartbeats were lost.
+        var context: ByteSlice { rounds.last?.context ?? ByteSlice() }
 
         /// Removes all reads when the leader steps down. Returns those of its own clients.
         mutating func abandon(of id: MemberID) -> [ByteSlice] {
             guard !isEmpty else { return [] }
-            let own = (asked + waiting).filter { $0.from == id }.map(\.context)
-            let last = round
-            self = Reads()
-            round = last
+            let own = (rounds.flatMap(\.requests) + waiting).filter { $0.from == id }.map(\.context)
+            self = Reads(lastRound: lastRound)
             return own
         }
 
         /// The round in a heartbeat's context; zero if the context is not a round.
         static func round(_ context: ByteSlice) -> UInt64 { context.count == 8 ? context.view.bigEndian(at: 0) : 0 }
 
-        mutating func beginRound(confirmedBy leader: MemberID) {
-            confirmed = [leader]
-            round += 1
+        mutating func addRound(for requests: [Request], at index: LogIndex, confirmedBy leader: MemberID) {
+            lastRound += 1
             var bytes = ByteBuffer(capacity: 8)
-            bytes.append(bigEndian: round)
-            context = bytes.slice()
+            bytes.append(bigEndian: lastRound)
+            rounds.append(Round(context: bytes.slice(), index: index, requests: requests, confirmed: [leader]))
         }
     }
 
@@ -101,49 +109,64 @@ extension Raft {
     /// A new leader waits until an entry of its own term is committed. Only then does its commit index include
     /// everything that earlier leaders have committed.
     mutating func beginRoundIfDue(into output: inout Output) {
-        guard !reads.waiting.isEmpty, reads.asked.isEmpty, hasCommittedOwnTerm else { return }
-        swap(&reads.asked, &reads.waiting)
-        reads.index = log.committed
-        if answersReadsAlone { return answerReads(into: &output) }
-        reads.beginRound(confirmedBy: id)
-        trace.emit(ReadRoundStarted(round: reads.round, reads: reads.asked.count, commit: reads.index))
+        guard !reads.waiting.isEmpty, reads.rounds.isEmpty, hasCommittedOwnTerm else { return }
+        beginRound(into: &output)
+    }
+
+    /// Whether reads are only waiting for earlier rounds to finish, and there's room for another round.
+    package var canPipelineReads: Bool { !reads.waiting.isEmpty && (1..<Reads.maxRounds).contains(reads.rounds.count) }
+
+    /// How many rounds this member has started.
+    package var readRoundCount: UInt64 { reads.lastRound }
+
+    /// Records the commit index for the waiting reads, and asks the followers whether this member is still the leader.
+    mutating func beginRound(into output: inout Output) {
+        let requests = exchange(&reads.waiting, with: [])
+        if answersReadsAlone { return answerReads(requests, at: log.committed, into: &output) }
+        reads.addRound(for: requests, at: log.committed, confirmedBy: id)
+        trace.emit(ReadRoundStarted(round: reads.lastRound, reads: requests.count, commit: log.committed))
         broadcastHeartbeats(into: &output)
     }
 
-    /// Counts a heartbeat response as a confirmation, if its context is that of the current round.
+    /// Counts a heartbeat response as a confirmation of the round that its context names.
     mutating func confirmReads(by member: MemberID, context: ByteSlice, into output: inout Output) {
-        guard !reads.asked.isEmpty, context == reads.context else { return }
-        if !reads.confirmed.contains(member) { reads.confirmed.append(member) }
+        guard let position = reads.rounds.firstIndex(where: { $0.context == context }) else { return }
+        if !reads.rounds[position].confirmed.contains(member) { reads.rounds[position].confirmed.append(member) }
         finishRoundIfConfirmed(into: &output)
     }
 
-    /// Answers the reads of the current round if a quorum has confirmed it, and begins the next round.
+    /// Answers the reads of a round that a quorum has confirmed, and begins the next round if it's due.
     ///
     /// This is also necessary after a membership change. If the missing members were removed, the round may already
     /// have its quorum, and no other reply will come.
     mutating func finishRoundIfConfirmed(into output: inout Output) {
-        guard role == .leader, !reads.asked.isEmpty else { return }
-        guard quorumResult({ reads.confirmed.contains($0) ? true : nil }) == .won else { return }
-        trace.emit(ReadRoundConfirmed(round: reads.round))
-        answerReads(into: &output)
+        guard role == .leader, let position = reads.rounds.lastIndex(where: { hasQuorum($0) }) else { return }
+        let confirmed = reads.rounds[position]
+        trace.emit(ReadRoundConfirmed(round: Reads.round(confirmed.context)))
+
+        // A round is valid for every read that arrived before it started, so it also covers earlier rounds whose
+        // heartbeats were lost. It proves nothing about later ones.
+        for round in reads.rounds[...position] { answerReads(round.requests, at: confirmed.index, into: &output) }
+        reads.rounds.removeSubrange(...position)
         beginRoundIfDue(into: &output)
     }
 
-    private mutating func answerReads(into output: inout Output) {
-        for request in reads.asked {
-            trace.emit(ReadConfirmed(index: reads.index, peer: request.from))
+    private func hasQuorum(_ round: Reads.Round) -> Bool {
+        quorumResult { round.confirmed.contains($0) ? true : nil } == .won
+    }
+
+    private mutating func answerReads(_ requests: [Reads.Request], at index: LogIndex, into output: inout Output) {
+        for request in requests {
+            trace.emit(ReadConfirmed(index: index, peer: request.from))
             if request.from == id || request.from == .none {
-                output.effects.append(.replyToRead(index: reads.index, context: request.context))
+                output.effects.append(.replyToRead(index: index, context: request.context))
             } else {
-                let index = reads.index
                 send(.readIndexResp, to: request.from, into: &output) {
                     $0.index = index
                     $0.entries = [Entry(data: request.context)]
                 }
             }
         }
-        reads.asked.removeAll(keepingCapacity: true)
-        reads.context = ByteSlice()
     }
 
     // MARK: - A follower

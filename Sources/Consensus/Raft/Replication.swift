@@ -45,12 +45,10 @@ extension Raft {
         guard !tracker.progress[position].isPaused else { return false }
         let next = tracker.progress[position].next
         guard let previousTerm = log.term(at: next.previous) else { return sendSnapshot(to: position, into: &output) }
-        // At the limit, the append is empty: the follower rejects it if the messages in flight were lost.
-        let isFull = tracker.progress[position].mode == .replicate && tracker.progress[position].inflights.isFull
-        let batch = isFull ? LatestBatch() : entries(from: next)
+        let batch = nextBatch(for: position)
         guard evenIfEmpty || !batch.entries.isEmpty else { return false }
         let commit = log.committed
-        tracker.progress[position].sent(batch.entries.count, bytes: batch.bytes)
+        tracker.progress[position].sent(batch.entries.count, bytes: batch.bytes, last: log.last.index)
         tracker.progress[position].sentCommit = commit
         trace.emit(progressChanged(position))
         send(.app, to: tracker.progress[position].member, into: &output) {
@@ -62,16 +60,31 @@ extension Raft {
         return true
     }
 
-    /// The entries from `next` on that fit into one message.
-    private func entries(from next: LogIndex) -> LatestBatch {
+    /// Picks the entries for a follower's next append.
+    private func nextBatch(for position: Int) -> LatestBatch {
+        let next = tracker.progress[position].next
+        if tracker.progress[position].mode == .probe {
+            // A probe may be rejected, and it's repeated with every heartbeat until the reply arrives. We keep it
+            // small, or a slow link would spend its bandwidth on copies of the same megabyte.
+            let batch = entries(from: next, limit: min(options.maxProbeBytes, options.maxMessageBytes))
+            return batch.bytes <= options.maxProbeBytes ? batch : LatestBatch()
+        }
+
+        // With a full in-flight window, the append is empty. The follower will reject it if earlier ones were lost.
+        if tracker.progress[position].inflights.isFull { return LatestBatch() }
+        return entries(from: next, limit: options.maxMessageBytes)
+    }
+
+    /// Returns as many entries from `next` on as fit in `limit` bytes. An oversized entry gets a batch to itself.
+    private func entries(from next: LogIndex, limit: Int) -> LatestBatch {
         if next > log.last.index { return LatestBatch() }
         // A follower that is up to date needs exactly the entries that were appended last, so share their array.
-        if latest.entries.first?.index == next, latest.bytes <= options.maxMessageBytes,
+        if latest.entries.first?.index == next, latest.bytes <= limit,
             latest.entries.count == log.last.index - next + 1
         {
             return latest
         }
-        let entries = log.entries(from: next, through: log.last.index, limit: options.maxMessageBytes)
+        let entries = log.entries(from: next, through: log.last.index, limit: limit)
         return LatestBatch(entries: entries, bytes: entries.reduce(0) { $0 + $1.data.count })
     }
 
@@ -211,8 +224,20 @@ extension Raft {
         }
         // The acknowledgement has freed capacity for more messages in flight.
         while sendAppend(to: position, evenIfEmpty: false, into: &output) {}
+        noteBacklog(of: position)
         if member == transferee, tracker.progress[position].match == log.last.index {
             send(.timeoutNow, to: member, into: &output)
+        }
+    }
+
+    /// Tracks whether a follower that has just made progress is catching up. That starts when it lacks more than a
+    /// message can carry or the in-flight window allows, and ends when it has every committed entry.
+    private mutating func noteBacklog(of position: Int) {
+        let hasUnsentEntries = tracker.progress[position].next <= log.last.index
+        if tracker.progress[position].match >= log.committed {
+            tracker.progress[position].isCatchingUp = false
+        } else if hasUnsentEntries || tracker.progress[position].inflights.bytes > options.maxMessageBytes {
+            tracker.progress[position].isCatchingUp = true
         }
     }
 
@@ -243,13 +268,24 @@ extension Raft {
     mutating func receiveHeartbeatResponse(_ reply: Message, into output: inout Output) {
         guard role == .leader, let position = tracker.position(of: reply.from) else { return }
         tracker.progress[position].isActive = true
-        tracker.progress[position].isWaiting = false
         if wasRemoved { noteRemovalKnown(by: tracker.progress[position], committed: reply.commit) }
-        // The follower lacks entries, or its log is not known yet: probe, even if the limit in flight is reached.
+
+        // Heartbeats double as the retry timer for lost appends. But reads can add hundreds of heartbeats per second,
+        // and those mustn't make us retry any more often.
+        if reply.context.isEmpty || tracker.progress[position].unansweredHeartbeats > 0 {
+            retryAppend(to: position, into: &output)
+        }
+        confirmReads(by: reply.from, context: reply.context, into: &output)
+    }
+
+    /// Stops waiting for a follower to answer earlier appends, which may have been lost. If it's behind, or we don't
+    /// know where our logs agree, sends another one. The reply will tell us where to continue.
+    private mutating func retryAppend(to position: Int, into output: inout Output) {
+        tracker.progress[position].unansweredHeartbeats = 0
+        tracker.progress[position].isWaiting = false
         if tracker.progress[position].match < log.last.index || tracker.progress[position].mode == .probe {
             sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
-        confirmReads(by: reply.from, context: reply.context, into: &output)
     }
 
     /// Returns to probing a follower's log, because the network has probably lost messages to it.

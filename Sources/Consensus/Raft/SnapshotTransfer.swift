@@ -65,7 +65,10 @@ extension Raft {
         guard role == .leader, let follower = tracker.position(of: member) else { return }
         guard case .snapshot = tracker.progress[follower].mode else { return }
         // After a failure, probe where the logs are known to agree, as if no snapshot had been sent.
-        if !delivered { tracker.progress[follower].mode = .probe }
+        if !delivered {
+            tracker.progress[follower].mode = .probe
+            tracker.progress[follower].isCatchingUp = false
+        }
         tracker.progress[follower].becomeProbe()
         // Wait for the follower's acknowledgement, or after a failure for its next heartbeat response.
         tracker.progress[follower].isWaiting = true

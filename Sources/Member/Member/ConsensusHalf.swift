@@ -92,6 +92,8 @@ struct ConsensusHalf {
     /// When it last asked with success. If this member leads, it still led then.
     private var confirmedAt: Int64 = 0
     private(set) var nextConfirmation = 1
+    /// The number of Raft's newest round of reads, and when it started.
+    private var lastReadRound: (number: UInt64, time: Int64) = (0, 0)
     private let electionMilliseconds: Int64
 
     /// The contexts of the serving half's reads have another length.
@@ -124,6 +126,11 @@ struct ConsensusHalf {
         var count = 1
         if !status.connectedSince.isEmpty, let first = firstTicks.take(), raft.leader == .none { count = first }
         for _ in 0..<count { step(.tick, into: &output) }
+    }
+
+    /// When the leader should start a round for the reads that are waiting behind a slow one. Nil if there are none.
+    var nextReadRound: Int64? {
+        raft.canPipelineReads ? lastReadRound.time + LinearizableReads.batchMilliseconds : nil
     }
 
     mutating func logDurable(_ ticket: Raft.Ticket, into output: inout Output) {
@@ -219,6 +226,7 @@ struct ConsensusHalf {
         status.last = raft.log.last.index
         status.isTermCommitted = isOfCurrentTerm(raft.log.committed)
         status.isOnlyVoter = raft.configuration.isOnlyVoter(raft.id)
+        if lastReadRound.number != raft.readRoundCount { lastReadRound = (raft.readRoundCount, now) }
     }
 
     // MARK: For the serving half and the lessor
@@ -247,6 +255,17 @@ struct ConsensusHalf {
         }
         return index
     }
+
+    /// On a leader: the followers that are catching up, each with the last entry it can do without.
+    var followersCatchingUp: [(member: MemberID, index: LogIndex)] {
+        raft.tracker.progress.compactMap { progress in
+            guard let index = progress.catchUpIndex, index >= status.compacted else { return nil }
+            return (progress.member, index)
+        }
+    }
+
+    /// Roughly how much memory the Raft log uses, counting 100 bytes of overhead per entry.
+    var logMemoryBytes: Int { raft.log.sizeBytes + 100 * raft.log.entries.count }
 
     /// What a snapshot at an applied index has to say about Raft.
     func metadata(at index: LogIndex) -> SnapshotMetadata {

@@ -125,6 +125,7 @@ package struct Member: ~Copyable {
         lastTurnWork = servingUnlessAway?.finishTurn(&consensus, into: &output) ?? 0
         guard !hasFailed else { return }
         lastTurnWork += finishTurnOfLessor(into: &output)
+        if let due = consensus.nextReadRound, now >= due { operate(.pipelineReads, into: &output) }
         startJobForExpensiveWork(into: &output)
     }
 
@@ -136,8 +137,8 @@ package struct Member: ~Copyable {
         if hasFailed { return nil }
         if !isAway, !inbox.isEmpty { return .atOnce }
         let ofRequests = isAway ? inbox.nextDeadline(options) : serving.nextWake
-        guard let ofLeases = lessor.nextWake else { return ofRequests }
-        return min(ofLeases, ofRequests ?? .max)
+        let wake = min(ofRequests ?? .max, lessor.nextWake ?? .max, consensus.nextReadRound ?? .max)
+        return wake < .max ? wake : nil
     }
 
     /// Lets the serving half react to what Raft has done.
@@ -171,6 +172,13 @@ package struct Member: ~Copyable {
     /// Reports that messages to this peer were probably lost.
     package mutating func unreachable(_ peer: MemberID, into output: inout Output) {
         operate(.unreachable(peer), into: &output)
+    }
+
+    /// Describes the connection to the leader. While it's congested, this member holds on to its proposals instead of
+    /// forwarding them (ProposalBatches.swift). A shell with a real network calls this in every turn.
+    package mutating func leaderConnection(isCongested: Bool, isToEtcd: Bool = false) {
+        servingUnlessAway?.proposals.isLeaderCongested = isCongested
+        servingUnlessAway?.reads.isLeaderEtcd = isToEtcd
     }
 
     /// Reports that a peer was connected, or that all connections to it were lost. If the peer leads, it has probably

@@ -48,7 +48,7 @@ extension ServingHalf {
             "requests": shared.waiting.count, "entries to propose": proposals.count,
             "bytes to propose": proposals.byteCount, "closing streams": watchers.closingCount,
             "operations on its file": pages.waitingCount + compacting.clientCount + defragmenting.clientCount,
-            "pinned versions": shared.pins.count, "snapshots for followers": snapshots.offersInFlight,
+            "pinned versions": shared.pins.count,
             "entries too many": max(0, shared.raft.last - shared.raft.compacted - keptEntries),
         ])
     }

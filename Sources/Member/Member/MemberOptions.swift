@@ -36,6 +36,10 @@ extension Member {
         package var keptEntries = 5_000
         /// Beyond this size, entries leave memory earlier, unless a leader knows that a follower lacks them.
         package var keptBytes = threshold(16 << 20, atLeast: 0)
+        /// How large a leader lets its Raft log grow in memory for a follower that's catching up.
+        package var catchUpBytes = 256 << 20
+        /// The most lease renewals that a follower forwards at once. Each needs a connection (LeaseQueue.swift).
+        package var renewalConnections = 512
         /// How many committed entries may wait to be applied before new writes are rejected.
         package var backlogEntries = threshold(5_000, atLeast: 4)
         /// Whether twice as many may wait before the revocation of a lease is rejected.

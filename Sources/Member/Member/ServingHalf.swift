@@ -83,7 +83,7 @@ struct ServingHalf: ~Copyable {
             let isNeverApplied = forget(request)
             shared.reject(request.call, request.timeout(isNeverApplied: isNeverApplied, shared), into: &output)
         }
-        if reads.expire(shared) { serveDueReads(into: &output) }
+        while reads.expire(shared) { serveDueReads(into: &output) }
     }
 
     /// Lets a part release what it holds for a request that has left the table without its response. Returns true for

@@ -159,7 +159,6 @@ extension Member {
 
     /// Reports whether a snapshot reached its follower.
     package mutating func snapshotReported(to peer: MemberID, delivered: Bool, into output: inout Output) {
-        pass { $0.snapshots.noteEndOfOffer() }
         operate(.snapshotReported(to: peer, delivered: delivered), into: &output)
     }
 

@@ -6,6 +6,10 @@
 //
 //     StreamReader (appends), StreamReader (messages)     reconnect forever, and pass messages directly to `Peers`
 //
+// A channel with a backlog is congested. That isn't an error, so nothing is dropped or reported to Raft. Instead, the
+// two kinds of large messages wait until it has drained: appends wait here, and forwarded proposals wait in the member
+// (Member/Writes/ProposalBatches.swift). Heartbeats, votes and responses go ahead of them.
+//
 // A member can have several URLs. All channels use the same one until it fails, then they use the next.
 //
 // CONNECTED means that at least one stream is open in either direction. When a peer's machine loses power, no
@@ -56,6 +60,7 @@ final class PeerAddress {
         self.url = url
         client = HTTPClient(to: endpoint, tls: isTLS ? peers.tls : nil, on: peers.loop)
         client.connectTimeout = peers.options.connectTimeout
+        client.maxIdleConnections = peers.options.idleConnections
         client.source = peers.options.source
     }
 }
@@ -75,6 +80,13 @@ final class Peer {
     private var appends: StreamWriter?
     private var messages: StreamWriter?
     private var pipeline: Pipeline!
+    /// Appends that wait for a congested channel, with the events that reported them in the trace. Raft's in-flight
+    /// window bounds them, and they share the entries' data with the Raft log.
+    private var waitingAppends: [(message: Message, event: EventSequence)] = []
+    /// Until when we expect the peer to reopen a broken stream for appends.
+    private var appendsExpectedUntil: UInt64 = 0
+    /// Whether the owner has found the channel for proposals congested, and needs to hear when that ends.
+    private var isDrainAwaited = false
     private var snapshot: SnapshotSender?
     private var isStopped = false
     /// The reasons that were reported since the peer was last connected.
@@ -135,8 +147,45 @@ final class Peer {
 
     // MARK: Messages to the peer
 
-    /// Returns nil if the message was dropped.
-    func send(_ message: Message) -> MessageName? {
+    /// Returns nil if the message has to wait, or was dropped.
+    func send(_ message: Message, reportedBy event: EventSequence) -> MessageName? {
+        guard message.type == .app, !waitingAppends.isEmpty || mustAppendsWait else { return write(message) }
+
+        // If Raft has gone back to an earlier entry, it'll send everything from there again, so the copies that are
+        // still waiting would only waste bandwidth.
+        while let last = waitingAppends.last?.message, last.index >= message.index || last.term != message.term {
+            waitingAppends.removeLast()
+        }
+        waitingAppends.append((message, event))
+        return nil
+    }
+
+    private var areMessagesCongested: Bool { messages?.isCongested ?? pipeline.isCongested }
+
+    private var mustAppendsWait: Bool {
+        if let appends { return appends.isCongested }
+
+        // If only their own stream has broken, we give the peer a moment to reopen it. Appends that took the other
+        // stream would be overtaken by later ones, which the follower would reject and Raft would have to resend.
+        return areMessagesCongested || messages != nil && owner.loop.now < appendsExpectedUntil
+    }
+
+    /// Whether the channel for proposals is congested. If so, `drained` will be reported when that ends.
+    func checkCongestion() -> Bool {
+        isDrainAwaited = areMessagesCongested
+        return isDrainAwaited
+    }
+
+    /// Continues sending after a channel has made progress.
+    func resumeSending() {
+        while !waitingAppends.isEmpty, !mustAppendsWait {
+            let (message, event) = waitingAppends.removeFirst()
+            if let name = write(message) { owner.reportDeferredSend?(name, event) }
+        }
+        if isDrainAwaited, !checkCongestion() { owner.report(.drained(id)) }
+    }
+
+    private func write(_ message: Message) -> MessageName? {
         let name =
             if message.type == .app, let writer = appends {
                 writer.send(message)
@@ -154,6 +203,7 @@ final class Peer {
         guard snapshot == nil, let address else { return nil }
         let sender = SnapshotSender(message, source, to: self, at: address)
         snapshot = sender
+        waitingAppends = []
         sender.begin()
         return sender.name
     }
@@ -168,6 +218,10 @@ final class Peer {
     func lostMessages() {
         guard !isStopped else { return }
         counters.sendFailures += 1
+
+        // The report makes Raft resend every append in flight. While their own stream is open, none of them was lost.
+        guard appends == nil else { return }
+        waitingAppends = []
         owner.report(.unreachable(id))
     }
 
@@ -181,15 +235,17 @@ final class Peer {
     /// Uses a stream that the peer has opened. It replaces an older one, whose connection may be broken without our
     /// knowledge.
     func attach(_ writer: StreamWriter) {
-        if let old = replace(writer.kind, by: writer) {
+        if let old = replace(writer.kind, by: nil) {
             old.stop()
             lostMessages()
         }
+        _ = replace(writer.kind, by: writer)
         noteStreams()
     }
 
     func detach(_ writer: StreamWriter) {
         guard writer === appends || writer === messages else { return }
+        if writer === appends { appendsExpectedUntil = owner.loop.now + 10 * owner.options.redialInterval }
         _ = replace(writer.kind, by: nil)
         lostMessages()
         noteStreams()
@@ -197,6 +253,8 @@ final class Peer {
 
     /// A stream from the peer has ended because nothing arrived. If no other one is open, its machine may be off.
     func fellSilent() {
+        snapshot?.suspectPeer()
+        address?.client.closeIdleConnections()
         guard !readers.contains(where: \.isOpen) else { return }
         for writer in [appends, messages].compactMap({ $0 }) {
             writer.stop()
@@ -234,6 +292,7 @@ final class Peer {
         owner.fetch("GET", "/raft/probing", from: id, timeout: owner.options.probeInterval) { [weak self] reply in
             guard let self else { return }
             counters.roundTrip = nil
+            if case .failed = reply { snapshot?.suspectPeer() }
             guard case .reply(200, _, let body) = reply else { return }
             let time = EventLoop.preciseNow - begin
             counters.roundTrip = time

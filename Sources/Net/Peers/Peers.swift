@@ -20,8 +20,8 @@
 //     Pipeline        --- POST /raft: one message ------------------------->  PeerService
 //     SnapshotSender  --- POST /raft/snapshot: a message and a database --->  SnapshotReceiver
 //
-// MESSAGES MAY BE LOST, because Raft sends them again. A peer that does not read costs only limited memory: when its
-// queue is full, further messages are dropped and the peer is reported as unreachable.
+// Messages can be lost when a connection breaks, and Raft recovers from that. A slow peer only causes backpressure
+// (Peer.swift). Each peer has its own bounded buffers, so it can't delay the others.
 //
 // RULES    Peers-D1  While the owner calls a method of `Peers`, the delegate is not called. Reports wait for the end of
 //              the turn.
@@ -61,8 +61,10 @@ package enum PeerReport: Hashable, Sendable {
     case connected(MemberID)
     /// All streams to and from this peer are closed.
     case disconnected(MemberID)
-    /// Messages to this peer were probably lost. At most once per turn.
+    /// Appends to this peer may have been lost, because a connection failed. At most once per turn.
     case unreachable(MemberID)
+    /// The congestion that `checkCongestion` found has ended.
+    case drained(MemberID)
     /// The snapshot for this peer was stored there, or not.
     case snapshotSent(to: MemberID, isDelivered: Bool)
     /// Another member says that this member was removed from the cluster. It can never return.
@@ -95,15 +97,19 @@ package final class Peers {
         package var probeInterval: UInt64 = 4_000_000_000
         /// For a message that is sent with a POST request.
         package var postTimeout: UInt64 = 10_000_000_000
-        /// The longest time in which a snapshot makes no progress. After the last byte, the receiver syncs the whole
-        /// database.
-        package var snapshotTimeout: UInt64 = 300_000_000_000
-        /// A stream accepts no further message while more than this number of bytes waits.
+        /// How long the transfer of a snapshot may stall. After the last byte, the receiver gets five times as long to
+        /// fsync the whole database.
+        package var snapshotTimeout: UInt64 = 60_000_000_000
+        /// A channel is congested while it has this many unsent bytes.
+        package var congestedBytes = threshold(Socket.flushBytes, atLeast: 1)
+        /// A stream drops messages while it has this many unsent bytes. It's a last resort for those that never wait.
         package var queuedBytes = threshold(32 << 20, atLeast: 1000)
         /// How many messages wait for a POST request.
         package var queuedPosts = threshold(64, atLeast: 2)
         /// How many POST requests are in progress at the same time.
         package var parallelPosts = 4
+        /// How many idle connections to each peer are kept for reuse.
+        package var idleConnections = 8
         /// The address from which this member connects to others. Nil lets the system choose.
         package var source: SocketAddress?
 
@@ -124,6 +130,8 @@ package final class Peers {
     package var faults: Faults?
     /// Receives the time until a member responded, in nanoseconds, and its reply, every few seconds.
     package var reportRoundTrip: ((MemberID, UInt64, ByteSlice) -> Void)?
+    /// Receives the name of an append that had to wait, when it's finally sent, and the event that was passed to `send`.
+    package var reportDeferredSend: ((MessageName, EventSequence) -> Void)?
     private var peers: [MemberID: Peer] = [:]
     private var removed: Set<MemberID> = []
     /// Removed members whose connections are still open.
@@ -208,25 +216,23 @@ package final class Peers {
 
     // MARK: Messages
 
-    /// Sends a message, but not a snapshot. Returns its name, or nil if it was dropped.
+    /// Sends a message, but not a snapshot. Returns its name, or nil if it has to wait or was dropped.
     ///
     /// A message takes the first way that is available:
     ///
     ///     entries (`app`: AppendEntries in the Raft paper)      stream for entries, stream for messages, POST
     ///     all others                                            stream for messages, POST
     @discardableResult
-    package func send(_ message: Message) -> MessageName? {
+    package func send(_ message: Message, reportedBy event: EventSequence = .none) -> MessageName? {
         precondition(message.type != .snap, "a snapshot is sent with its database: use `sendSnapshot`")
-        if faults != nil, isHeld(.to, message.to, then: { _ = $0.pass(message) }) { return nil }
-        return pass(message)
+        if faults != nil, isHeld(.to, message.to, then: { _ = $0[message.to]?.send(message, reportedBy: .none) }) {
+            return nil
+        }
+        return peers[message.to]?.send(message, reportedBy: event)
     }
 
-    private func pass(_ message: Message) -> MessageName? {
-        guard let peer = peers[message.to] else { return nil }
-        if let name = peer.send(message) { return name }
-        report(.unreachable(message.to))
-        return nil
-    }
+    /// Whether proposals for this peer should wait. If so, `drained` will be reported when they can continue.
+    package func checkCongestion(of member: MemberID) -> Bool { peers[member]?.checkCongestion() ?? false }
 
     /// Sends a message of type `snap`, followed by the database that `source` provides. Reports the result later.
     @discardableResult

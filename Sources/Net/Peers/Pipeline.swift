@@ -23,9 +23,13 @@ internal import Trace
 
 final class Pipeline {
     private struct Post {
+        let type: MessageType
         let position: UInt64
         let body: ByteSlice
     }
+
+    /// The messages that reads cause. A newer one makes an older one of the same type redundant (Raft/Reads.swift).
+    private static let replaceable: [MessageType] = [.heartbeat, .heartbeatResp, .readIndex, .readIndexResp]
 
     private unowned let peer: Peer
     /// The number of the connection in traces. All POST requests to the peer share it.
@@ -33,9 +37,15 @@ final class Pipeline {
     private var count: UInt64 = 0
     private var queue: [Post] = []
     private var inProgress = 0
+    /// The size of the messages that are queued or in progress.
+    private var byteCount = 0
     private var isStopped = false
 
     init(to peer: Peer) { self.peer = peer }
+
+    var isCongested: Bool {
+        queue.count >= peer.owner.options.queuedPosts / 2 || byteCount >= peer.owner.options.congestedBytes
+    }
 
     func stop() {
         isStopped = true
@@ -46,7 +56,15 @@ final class Pipeline {
     func send(_ message: Message) -> MessageName? {
         guard queue.count < peer.owner.options.queuedPosts, peer.address != nil else { return nil }
         count += 1
-        queue.append(Post(position: count, body: message.encoded()))
+        let post = Post(type: message.type, position: count, body: message.encoded())
+        byteCount += post.body.count
+
+        // Reads can produce messages faster than we can post them, and would crowd out the writes if all were queued.
+        if Self.replaceable.contains(post.type), let older = queue.firstIndex(where: { $0.type == post.type }) {
+            byteCount -= exchange(&queue[older], with: post).body.count
+        } else {
+            queue.append(post)
+        }
         postNext()
         return MessageName(name, count)
     }
@@ -63,8 +81,10 @@ final class Pipeline {
         ) { [weak self] reply in
             guard let self, !isStopped else { return }
             inProgress -= 1
+            byteCount -= post.body.count
             finish(post, address, reply)
             postNext()
+            peer.resumeSending()
         }
     }
 

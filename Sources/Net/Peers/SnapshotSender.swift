@@ -46,6 +46,8 @@ final class SnapshotSender: HTTP1ResponseHandler {
     private var isReading = false
     private var status = 0
     private let alarm = Deadline()
+    /// How long the alarm was last set for, in nanoseconds.
+    private var timeout: UInt64 = 0
     private var isEnded = false
 
     init(_ message: Message, _ source: any SnapshotSource, to peer: Peer, at address: PeerAddress) {
@@ -54,7 +56,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         self.peer = peer
         self.address = address
         alarm.action = { [unowned self] in
-            end("the snapshot made no progress for \(peer.owner.options.snapshotTimeout / 1_000_000_000) s")
+            end("the snapshot made no progress for \(timeout / 1_000_000_000) s")
         }
     }
 
@@ -81,18 +83,34 @@ final class SnapshotSender: HTTP1ResponseHandler {
         connection.write(head.view)
     }
 
-    private func noteProgress() { peer.owner.loop.deadlines.arm(alarm, after: peer.owner.options.snapshotTimeout) }
+    private func noteProgress() { expectProgress(within: peer.owner.options.snapshotTimeout) }
+
+    /// Shortens the timeout until the next sign of progress, because another connection to the peer has gone silent.
+    ///
+    /// The usual timeout has to allow for a slow disk at the receiver. But if the peer's machine has died, nothing will
+    /// ever close this connection, and Raft sends the peer no entries and no other snapshot until we give up.
+    func suspectPeer() {
+        if timeout > peer.owner.options.silenceLimit { expectProgress(within: peer.owner.options.silenceLimit) }
+    }
+
+    private func expectProgress(within nanoseconds: UInt64) {
+        timeout = nanoseconds
+        peer.owner.loop.deadlines.arm(alarm, after: nanoseconds)
+    }
 
     /// Everything was sent so far, so read the next part.
     func requestDrained(_ connection: HTTP1ClientConnection) {
         guard !isEnded, !isReading, let source else { return }
         noteProgress()
+        connection.markAsBetweenMembers()
         isReading = true
         source.readNext { [self] part in
             isReading = false
             guard !isEnded else { return }
             guard let part else { return end("the database cannot be read") }
-            if part.isEmpty { connection.finishBody() } else { connection.write(part.view) }
+            guard part.isEmpty else { return connection.write(part.view) }
+            connection.finishBody()
+            expectProgress(within: 5 * peer.owner.options.snapshotTimeout)
         }
     }
 

@@ -4,8 +4,9 @@
 // message is encoded directly into the send buffer of the connection. The event loop sends the buffer at the end of the
 // turn, so all messages of a turn leave together.
 //
-// If the peer does not read, the buffer grows up to `queuedBytes`, and further messages are dropped. When the peer has
-// read nothing for five seconds, the HTTP server closes the connection (`HTTPLimits.peers`).
+// If the link can't keep up, the stream reports that it's congested, and appends and proposals wait until its buffer has
+// drained (Peer.swift). When the peer has read nothing for five seconds, the HTTP server closes the connection
+// (`HTTPLimits.peers`).
 //
 // READ NEXT  Pipeline.swift
 
@@ -24,10 +25,9 @@ final class StreamWriter: HTTPReceiver {
     private let name: ConnectionID
     private var frames: FrameWriter
     private var isStopped = false
-    /// The last append that had entries.
-    private var lastAppend: (term: Term, after: LogIndex, count: Int) = (.zero, .zero, 0)
 
     var kind: StreamKind { frames.kind }
+    var isCongested: Bool { exchange.outgoingBytes >= peer.owner.options.congestedBytes }
 
     /// Accepts the request. `peer` must `attach` the writer.
     init(_ kind: StreamKind, to peer: Peer, on exchange: HTTPExchange) {
@@ -55,16 +55,9 @@ final class StreamWriter: HTTPReceiver {
         exchange.reset(.cancel)
     }
 
-    /// Returns nil if the message is dropped: too many bytes wait already, or the same large append does.
+    /// Returns nil if the message is dropped, because the buffer has reached its hard limit.
     func send(_ message: Message) -> MessageName? {
         guard exchange.outgoingBytes < peer.owner.options.queuedBytes else { return nil }
-        if message.type == .app, !message.entries.isEmpty {
-            // Raft repeats an unanswered append for each reply to a heartbeat. A follower that was paused sends dozens
-            // of these replies at once, and the copies would fill the buffer with a megabyte each.
-            let append = (message.term, message.index, message.entries.count)
-            if append == lastAppend, exchange.outgoingBytes > Socket.flushBytes { return nil }
-            lastAppend = append
-        }
         exchange.send { buffer in
             let before = buffer.count
             frames.write(message, into: &buffer)
@@ -78,6 +71,8 @@ final class StreamWriter: HTTPReceiver {
         guard exchange.outgoingBytes < peer.owner.options.queuedBytes else { return }
         exchange.send { frames.writeHeartbeat(into: &$0) }
     }
+
+    func exchangeDrained(_ exchange: HTTPExchange) { if !isStopped { peer.resumeSending() } }
 
     /// A GET request has no body.
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {}

@@ -21,6 +21,7 @@ internal import Files
 internal import GRPC
 internal import HTTP
 internal import Identifiers
+internal import Member
 internal import Membership
 internal import Peers
 internal import ServerSettings
@@ -42,6 +43,8 @@ struct Listeners {
 
     /// All servers for clients, including those for the URLs that serve only HTTP or only metrics.
     var clientPorts: [HTTPServer] { [clients, pagesOnly, monitoring] }
+    /// How many connections the open-file limit leaves for forwarding lease renewals to the leader.
+    let renewalConnections: Int
 
     init(_ settings: Settings, _ log: ServerLog, on loop: EventLoop) throws(StartFailure) {
         self.loop = loop
@@ -63,7 +66,10 @@ struct Listeners {
         let identity = PeerIdentity(
             member: .none, cluster: ClusterID(rawValue: 0), version: ServerVersion.text,
             urls: settings.advertisePeers.map(\.description))
-        peers = Peers(identity, options: settings.peerOptions, tls: try Self.peerContext(.client, settings), on: loop)
+        var peerOptions = settings.peerOptions
+        renewalConnections = shares.renewals
+        peerOptions.idleConnections += shares.renewals
+        peers = Peers(identity, options: peerOptions, tls: try Self.peerContext(.client, settings), on: loop)
         peers.faults = settings.injectsFaults ? Faults() : nil
         var peerLimits = HTTPLimits.peers.within(files: shares.peers)
         peerLimits.writeTime = max(peerLimits.writeTime, UInt64(max(0, settings.peerWriteTimeout)))
@@ -204,6 +210,8 @@ private struct FileShares {
     private static let reserved = 150
 
     let peers: Int
+    /// Outgoing connections to one peer, for lease renewals.
+    let renewals: Int
     let monitoring: Int
     let pagesOnly: Int
     let clients: Int
@@ -214,7 +222,9 @@ private struct FileShares {
         peers = max(32, available / 4)
         monitoring = settings.listenMetrics.isEmpty ? 0 : available / 16
         pagesOnly = settings.listenHTTP.isEmpty ? 0 : available / 4
-        clients = available - peers - monitoring - pagesOnly
+        // Connections to former leaders stay open for a while, so we allow for four peers. `reserved` covers a few.
+        renewals = min(max(0, available / 20), Member.Options().renewalConnections)
+        clients = available - peers - 4 * max(0, renewals - 8) - monitoring - pagesOnly
     }
 }
 

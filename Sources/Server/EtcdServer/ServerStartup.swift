@@ -161,8 +161,10 @@ extension EtcdServer {
         let members = try storage.members(settings)
         try settings.check(learners: members.after(storage.memory.entries).learners.count)
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
+        var options = settings.memberOptions
+        options.renewalConnections = listeners.renewalConnections
         var member = try Member(
-            id: id, cluster: cluster, options: settings.memberOptions, memory: storage.memory, backend: backend,
+            id: id, cluster: cluster, options: options, memory: storage.memory, backend: backend,
             membership: members,
             requestSeed: UInt64(SystemClock.wallNanoseconds / 1_000_000), trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
@@ -370,7 +372,8 @@ extension Settings {
         options.raft.maxMessageBytes = threshold(options.raft.maxMessageBytes, atLeast: 1)
         options.raft.maxApplyingBytes = threshold(options.raft.maxApplyingBytes, atLeast: 1)
         options.raft.maxInflightMessages = threshold(options.raft.maxInflightMessages, atLeast: 2)
-        options.raft.maxInflightBytes = threshold(16 << 20, atLeast: 1 << 20)
+        // The window is large because an etcd follower queues its acknowledgments behind all the writes it forwards.
+        options.raft.maxInflightBytes = threshold(128 << 20, atLeast: 1 << 20)
         // Without a limit, writes would fill the memory while all disks hang.
         options.raft.maxUncommittedBytes = threshold(128 << 20, atLeast: 2_000)
         options.raft.seed = UInt64(bitPattern: SystemClock.wallNanoseconds)

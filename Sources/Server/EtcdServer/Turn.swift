@@ -57,6 +57,7 @@ extension EtcdServer: TurnParticipant {
     func finishTurn() {
         enteredAt = nil
         if isPaused { return }
+        peerMessages.describeLeaderConnection()
         member.finishTurn(into: &output)
         // The member has new budgets for each call, so the loop must know when its own turn has had enough.
         loop.count(work: member.lastTurnWork)

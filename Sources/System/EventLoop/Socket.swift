@@ -84,7 +84,9 @@ package final class Socket: HandleOwner {
     /// Whether the handler has output for the end of this turn.
     private(set) var isDirty = false
     /// Whether it carries Raft's messages, which must not queue after the requests of clients (LongTurns.swift).
-    package var isBetweenMembers = false
+    package var isBetweenMembers = false {
+        didSet { limitUnsentBytes() }
+    }
     /// Whether the socket is in the list of those that the next turn reads first (LongTurns.swift).
     private var isLeftOut = false
     /// Processes the rest of the last read.
@@ -196,6 +198,17 @@ package final class Socket: HandleOwner {
         unsafe uv_tcp_nodelay(tcp, 1)
         // SAFETY: called when the connection is established, before it can be closed.
         unsafe uv_tcp_keepalive(tcp, 1, 30)
+    }
+
+    /// Keeps the kernel from queuing megabytes that it can't send yet. On a slow link, a heartbeat would wait seconds
+    /// behind them, and we'd see so little progress that the peer would look dead. Bytes in flight aren't limited.
+    private func limitUnsentBytes() {
+        guard !isClosing else { return }
+        var (descriptor, limit): (uv_os_fd_t, Int32) = (-1, Int32(Self.flushBytes))
+        // SAFETY: the socket isn't closing, so the handle exists. The kernel copies `limit`. For a Unix socket, the
+        // call fails and changes nothing.
+        unsafe uv_fileno(handle.assumingMemoryBound(to: uv_handle_t.self), &descriptor)
+        unsafe setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &limit, 4)
     }
 
     // MARK: Reading

@@ -93,17 +93,18 @@ NETWORK_ROWS = [
 ]
 NETWORKS = """\
 Three members with default timeouts talk through a [proxy](../../Tests/Processes/harness/faults/network.py) that adds latency, while
-clients connect directly. The proxy and the client add about a millisecond of their own, which shows at the shortest round-trip time (RTT).
+clients connect directly. The proxy and the client add a millisecond or two of their own, which shows at the shortest round-trip time (RTT).
 The theoretical limit counts only the network, as if fsyncs and CPU time were free.
 
 - **Latency** is the median at {rate} requests per second, sent without waiting for responses. Reads are linearizable. The leader needs one
-  round trip to reach a quorum, and a follower needs another to reach the leader.
+  round trip to reach a quorum, and a follower needs another to reach the leader. With eight or more writes in flight, our leader batches new
+  ones for up to 10 ms to save CPU time, which can put it slightly behind etcd.
 - **Throughput** is for {clients} clients at the leader, so higher is better. Each can finish at most one put per round trip.
 - **Catch-up time** is for a follower that missed {megabytes} MB of entries during a partition and receives them at {megabits} Mbit/s. The limit is
-  the transfer time plus two round trips to reconnect.
+  the transfer time plus two round trips to reconnect. etcd sends many of the entries more than once.
 - **Failover time** runs until a follower acknowledges a new write, and is the median of {failovers} failovers. The pre-vote, the vote and the
   commit take a round trip each. The limit leaves out detecting the failure: a killed process closes its connections, but a silent machine
-  is only noticed after the election timeout, which is random between 1 and 2 s."""
+  is only noticed after the election timeout, which is random between 1 and 2 s. That's the same for both servers, so either can come out ahead."""
 
 CONDITIONS = """Measured on {date} beside etcd {version}, in {minutes} minutes, on {cores} cores ({processor}). Other programs used up to
 {busy:.0%} of the machine. """

@@ -26,7 +26,7 @@ class Scenario:
     megabytes: int = 10
     megabits: int = 100
     #: Election timeouts are random, so we take the median of several failovers.
-    failovers: int = 5
+    failovers: int = 9
 
 
 def measure_cluster(kind, round_trip, scenario, milliseconds):

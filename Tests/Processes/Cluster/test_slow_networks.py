@@ -81,18 +81,19 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
     assert link.bytes <= 1.2 * needed
 
 
-def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic():
-    """Only the stream for heartbeats breaks. The one for appends still holds a full window, which mustn't be queued again."""
+@pytest.mark.parametrize("stream", [b"/raft/stream/message/", b"/raft/stream/msgapp/", b"/raft/stream/"], ids=["heartbeats", "appends", "both"])
+def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic(stream):
+    """If only the stream for heartbeats breaks, a full window of appends is still on its way, and mustn't be queued again."""
     megabytes = 63 if IS_LONG else 40
     network, leader, follower, _ = start()
     link = network.link(leader, follower)
     network.limit(8 * MBIT, [leader], [follower])
     write_megabytes(leader, megabytes)
-    target, allowed = revision(leader), 1.5 * megabytes * MB
+    target, allowed = revision(leader), 1.2 * megabytes * MB
 
     network.limit(100 * MBIT, [leader], [follower])
     for _ in range(2):
-        network.close_connections([leader], [follower], path=b"/raft/stream/message/")
+        network.close_connections([leader], [follower], path=stream)
         before = link.bytes
         wait_for(lambda: link.bytes > before + 4 * MB or revision(follower) >= target, "replication to resume")
     wait_for(lambda: revision(follower) >= target, "the follower to catch up")
@@ -126,7 +127,7 @@ def test_proposals_beyond_the_memory_bound_are_rejected_and_never_applied():
     with follower.channel() as channel:
         send = channel.unary_unary(METHODS["Put"].path, pb.PutRequest.SerializeToString)
         puts = {}
-        for name in map(key, range(120)):
+        for name in map(key, range(170)):
             puts[name] = send.future(pb.PutRequest(key=name, value=bytes(MB)), timeout=PATIENCE)
             # Sent all at once, half-received requests could hit the limit on client memory instead.
             time.sleep(0.01)
@@ -140,7 +141,7 @@ def test_proposals_beyond_the_memory_bound_are_rejected_and_never_applied():
     wait_for(lambda: follower.ask("Put", pb.PutRequest(key=b"last")), "the follower to accept writes again")
     stored = {pair.key for pair in call(leader, "Range", pb.RangeRequest(**everything(b"key-", keys_only=True))).kvs}
     print(f"{len(acknowledged)} acknowledged, {len(rejected)} rejected")
-    assert len(puts) - len(rejected) >= 50
+    assert len(puts) - len(rejected) >= 128
     assert acknowledged <= stored and not rejected & stored
 
 
@@ -192,7 +193,7 @@ def test_leases_renewed_at_a_distant_follower_do_not_expire():
 
     outcomes = collections.Counter(one.details() if isinstance(one, grpc.RpcError) else one for one in asyncio.run(run()))
     assert outcomes == {"alive": leases}
-    assert KIND != "ours" or network.link(follower, leader).connections <= 300
+    assert KIND != "ours" or network.link(follower, leader).connections <= 512 + 20
 
 
 def test_forwarded_renewals_reuse_their_tls_connections():
@@ -215,7 +216,7 @@ def test_forwarded_renewals_reuse_their_tls_connections():
     cold, warm = asyncio.run(run())
     print(f"{leases * bursts} renewals opened {cold} connections, and as many again opened {warm}")
     # The pool may still be growing in the second half, but it never needs more than a connection per lease.
-    assert 0 < cold + warm <= 300 and warm <= leases
+    assert 0 < cold + warm <= leases + 10
 
 
 # ---- Compaction -------------------------------------------------------------------------------------------

@@ -109,7 +109,7 @@ extension Member {
         if call.kind == .list || call.response != nil { return answer(call, facts, into: &output) }
         guard isLeader else {
             if leader == .none { return .change }
-            return .connection(forRenewals: call.kind == .renewal && facts.leases.contains(call.lease))
+            return .connection(forRenewals: call.kind == .renewal)
         }
         guard lessor.expiry.isRunning(for: consensus.status) else { return .change }
         if call.kind == .renewal { return try renew(&call, facts, into: &output) }
@@ -155,7 +155,7 @@ extension Member {
         if lease == nil || lessor.expiry.mayBeRevoked(call.lease, consensus.status) || !options.renewsBeforeApplying {
             if !knowsAllEntries(before: &call, facts, into: &output) { mayReply = false }
         }
-        // A follower needs its few connections for other renewals. It will try this one again.
+        // A follower needs its connections for other renewals. It will try this one again.
         if !mayReply, isAway, call.isForwarded { throw .tooManyRequests }
         guard mayReply, consensus.hasRecentMajority(into: &output) else { return .change }
         if lease != nil {
@@ -196,8 +196,9 @@ extension Member {
 
     /// Sends calls to the leader while connections are free.
     mutating func forwardLeaseCalls(into output: inout Output) {
+        lessor.queue.follow(leader)
         for _ in 0..<options.work.turn {
-            guard let call = lessor.queue.takeForLeader() else { return }
+            guard let call = lessor.queue.takeForLeader(at: now) else { return }
             guard leader != .none, !isLeader, now < call.deadline else {
                 lessor.queue.freeConnection(of: call.client.id)
                 lessor.queue.add(call, waitingFor: .turn)
@@ -211,6 +212,7 @@ extension Member {
     /// Reports the leader's HTTP response to a forwarded call. `status` is 0 if no response came.
     package mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
         guard !hasFailed else { return }
+        if status != 0 { lessor.queue.noteResponse(to: id, at: now) }
         lessor.queue.freeConnection(of: id)
         guard var call = lessor.queue.take(id) else { return }
         if let ttl = call.ttl(in: body, status: status) { return reply(to: call, ttl: ttl, leaseFacts, into: &output) }

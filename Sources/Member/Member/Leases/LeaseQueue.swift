@@ -8,7 +8,8 @@
 //     a call waits for              and continues
 //     a turn                        as soon as the lessor has some budget left
 //     a change                      after an election, an applied entry or the like, and at the latest after 50 ms
-//     a connection to the leader    when fewer than 32 calls of its kind are on their way there
+//     a connection to the leader    when one is free. There are 32 for each kind of call, and more for renewals if the
+//                                   leader is far away
 //     the leader                    with the leader's response
 //
 // READ NEXT  LeaseRequests.swift
@@ -21,8 +22,8 @@ import Work
 struct LeaseQueue {
     enum Wait {
         case turn, change
-        /// A leader in a job answers only the renewals of existing leases. They have connections of their own, so that
-        /// other calls cannot occupy all of them.
+        /// A leader that's busy with a job responds to renewals, but keeps questions waiting. Renewals have their own
+        /// connections, so that questions can't occupy all of them.
         case connection(forRenewals: Bool)
         case leader
     }
@@ -44,21 +45,25 @@ struct LeaseQueue {
 
     /// Some connections to the leader, each of which carries one call at a time.
     private struct Connections {
-        private static let limit = threshold(32, atLeast: 1)
+        static let minimum = threshold(32, atLeast: 1)
 
+        var limit = minimum
         var waiting = FairQueue<UInt64, RequestID>()
-        var users: [RequestID] = []
+        /// The calls in flight, each with the time it was sent and how many others were in flight then.
+        var users: [RequestID: (sentAt: Int64, others: Int)] = [:]
         /// The responses of the leader that wait here. They can be long, so they count for the limit, too.
         var responseCount = 0
 
         /// Gives a free connection to the next call, and returns that call.
-        mutating func occupy() -> RequestID? {
-            guard users.count + responseCount < Self.limit, let (_, id) = waiting.popFirst() else { return nil }
-            users.append(id)
+        mutating func occupy(at now: Int64) -> RequestID? {
+            guard users.count + responseCount < limit, let (_, id) = waiting.popFirst() else { return nil }
+            users[id] = (now, users.count)
             return id
         }
     }
 
+    /// A follower opens more connections if it would take longer than this to forward the renewals that are waiting.
+    private static let drainMilliseconds: Int64 = 500
     private static let retryMilliseconds: Int64 = 50
 
     private let limit: Int
@@ -73,12 +78,23 @@ struct LeaseQueue {
     private var forRenewals = Connections()
     private var forOthers = Connections()
 
+    private let maxRenewalConnections: Int
+    /// The estimated round-trip time to the leader, in milliseconds.
+    private var roundTrip: Int64 = 0
+    /// The lowest latency of a forwarded renewal in the current measuring period, and when that period ends.
+    private var fastest: (latency: Int64, until: Int64) = (0, 0)
+    /// The member that the renewals in flight were sent to.
+    private var leader = MemberID.none
+
     /// How many calls at the front of `blocked` are to be tried again.
     private var retryCount = 0
     private var nextRetry: Int64 = 0
     private var situation: Situation?
 
-    init(limit: Int) { self.limit = limit }
+    init(_ options: Member.Options) {
+        limit = options.waitingRequests
+        maxRenewalConnections = options.renewalConnections
+    }
 
     var hasDueCalls: Bool { !due.isEmpty }
     var isEmpty: Bool {
@@ -150,8 +166,8 @@ struct LeaseQueue {
     // MARK: Connections to the leader
 
     /// Takes the next call for which a connection is free. That connection is occupied until `freeConnection`.
-    mutating func takeForLeader() -> LeaseCall? {
-        while let id = forRenewals.occupy() ?? forOthers.occupy() {
+    mutating func takeForLeader(at now: Int64) -> LeaseCall? {
+        while let id = forRenewals.occupy(at: now) ?? forOthers.occupy(at: now) {
             if let call = take(id) { return call }
             freeConnection(of: id)
         }
@@ -159,8 +175,38 @@ struct LeaseQueue {
     }
 
     mutating func freeConnection(of id: RequestID) {
-        forRenewals.users.removeAll { $0 == id }
-        forOthers.users.removeAll { $0 == id }
+        forRenewals.users[id] = nil
+        forOthers.users[id] = nil
+    }
+
+    /// Allows more connections for renewals if the backlog needs them. Call it before `freeConnection`.
+    ///
+    /// In etcd's protocol, a connection carries one renewal per round trip. 32 connections are plenty on a LAN, but with
+    /// a round-trip time of 200 ms they'd carry only 160 renewals per second, and leases would expire in this queue.
+    mutating func noteResponse(to id: RequestID, at now: Int64) {
+        guard let (sentAt, others) = forRenewals.users[id] else { return }
+
+        // Estimate the round-trip time from the fastest response in each quarter of a second. We skip renewals that
+        // were sent behind a crowd of others. On a saturated link, their latency would make us open more connections,
+        // which would raise the latency even further.
+        if others < Connections.minimum {
+            fastest.latency = min(fastest.latency, now - sentAt)
+            if now >= fastest.until { (roundTrip, fastest) = (fastest.latency, (now - sentAt, now + 250)) }
+        }
+
+        // Add only a few connections per response, so that their TLS handshakes can't swamp the link or the leader.
+        let needed = Int(clamping: Int64(calls.count) * roundTrip / Self.drainMilliseconds)
+        forRenewals.limit = max(forRenewals.limit, min(needed, forRenewals.limit + 4, maxRenewalConnections))
+    }
+
+    /// After a leader change, retries the renewals in flight. If the old leader's machine has lost power, they'd
+    /// otherwise occupy every connection until they time out, which can take longer than a TTL.
+    mutating func follow(_ new: MemberID) {
+        guard new != .none, exchange(&leader, with: new) != new else { return }
+        forRenewals.limit = Connections.minimum
+        for id in exchange(&forRenewals.users, with: [:]).keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            if let call = take(id) { add(call, waitingFor: .turn) }
+        }
     }
 }
 

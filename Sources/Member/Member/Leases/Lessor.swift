@@ -66,7 +66,7 @@ struct Lessor {
     var budget: Budget
 
     init(_ shared: borrowing SharedState) {
-        queue = LeaseQueue(limit: shared.options.waitingRequests)
+        queue = LeaseQueue(shared.options)
         expiry = LeaseExpiry(shared)
         budget = shared.options.work.budget(shared.options.work.turn)
     }

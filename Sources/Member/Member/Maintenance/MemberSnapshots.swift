@@ -14,7 +14,7 @@
 //
 // A FOLLOWER THAT LAGS FAR needs entries that are deleted. It gets the whole database file, together with a snapshot of
 // the same index. Both must match exactly, so if a later batch is durable by then, the snapshot waits for another
-// batch.
+// batch. The leader then keeps the entries after that index until the follower has caught up (`catchUpLimit`).
 //
 // IN ETCD    server/etcdserver/server.go: snapshot, and snapshot_merge.go.
 // READ NEXT  ReplacedDatabase.swift
@@ -38,10 +38,9 @@ struct MemberSnapshots {
     private(set) var stored: LogIndex
     /// Whether saving one is in progress.
     private var isInProgress = false
-    /// The number of snapshots being sent to followers. Meanwhile no entries are removed from memory, because the
-    /// followers will need those after their snapshots.
-    private(set) var offersInFlight = 0
-    /// Entries up to this index can be removed from memory once no snapshot is being sent.
+    /// The last result of `catchUpLimit`.
+    private var limit: LogIndex?
+    /// Entries up to this index can be removed from memory, unless a follower needs them to catch up.
     private var mayCompact = LogIndex.zero
     /// The last entry that the database file contained when the size of the log was examined.
     private var examined = LogIndex.zero
@@ -84,11 +83,11 @@ struct MemberSnapshots {
 
     /// The last entry that memory need not keep. A follower that needs an outdated entry gets a snapshot instead.
     private func lastToCompact(_ shared: borrowing SharedState) -> LogIndex {
-        min(max(mayCompact, min(shared.versions.lastOutdated, stored)), shared.applied)
+        min(max(min(mayCompact, limit ?? mayCompact), min(shared.versions.lastOutdated, stored)), shared.applied)
     }
 
     func mayCompactLog(_ shared: borrowing SharedState) -> Bool {
-        lastToCompact(shared) > shared.raft.compacted && offersInFlight == 0
+        lastToCompact(shared) > shared.raft.compacted
     }
 
     /// Removes the next entries from memory. Freeing ten of them is about one unit of work.
@@ -103,6 +102,7 @@ struct MemberSnapshots {
             examined = shared.state.backend.durableApplied.index
             mayCompact = max(mayCompact, consensus.lastEntry(beyond: shared.options.keptBytes, upTo: examined))
         }
+        if mayCompact > shared.raft.compacted { limit = catchUpLimit(shared, consensus, into: &output) }
         guard mayCompactLog(shared) else { return }
         let sliceEnd = shared.raft.compacted + 10 * shared.options.work.slice
         consensus.step(.compact(through: min(lastToCompact(shared), sliceEnd)), into: &output)
@@ -110,22 +110,42 @@ struct MemberSnapshots {
 
     // MARK: For followers
 
+    /// How far the leader can compact its log without making a follower start over with a snapshot. Nil for no limit.
+    ///
+    /// Writes continue while a snapshot is transferred and restored, and the follower needs all of them afterwards. If
+    /// we dropped them when the transfer ended, it could receive one snapshot after another and never catch up.
+    private func catchUpLimit(
+        _ shared: borrowing SharedState, _ consensus: borrowing ConsensusHalf, into output: inout Output
+    ) -> LogIndex? {
+        var limit: LogIndex?
+        for (member, index) in consensus.followersCatchingUp {
+            // A follower that's too slow mustn't exhaust our memory. If it needs the entire log and that has outgrown
+            // the bound, we give up on it.
+            if index == shared.raft.compacted, consensus.logMemoryBytes > shared.options.catchUpBytes {
+                output.warn(
+                    "member \(member) fell more than \(shared.options.catchUpBytes >> 20) MiB behind while catching up "
+                        + "and will need a new snapshot. Reduce the write load, give it a faster link, or raise "
+                        + "--snapshot-catchup-entries")
+            } else {
+                limit = min(index, limit ?? index)
+            }
+        }
+        return limit
+    }
+
     /// Sends a follower the database file, together with the snapshot of the same index. Returns false if the file is
     /// newer by now.
-    mutating func offer(
+    func offer(
         _ request: Message, _ event: EventSequence, _ members: Snapshot?, _ shared: inout SharedState,
         into output: inout Output
     ) -> Bool {
         guard let members, members.metadata.index == shared.state.backend.durableApplied.index else { return false }
         var message = request
         message.snapshot = members
-        offersInFlight += 1
         let version = shared.pins.pin(&shared.state.backend)
         output.effects.append(.sendSnapshot(Output.Offer(message: message, version: version, event: event)))
         return true
     }
-
-    mutating func noteEndOfOffer() { offersInFlight = max(0, offersInFlight - 1) }
 
     /// Remembers that a leader's snapshot has replaced this member's data.
     mutating func noteReplacement(at index: LogIndex) {

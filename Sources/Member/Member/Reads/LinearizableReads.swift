@@ -6,19 +6,19 @@
 //
 // Getting the ReadIndex costs one round of heartbeats. The member batches the reads, so one round serves all that wait:
 //
-//     gathering   reads that arrived while a request was in progress           r7 r8 r9
-//                    | finishTurn, when no request is in progress
-//     requested   reads that wait for the response to one ReadIndex request    r3 r4 r5 r6
+//     gathering   reads that arrived since the last request was sent           r7 r8 r9
+//                    | finishTurn, when no request is in flight or the newest is 4 ms old
+//     requested   batches that wait for their ReadIndex                        [r3 r4] [r5 r6]
 //                    | Raft reports the ReadIndex, such as 40
 //     known       reads that wait until entry 40 is applied                    r1 r2
 //                    | applied >= 40
 //     served
 //
-// A READ THAT ARRIVES DURING A REQUEST waits for the next one. The ReadIndex covers only writes that were committed
-// when it was requested, and more may have been acknowledged since.
+// A read can't join a request that's already in flight. That ReadIndex only covers the writes that were committed when
+// it was requested, and more may have been acknowledged since.
 //
 // RULES    Member-R1  a read is never served from a state older than its ReadIndex (Member-M3).
-//          Member-R2  a ReadIndex response with the context of an earlier batch is ignored.
+//          Member-R2  a batch never uses the ReadIndex that was requested for an earlier batch.
 // IN ETCD    server/etcdserver/read/read.go: LinearizableReadLoop.
 // READ NEXT  LongReads.swift
 
@@ -43,12 +43,10 @@ struct LinearizableReads {
     private struct IndexRequest {
         /// Its number in traces.
         var batch: UInt64
-        /// The contexts of the first and of the latest attempt. Raft returns one with the ReadIndex.
-        var firstContext: UInt64 = 0
-        var context: UInt64 = 0
-        /// The times of the first and of the latest attempt, in milliseconds.
+        /// The context of its first attempt. Contexts are increasing numbers, which Raft returns with the ReadIndex.
+        var firstContext: UInt64
+        /// The time of the first attempt, in milliseconds.
         var since: Int64
-        var sentAt: Int64
         var readers: [RequestID]
         var event: EventSequence
     }
@@ -65,8 +63,14 @@ struct LinearizableReads {
     /// These wait for the next ReadIndex request.
     private var gathering: [RequestID] = []
     private var nextBatch: UInt64 = 1
-    /// The ReadIndex request in progress.
-    private var requested: IndexRequest?
+    /// The ReadIndex requests in flight, oldest first.
+    private var requested: [IndexRequest] = []
+    /// The context of the latest attempt, and when to try again if it gets no response.
+    private var lastContext: UInt64 = 0
+    private var retryAt: Int64 = 0
+    /// We don't pipeline requests to an etcd leader. Each would cause a round of heartbeats, and etcd resends up to a
+    /// megabyte of entries for every heartbeat response from a follower that it's probing.
+    var isLeaderEtcd = false
     /// These wait until their index is applied.
     private var known: [Known] = []
     /// For the metrics: how many requests got no ReadIndex, and how many attempts got theirs too late or not at all.
@@ -78,6 +82,11 @@ struct LinearizableReads {
     private static let byteLimit = threshold(64 << 20, atLeast: 100)
     /// The time between two attempts.
     private static let retryMilliseconds: Int64 = 500
+    private static let maxRequests = threshold(32, atLeast: 1)
+    /// How long a request in flight may hold up the next batch. On a fast network the response arrives sooner, and
+    /// waiting for it makes the batches large, which saves CPU time. On a slow one, we pipeline the requests instead of
+    /// waiting up to a round trip. The clock only decides when to ask, so a wrong one can't cause a stale read.
+    static let batchMilliseconds: Int64 = 4
 
     /// Adds a read to those that wait for the next ReadIndex request, unless too many wait, as they may without a leader.
     mutating func add(
@@ -105,24 +114,42 @@ struct LinearizableReads {
 
     // MARK: The ReadIndex
 
-    /// When the request must be repeated, or its reads must fail.
+    /// When the next batch or retry is due, or the oldest batch times out.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
-        guard let requested else { return nil }
-        return min(requested.sentAt + Self.retryMilliseconds, requested.since + shared.options.requestMilliseconds)
+        guard let oldest = requested.first?.since else { return nextBatchTime(shared) }
+        return min(nextBatchTime(shared) ?? .max, retryAt, oldest + shared.options.requestMilliseconds)
     }
 
-    /// Starts one ReadIndex request for all gathered reads, or repeats the one in progress.
+    /// When to request a ReadIndex for the gathered reads. Nil if there are none, or they have to wait for a response.
+    private func nextBatchTime(_ shared: borrowing SharedState) -> Int64? {
+        if gathering.isEmpty { return nil }
+        guard let newest = requested.last?.since else { return .atOnce }
+        guard requested.count < Self.maxRequests, shared.raft.leader != .none, !isLeaderEtcd else { return nil }
+        return newest + Self.batchMilliseconds
+    }
+
+    /// Requests a ReadIndex if a batch or a retry is due.
     ///
-    /// The request or the response may be lost, so the member repeats the request every half second. Each attempt has a
-    /// new context, a unique number that Raft returns with the ReadIndex. The response to any attempt is enough: if the
-    /// members are far apart, each one takes longer than half a second.
+    /// Requests and responses can get lost, so the member asks again after half a second. One retry serves all batches
+    /// in flight. A late response to an earlier attempt still counts, since the network may simply be that slow.
     mutating func requestIndex(_ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output)
     {
-        if let sentAt = requested?.sentAt {
-            if shared.now >= sentAt + Self.retryMilliseconds { sendRequest(&shared, &consensus, into: &output) }
-            return
+        let isBatchDue = shared.now >= nextBatchTime(shared) ?? .max
+        guard isBatchDue || !requested.isEmpty && shared.now >= retryAt else { return }
+        let number = shared.numbers.next()
+        (lastContext, retryAt) = (number, shared.now + Self.retryMilliseconds)
+        if isBatchDue { closeBatch(shared) }
+
+        let context = ByteSlice(backward: 8) { bytes in
+            for shift in stride(from: 0, to: 64, by: 8) { bytes.prepend(UInt8(truncatingIfNeeded: number >> shift)) }
         }
-        guard !gathering.isEmpty else { return }
+        shared.trace.cause = requested.last?.event ?? .none
+        consensus.step(.readIndex(context: context), into: &output)
+        shared.trace.cause = .none
+    }
+
+    /// Turns the gathered reads into a batch whose first attempt has the context `lastContext`.
+    private mutating func closeBatch(_ shared: borrowing SharedState) {
         let batch = nextBatch
         let readers = gathering
         gathering = []
@@ -134,53 +161,43 @@ struct LinearizableReads {
             }
             event = shared.trace.emit(ReadIndexRequested(batch: batch, reads: readers.count), because: causes)
         }
-        requested = IndexRequest(batch: batch, since: shared.now, sentAt: shared.now, readers: readers, event: event)
+        requested.append(
+            IndexRequest(batch: batch, firstContext: lastContext, since: shared.now, readers: readers, event: event))
         nextBatch += 1
-        sendRequest(&shared, &consensus, into: &output)
     }
 
-    private mutating func sendRequest(
-        _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
-    ) {
-        let number = shared.numbers.next()
-        if requested?.firstContext == 0 { requested?.firstContext = number }
-        requested?.context = number
-        requested?.sentAt = shared.now
-        shared.trace.cause = requested?.event ?? .none
-        let context = ByteSlice(backward: 8) { bytes in
-            for shift in stride(from: 0, to: 64, by: 8) { bytes.prepend(UInt8(truncatingIfNeeded: number >> shift)) }
-        }
-        consensus.step(.readIndex(context: context), into: &output)
-        shared.trace.cause = .none
-    }
-
-    /// Raft reports the ReadIndex of a request. Returns false if that is not the one in progress.
+    /// Takes a ReadIndex that Raft has reported. Returns false if no batch can use it.
     mutating func indexKnown(_ index: LogIndex, _ context: ByteSlice, _ shared: borrowing SharedState) -> Bool {
-        // Member-R2. All reads of the batch arrived before its first attempt, so the index of any attempt is valid.
+        // The index is valid for the batches that were already closed when we asked for it (Member-R2).
         let number: UInt64 = context.count == 8 ? context.view.bigEndian(at: 0) : 0
-        guard let request = requested, number >= request.firstContext, number <= request.context else {
+        let covered = requested.prefix { $0.firstContext <= number }.count
+        guard covered > 0, number <= lastContext else {
             indexCounts.slow += 1
             return false
         }
-        requested = nil
-        let event = shared.trace.emit(
-            ReadIndexKnown(batch: request.batch, index: index, applied: shared.applied), because: request.event)
-        known.append(Known(index: index, readers: request.readers[...], event: event))
+        for request in requested[..<covered] {
+            let event = shared.trace.emit(
+                ReadIndexKnown(batch: request.batch, index: index, applied: shared.applied), because: request.event)
+            known.append(Known(index: index, readers: request.readers[...], event: event))
+        }
+        requested.removeFirst(covered)
         return true
     }
 
-    /// Lets all reads fail that wait for the request in progress. Returns false without one.
+    /// Fails the oldest batch in flight, and has the others retry right away. Returns false if there is none.
     mutating func fail(_ error: APIError) -> Bool {
-        guard let request = requested.take() else { return false }
+        guard !requested.isEmpty else { return false }
+        let request = requested.removeFirst()
+        retryAt = .atOnce
         indexCounts.failed += 1
         known.insert(Known(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
         return true
     }
 
-    /// The same after the request timeout. They also fail when the leader changes: etcd clients expect that error and
-    /// try again.
+    /// The same after the request timeout. A batch also fails when the leader changes: etcd clients expect that error
+    /// and try again.
     mutating func expire(_ shared: borrowing SharedState) -> Bool {
-        guard let since = requested?.since, shared.now >= since + shared.options.requestMilliseconds else {
+        guard let since = requested.first?.since, shared.now >= since + shared.options.requestMilliseconds else {
             return false
         }
         indexCounts.slow += 1

@@ -17,10 +17,10 @@
 //
 // With a hundred clients, this saves a tenth of the CPU time of all members. The writes of a few clients never wait.
 //
-// WITHOUT A LEADER the pending entries wait, in order, until there is one. An entry is dropped when its request times
-// out (RequestDeadlines.swift) or its client cancels the call. That is possible only before the entry is proposed:
-// afterwards it may be committed whatever the client does. Clients get the error "too many requests" when the number or
-// the total size of pending entries is at its limit, and when applying lags too far behind committing.
+// Pending entries also wait, in order, while there's no leader or the connection to it is congested. An entry is dropped
+// when its request times out (RequestDeadlines.swift) or is canceled, but only until it's proposed: after that, it may be
+// committed whatever the client does. When the queue is full, or applying lags too far behind committing, new writes
+// fail with "too many requests". They never left this member, so they're safe to retry.
 //
 // IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request by itself.
 // READ NEXT  ConsensusHalf.swift
@@ -73,7 +73,7 @@ private struct PendingEntries {
     /// How many entries have been visited to remove dropped ones.
     private(set) var steps = 0
 
-    private static let byteLimit = threshold(64 << 20, atLeast: 500)
+    private static let byteLimit = threshold(128 << 20, atLeast: 500)
 
     var isEmpty: Bool { entries.count == droppedCount }
 
@@ -87,12 +87,22 @@ private struct PendingEntries {
         origins.append(Origin(number: number, request: request))
     }
 
-    /// Keeps the capacity.
-    mutating func removeAll() {
-        entries.removeAll(keepingCapacity: true)
-        origins.removeAll(keepingCapacity: true)
-        droppedCount = 0
-        byteCount = 0
+    /// The oldest entries, up to and including the one that reaches `bytes`.
+    func first(bytes: Int) -> [Entry] {
+        if byteCount <= bytes { return entries }
+        var total = 0
+        let prefix = entries.prefix { entry in
+            defer { total += entry.data.count }
+            return total < bytes
+        }
+        return Array(prefix)
+    }
+
+    /// Removes the oldest entries, which have been proposed. Call `pack` first.
+    mutating func removeFirst(_ count: Int) {
+        for position in 0..<count { byteCount -= entries[position].data.count }
+        entries.removeFirst(count)
+        origins.removeFirst(count)
     }
 
     /// Drops the entry of a request that has left the table. Returns false if the entry is not here: then it was
@@ -151,16 +161,21 @@ extension Entry {
 struct Proposals {
     /// With so many entries that are not committed, a leader collects the next ones.
     private static let busyEntries = threshold(8, atLeast: 1)
+    /// About how much a follower forwards in one message. Its heartbeat responses and acknowledgments share the
+    /// connection, and mustn't be stuck behind many megabytes of proposals.
+    private static let forwardedBytes = threshold(256 << 10, atLeast: 1)
 
     private var pending = PendingEntries()
-    /// The entries that are being proposed. Empty at other times.
-    private var current = PendingEntries()
+    /// Whether the connection to the leader has a backlog.
+    var isLeaderCongested = false
+    /// Whether this follower has just forwarded a batch and has more entries for the next turn.
+    private var hasMoreToForward = false
     /// Until when a leader may collect entries for the next proposal.
     private var collectsUntil: Int64 = 0
 
-    var count: Int { pending.origins.count + current.origins.count }
-    var byteCount: Int { pending.byteCount + current.byteCount }
-    var steps: Int { pending.steps + current.steps }
+    var count: Int { pending.origins.count }
+    var byteCount: Int { pending.byteCount }
+    var steps: Int { pending.steps }
 
     // MARK: Requests of clients
 
@@ -242,50 +257,48 @@ struct Proposals {
 
     // MARK: Proposing
 
+    func nextWake(_ shared: borrowing SharedState) -> Int64? { hasMoreToForward ? .atOnce : batchDeadline(shared) }
+
     /// When the collected entries are proposed at the latest. Nil unless this leader waits for more entries.
-    func nextWake(_ shared: borrowing SharedState) -> Int64? {
+    private func batchDeadline(_ shared: borrowing SharedState) -> Int64? {
         guard !pending.isEmpty, shared.isLeader, !shared.raft.isOnlyVoter, shared.now < collectsUntil else {
             return nil
         }
         return shared.raft.last >= shared.raft.committed + Self.busyEntries ? collectsUntil : nil
     }
 
-    /// Proposes the pending entries if there is a leader.
+    /// Proposes the next batch of pending entries, if there's a leader that can take it.
     mutating func proposePending(
         _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
-        guard !pending.isEmpty, shared.raft.leader != .none, nextWake(shared) == nil else { return }
+        hasMoreToForward = false
+        guard !pending.isEmpty, shared.raft.leader != .none, batchDeadline(shared) == nil else { return }
+        guard shared.isLeader || !isLeaderCongested else { return }
         collectsUntil = shared.now + 10
         pending.pack(shared.waiting)
-        // Swapping two buffers avoids copying the entries, and keeps the capacity of both.
-        swap(&pending, &current)
-        if !proposeCurrent(&shared, &consensus, into: &output) {
-            // The rejected entries stay pending for the next leader.
-            swap(&pending, &current)
-        }
-        current.removeAll()
-    }
 
-    /// Returns false if Raft rejects the entries, for example during a leadership transfer.
-    private func proposeCurrent(
-        _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
-    ) -> Bool {
         let last = consensus.status.last
-        let isAccepted = consensus.propose(current.entries, into: &output)
-        if shared.trace.isOn { reportProposed(after: last, consensus.status, &shared) }
-        return isAccepted
+        let batch = pending.first(bytes: shared.isLeader ? .max : Self.forwardedBytes)
+        let count = batch.count
+        let isAccepted = consensus.propose(consume batch, into: &output)
+        if shared.trace.isOn { reportProposed(count, after: last, consensus.status, &shared) }
+
+        // Raft rejects proposals during a leadership transfer, for example. They stay pending for the next leader.
+        guard isAccepted else { return }
+        pending.removeFirst(count)
+        hasMoreToForward = !pending.isEmpty
     }
 
     /// Reports each proposed entry: with its index if this member leads, and without one if it was sent to the leader.
-    private func reportProposed(after last: LogIndex, _ raft: RaftStatus, _ shared: inout SharedState) {
-        let isOurs = raft.isLeader && raft.last >= last + current.entries.count
-        for (position, origin) in current.origins.enumerated() {
+    private func reportProposed(_ count: Int, after last: LogIndex, _ raft: RaftStatus, _ shared: inout SharedState) {
+        let isOurs = raft.isLeader && raft.last >= last + count
+        for (position, origin) in pending.origins.prefix(count).enumerated() {
             let request = origin.request.flatMap { shared.waiting[$0] }
             let arrival = request?.call.arrival ?? .none
             let event = shared.trace.emit(
                 RequestProposed(
                     request: arrival, id: origin.number, index: isOurs ? last + (position + 1) : .zero,
-                    term: isOurs ? raft.term : .zero, sizeBytes: current.entries[position].data.count), because: arrival
+                    term: isOurs ? raft.term : .zero, sizeBytes: pending.entries[position].data.count), because: arrival
             )
             if let request, case .entry(var entry) = request.work {
                 entry.event = event

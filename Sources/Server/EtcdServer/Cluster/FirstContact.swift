@@ -10,7 +10,8 @@
 // To prevent this, a member whose log contains only the first entries of a cluster ignores the messages of each peer
 // until that peer has replied to GET /members. If the reply shows that the member has published its client URLs before,
 // it stops, and says how to replace it. (Member/Cluster/Publishing.swift explains why the reply can be trusted.) In a new
-// cluster, the replies arrive long before the first election.
+// cluster, the replies arrive long before the first election. But a member that can't dial out never gets them, so it
+// stays out of the cluster even if its peers can reach it.
 //
 // A restored member has such a log, too. It stops if it has kept its ID and meets a member that was not restored.
 //
@@ -32,6 +33,8 @@ final class FirstContact {
     private unowned let server: EtcdServer
     /// The peers that have not replied yet, and whether a request to them is in progress.
     private var ignoredPeers: [MemberID: Bool] = [:]
+    /// The peers that we've logged a warning about.
+    private var reportedPeers: Set<MemberID> = []
 
     init(of server: EtcdServer) { self.server = server }
 
@@ -58,13 +61,16 @@ final class FirstContact {
     func askPeers() {
         if ignoredPeers.isEmpty { return }
         // From now on, the peers may know this member's URLs although it has lost nothing.
-        guard hasOnlyFirstEntries else { return ignoredPeers = [:] }
+        guard hasOnlyFirstEntries else { return ignoredPeers.keys.sorted().forEach(accept) }
         for (peer, isAsking) in ignoredPeers where !isAsking {
             ignoredPeers[peer] = true
+            let wasConnected = server.peers.connectedSince(peer) != nil
             let timeout = server.peers.options.connectTimeout
             server.peers.fetch("GET", "/members", from: peer, timeout: timeout) { [unowned self] reply in
                 guard hasOnlyFirstEntries, ignoredPeers[peer] != nil else { return }
                 ignoredPeers[peer] = false
+                // It's normal for a peer to be down. But one that has connected to us should be reachable.
+                if wasConnected, case .failed(let reason) = reply { warn(about: peer, reason) }
                 // An etcd member that has just started can reply with an empty list.
                 guard case .reply(200, let fields, let body) = reply,
                     let cluster = RunningCluster(
@@ -77,8 +83,26 @@ final class FirstContact {
                 {
                     server.shutdown.stopNow(because: objection)
                 }
-                ignoredPeers[peer] = nil
+                accept(peer)
             }
+        }
+    }
+
+    private func accept(_ peer: MemberID) {
+        ignoredPeers[peer] = nil
+        if server.peers.connectedSince(peer) != nil { server.peerMessages.logActive(peer) }
+    }
+
+    private func warn(about peer: MemberID, _ reason: String) {
+        guard reportedPeers.insert(peer).inserted else { return }
+        server.log.warn("ignoring a peer's Raft messages until this member can connect to it") {
+            $0.text("remote-peer-id", "\(peer)")
+            $0.texts("remote-peer-urls", server.member.membership[peer]?.peerURLs ?? [])
+            $0.text("error", reason)
+            $0.text(
+                "advice",
+                "a new member must ask the peer whether it has run before and lost its data. Check this machine's "
+                    + "outbound firewall rules, DNS and peer certificate")
         }
     }
 }

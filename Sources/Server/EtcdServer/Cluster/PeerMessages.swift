@@ -60,6 +60,7 @@ final class PeerMessages: PeersDelegate {
         peers.identity.member = server.member.id
         peers.identity.cluster = server.member.cluster
         peers.delegate = self
+        peers.reportDeferredSend = { [weak self] in self?.reportTransmission($0, $1) }
         updatePeers()
         firstContact.askPeers()
     }
@@ -73,8 +74,15 @@ final class PeerMessages: PeersDelegate {
     }
 
     func send(_ message: Message, reportedBy event: EventSequence) {
-        reportTransmission(peers.send(message), event)
+        reportTransmission(peers.send(message, reportedBy: event), event)
         if message.type == .app { server.oldAPI?.count(.sentAppend(to: message.to)) }
+    }
+
+    /// Call this before the member finishes a turn, since that's when it forwards proposals and reads.
+    func describeLeaderConnection() {
+        let leader = server.member.leader
+        let isToEtcd = if case .etcd? = peers.program(of: leader) { true } else { false }
+        server.member.leaderConnection(isCongested: peers.checkCongestion(of: leader), isToEtcd: isToEtcd)
     }
 
     // MARK: From the peers
@@ -119,11 +127,14 @@ final class PeerMessages: PeersDelegate {
         switch report {
         case .connected(let id):
             server.member.peer(id, isConnected: true, into: &server.output)
-            log.info("peer became active") { $0.text("peer-id", "\(id)") }
+            if !firstContact.ignores(id) { logActive(id) }
         case .disconnected(let id):
             server.member.peer(id, isConnected: false, into: &server.output)
+            if firstContact.ignores(id) { break }
             log.warn("peer became inactive (message send to peer failed)") { $0.text("peer-id", "\(id)") }
         case .unreachable(let id): server.member.unreachable(id, into: &server.output)
+        // Entering the turn is enough: the member forwards its waiting proposals when the turn ends.
+        case .drained: break
         case .snapshotSent(let id, let isDelivered):
             log.info(isDelivered ? "sent database snapshot" : "failed to send database snapshot") {
                 $0.text("remote-peer-id", "\(id)")
@@ -144,6 +155,8 @@ final class PeerMessages: PeersDelegate {
             }
         }
     }
+
+    func logActive(_ peer: MemberID) { log.info("peer became active") { $0.text("peer-id", "\(peer)") } }
 
     // MARK: Requests to other members
 

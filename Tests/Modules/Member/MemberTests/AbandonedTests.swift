@@ -74,16 +74,16 @@ struct AbandonedTests {
         #expect(shell.responses() == ["#100003 \(Self.full)"])
     }
 
-    @Test("without a leader, writes of 64 MiB wait, and after their timeout there is space again")
+    @Test("without a leader, writes of 128 MiB wait, and after their timeout there is space again")
     func byteLimit() throws {
         let (_, shell) = try leaderless()
         let put = PutRequest(key: "a", value: ByteSlice(utf8: String(repeating: "v", count: 1 << 20)))
-        for _ in 0..<64 { shell.send(.put, put) }
+        for _ in 0..<128 { shell.send(.put, put) }
         #expect(shell.responses() == [])
         shell.put("a", "")
-        #expect(shell.responses() == ["#65 \(Self.full)"])
+        #expect(shell.responses() == ["#129 \(Self.full)"])
         shell.wait(milliseconds: 7100)
-        #expect(shell.responses() == (1...64).map { "#\($0) rejected: context deadline exceeded" })
+        #expect(shell.responses() == (1...128).map { "#\($0) rejected: context deadline exceeded" })
         shell.put("a", "")
         #expect(shell.responses() == [])
     }

@@ -283,20 +283,33 @@ struct PeersTests {
         client.close()
     }
 
-    @Test("a large append is not queued again while its first copy still waits")
-    func repeatedAppend() throws {
-        let cluster = try Cluster(1)
-        let member = cluster[1]
-        member.peers.add(5, at: ["http://127.0.0.1:1"])
-        let client = RawClient(
-            to: try Endpoint("127.0.0.1:\(member.port)")!.resolve()[0], on: cluster.loop, reads: false)
-        client.send(Request.stream("message", from: 5, to: 1))
-        #expect(cluster.loop.run { member.isConnected(to: 5) })
-        var append = message(.app, from: 1, to: 5, bytes: 1 << 20)
-        #expect((0..<20).compactMap { _ in member.peers.send(append) }.count == 1)
-        append.index = append.index.next
-        #expect(member.peers.send(append) != nil)
-        client.close()
+    @Test("appends wait for a congested stream, without duplicates and without a report to Raft")
+    func backpressure() throws {
+        var options = TestMember.quick
+        (options.silenceLimit, options.queuedBytes) = (60_000_000_000, 1 << 20)
+        let cluster = try Cluster(2, options)
+        var append = message(.app, from: 1, to: 2, bytes: 100_000)
+        // Raft sends 40 appends, which is more than a stream's buffer holds, then goes back and repeats most of them.
+        for index in Array(1...40) + Array(5...40) as [UInt64] {
+            append.index = LogIndex(rawValue: index)
+            append.entries[0].index = append.index.next
+            cluster[1].peers.send(append)
+        }
+        #expect(cluster.loop.run { cluster[2].received.count >= 40 })
+        #expect(!cluster.loop.run(forAtMost: 0.1) { cluster[2].received.count > 40 })
+        #expect(cluster[2].received.map(\.message.index.rawValue) == Array(1...40))
+        #expect(!cluster[1].reports.contains(.unreachable(2)))
+    }
+
+    @Test("the owner learns when it can forward proposals again")
+    func drained() throws {
+        var options = TestMember.quick
+        options.silenceLimit = 60_000_000_000
+        let cluster = try Cluster(3, options)
+        cluster[1].peers.send(message(.prop, from: 1, to: 2, bytes: 1 << 20))
+        #expect(cluster[1].peers.checkCongestion(of: 2) && !cluster[1].peers.checkCongestion(of: 3))
+        #expect(cluster.loop.run { cluster[1].reports.contains(.drained(2)) })
+        #expect(!cluster[1].peers.checkCongestion(of: 2))
     }
 
     @Test("a limited number of messages waits for POST requests")
@@ -305,10 +318,12 @@ struct PeersTests {
         let silent = Mute()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { silent.hold($0) }
         cluster[1].peers.addRemote(5, at: ["http://\(listener.address)"])
-        let names = (0..<100).map { _ in cluster[1].peers.send(message(.heartbeat, from: 1, to: 5)) }
-        #expect(names.filter { $0 != nil }.count == 64 + 4)
-        #expect(cluster[1].reports.isEmpty, "reports wait for the end of the turn")
-        #expect(cluster.loop.run { cluster[1].reports == [.unreachable(5)] })
+        // Four heartbeats are posted, and only the newest of the others stays in the queue.
+        for _ in 0..<100 { cluster[1].peers.send(message(.heartbeat, from: 1, to: 5)) }
+        #expect(!cluster[1].peers.checkCongestion(of: 5))
+        let names = (0..<100).map { _ in cluster[1].peers.send(message(.vote, from: 1, to: 5)) }
+        #expect(names.filter { $0 != nil }.count == 63)
+        #expect(!cluster.loop.run(forAtMost: 0.05) { cluster[1].reports.contains(.unreachable(5)) })
         listener.close()
     }
 

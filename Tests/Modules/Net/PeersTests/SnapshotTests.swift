@@ -157,7 +157,7 @@ struct SnapshotTests {
         cluster[2].sink = sink
         cluster[1].peers.sendSnapshot(message(), from: Source(parts: 20, failsAfter: 10, on: cluster.loop))
         #expect(cluster.loop.run { cluster[1].reports.contains(.snapshotSent(to: 2, isDelivered: false)) })
-        #expect(cluster[1].reports.contains(.unreachable(2)))
+        #expect(!cluster[1].reports.contains(.unreachable(2)), "no append was lost")
         #expect(cluster[1].hasLogged("the database cannot be read"))
         #expect(cluster.loop.run { sink.isAbandoned })
         #expect(sink.count > 0 && !sink.isFinished && cluster[2].received.isEmpty)

@@ -129,9 +129,21 @@ extension CausalHistory {
         return false
     }
 
+    /// Whether this could be an append that's waiting for a congested connection. Heartbeats overtake such an append,
+    /// so we can rule that out if the next heartbeat to the same follower wasn't written either.
+    private func mayBeDeferred(_ sending: Int) -> Bool {
+        guard let append = content(sending), append.type == .app else { return false }
+        let heartbeat = (sending..<lanes[lane(of: sending)].events.upperBound).first { event in
+            let message = payload(RaftMessageSent.self, at: event)?.message
+            return message?.type == .heartbeat && message?.to == append.to
+        }
+        return heartbeat.map { record(at: $0).message != nil } ?? !hasEnded(lane(of: sending))
+    }
+
     /// Whether the trace shows that a server did not write a message to a connection. It writes them at the end of the
     /// turn, in order, so the next message that it has written proves that, and so does the end of the turn.
     private func isDropped(_ sending: Int, at departure: Int, _ own: Coverage) -> Bool {
+        if mayBeDeferred(sending) { return false }
         let lane = lane(of: sending)
         for next in (departure + 1)..<lanes[lane].events.upperBound {
             if sequences[next] != sequences[next - 1] &+ 1 || moments[next] > moments[departure] &+ Coverage.turn {

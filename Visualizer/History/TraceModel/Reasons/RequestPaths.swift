@@ -339,6 +339,8 @@ extension CausalHistory {
         var response: Int?
         for event in requested..<max(requested, end) {
             if let sent = payload(RaftMessageSent.self, at: event), sent.message.type == .readIndex {
+                // The requests of later batches only matter to this read if its own request never arrived.
+                if !arrivals.isEmpty, isRequestOfLaterBatch(event, than: requested) { continue }
                 path.messages.append(event)
                 if let arrival = partner(of: event) { arrivals.append(arrival) }
             } else if payload(RaftMessageReceived.self, at: event)?.message.type == .readIndexResp {
@@ -374,6 +376,10 @@ extension CausalHistory {
                 $0.type == .heartbeat && $0.round == sent.round
             }
         }
+    }
+
+    private func isRequestOfLaterBatch(_ event: Int, than requested: Int) -> Bool {
+        event - 1 > requested && payload(ReadIndexRequested.self, at: event - 1) != nil
     }
 
     /// Finds the last round that was confirmed between two events of the leader.

@@ -1,0 +1,200 @@
+// SlowNetworkTests.swift: what a member does while its messages are in flight, or can't be sent yet.
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import MemoryShell
+import Raft
+import RaftMessages
+import Testing
+
+extension TestShell {
+    /// Runs a turn a few milliseconds later, without a tick.
+    fileprivate func turn(after milliseconds: Int64) {
+        now += milliseconds
+        member.advance(toMilliseconds: now, into: &output)
+        turn()
+    }
+
+    fileprivate func receive(_ message: Message) {
+        member.received(message, into: &output)
+        runUntilIdle()
+    }
+}
+
+@Suite("Slow networks")
+struct SlowNetworkTests {
+    @Test("Member-R2: a response releases its own batch and earlier ones, but no later one", arguments: [true, false])
+    func pipelinedReads(atLeader: Bool) throws {
+        let (group, leader, follower) = try ReadTests.three()
+        let reader = atLeader ? leader : follower
+        group.holding = .heartbeatResp
+        for _ in 0..<4 {
+            reader.get("a")
+            for shell in [leader, follower] { shell.turn(after: 10) }
+            group.runUntilIdle()
+        }
+        let responses = group.held.filter { $0.from == follower.member.id }
+        try #require(responses.count == 4, "four rounds are in flight")
+        for (response, released) in [(0, ["#1"]), (2, ["#2", "#3"]), (1, []), (3, ["#4"])] {
+            leader.receive(responses[response])
+            group.runUntilIdle()
+            #expect(reader.responses() == released.map { "\($0) [] at 1" })
+        }
+    }
+
+    @Test("reads are only pipelined behind a slow request, and only up to a limit")
+    func boundedReads() throws {
+        let (_, leader, follower) = try ReadTests.three()
+        for (pause, requests) in [(0 as Int64, 1), (5, 32)] {
+            for _ in 0..<50 {
+                for shell in [leader, follower] {
+                    shell.get("a")
+                    shell.turn(after: pause)
+                }
+            }
+            #expect(follower.outbox.count == requests && leader.outbox.count == 2 * requests)
+        }
+    }
+
+    @Test("reads aren't pipelined to an etcd leader")
+    func etcdLeader() throws {
+        let (_, _, follower) = try ReadTests.three()
+        follower.member.leaderConnection(isCongested: false, isToEtcd: true)
+        for _ in 0..<5 {
+            follower.get("a")
+            follower.turn(after: 10)
+        }
+        #expect(follower.outbox.count == 1)
+    }
+
+    @Test("a probe stays small, and the heartbeats of reads don't repeat it")
+    func probes() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        group.holding = .app
+        leader.member.unreachable(follower.member.id, into: &leader.output)
+        leader.put("a", String(repeating: "x", count: 100_000))
+        for _ in 0..<20 {
+            leader.get("a")
+            group.runUntilIdle()
+        }
+        group.wait(milliseconds: 200)
+        let probes = group.held.filter { $0.to == follower.member.id }
+        #expect(probes.map(\.entries.count) == [0, 0, 0], "the first probe, and one for each regular heartbeat")
+    }
+
+    @Test("a follower holds its proposals while the connection is congested, then forwards them in small batches")
+    func congestion() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        follower.member.leaderConnection(isCongested: true)
+        let puts = (0..<9).map { follower.put("k\($0)", String(repeating: "x", count: 200_000)) }
+        follower.runUntilIdle()
+        #expect(follower.outbox.isEmpty)
+
+        follower.member.leaderConnection(isCongested: false)
+        follower.turn()
+        // The first of these has already left, and the second hasn't.
+        follower.member.cancel(puts[1])
+        follower.member.cancel(puts[2])
+        follower.runUntilIdle()
+        #expect(follower.outbox.map(\.entries.count) == [2, 2, 2, 2])
+        group.runUntilIdle()
+        #expect(follower.responses().count == 7 && leader.member.revision == 9)
+    }
+
+    @Test("a leader keeps the entries after a snapshot for its follower, up to a bound", arguments: [false, true])
+    func catchingUp(exceedsBound: Bool) throws {
+        var options = TestShell.options
+        (options.snapshotCount, options.keptEntries, options.catchUpBytes) = (10, 2, 20_000)
+        let (group, leader, follower) = try ReadTests.three(options)
+        func writeWithoutFollower(_ count: Int) {
+            group.isolated = [follower.member.id.rawValue]
+            for _ in 0..<count {
+                leader.put("k", "v")
+                group.runUntilIdle()
+            }
+            group.isolated = []
+        }
+        writeWithoutFollower(30)
+        group.wait(milliseconds: 200)
+        let offer = leader.offers.removeLast()
+
+        // The transfer ends, but the follower is slow to restore the snapshot.
+        let database = leader.shell.database(for: offer)
+        writeWithoutFollower(exceedsBound ? 200 : 50)
+        follower.receive(offer.message)
+        follower.adopt(database, try #require(follower.restores.last))
+
+        #expect(group.catchUp(follower, from: leader) == (exceedsBound ? 1 : 0))
+        #expect(leader.responses().count { $0.contains("will need a new snapshot") } == (exceedsBound ? 1 : 0))
+        #expect(follower.member.applied == leader.member.applied)
+        #expect(leader.member.raft.log.entries.count < 15, "the entries are released afterwards")
+    }
+
+    @Test("a leader also keeps a follower's backlog of entries, unless the follower dies", arguments: [false, true])
+    func backlog(dies: Bool) throws {
+        var options = TestShell.options
+        (options.snapshotCount, options.keptEntries) = (10, 20)
+        (options.raft.maxMessageBytes, options.raft.maxInflightMessages) = (1, 2)
+        let (group, leader, follower) = try ReadTests.three(options)
+        for round in 0..<50 {
+            // The follower's disk finishes only one fsync, when it's already ten entries behind.
+            follower.diskHangs = round != 10
+            follower.syncLog()
+            follower.diskHangs = true
+            leader.put("k", "v")
+            group.runUntilIdle()
+        }
+        if dies {
+            group.isolated = [follower.member.id.rawValue]
+            group.wait(milliseconds: 31_000)
+        }
+        (group.isolated, follower.diskHangs) = ([], false)
+        #expect(group.catchUp(follower, from: leader) == (dies ? 1 : 0))
+    }
+
+    /// How many renewals a follower ends up forwarding at once, given a constant backlog and a latency that can depend
+    /// on that number. The follower doesn't know the lease, as if it hadn't applied the grant yet.
+    private func renewalsInFlight(backlog: Int, latency: (Int) -> Int) throws -> Int {
+        let (_, _, follower) = try ReadTests.three()
+        var inFlight: [(request: RequestID, due: Int64)] = []
+        for _ in 0..<backlog { follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7)) }
+        for _ in 0..<200 {
+            follower.turn()
+            for forward in exchange(&follower.leaseForwards, with: []) {
+                inFlight.append((forward.request, follower.now + Int64(latency(inFlight.count))))
+            }
+            follower.turn(after: 10)
+            for (request, due) in inFlight where due <= follower.now {
+                follower.member.leaseForwarded(request, status: 404, body: ByteSlice(), into: &follower.output)
+                follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7))
+            }
+            inFlight.removeAll { $0.due <= follower.now }
+        }
+        follower.turn()
+        return inFlight.count + follower.leaseForwards.count
+    }
+
+    @Test("the renewals in flight grow with the round-trip time, but not without limit or on a saturated link")
+    func renewals() throws {
+        #expect(try renewalsInFlight(backlog: 1_000) { _ in 10 } == 32)
+        #expect(try renewalsInFlight(backlog: 1_000) { _ in 100 } == 200)
+        #expect(try renewalsInFlight(backlog: 2_000) { _ in 200 } == 512)
+        #expect(try renewalsInFlight(backlog: 500) { max(50, 2 * $0) } < 100)
+    }
+
+    @Test("renewals don't wait for the response of a leader that has been replaced")
+    func renewalsAfterFailover() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        leader.send(.leaseGrant, LeaseGrantRequest(ttl: 60, id: 7))
+        group.runUntilIdle()
+        for _ in 0..<40 { follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7)) }
+        follower.turn()
+        follower.leaseForwards = []
+        group.isolated = [leader.member.id.rawValue]
+        _ = try group.elect()
+        group.wait(milliseconds: 200)
+        #expect(follower.responses().count { $0.hasSuffix("renewed, 60 s") } == 40)
+    }
+}
